@@ -13,8 +13,6 @@ import time
 
 from confluent_kafka.admin import AdminClient
 
-import kafka_python_mended  # noqa: F401
-
 # It warns of each connection that is lost; what a script says at its end is to come first.
 logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
 

@@ -15,6 +15,8 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from kafka import KafkaConsumer, KafkaProducer, OffsetAndMetadata
 from kafka.errors import KafkaError
 
+from kafka_python_workarounds import TRANSACTIONAL_TIMEOUTS, abandon
+
 
 class Copier:
     """`output` is the topic that it writes: what two of them share, they read as one group."""
@@ -83,8 +85,7 @@ class KafkaPython(Copier):
 
     def run(self):
         while not self.stop.is_set():
-            producer = KafkaProducer(**self.cluster.kafka_python(
-                transactional_id=self.name, transaction_timeout_ms=10_000, request_timeout_ms=5000))
+            producer = KafkaProducer(**self.cluster.kafka_python(transactional_id=self.name, **TRANSACTIONAL_TIMEOUTS))
             consumer = KafkaConsumer("in", **self.cluster.kafka_python(
                 group_id=self.name, isolation_level="read_committed", enable_auto_commit=False,
                 auto_offset_reset="earliest", session_timeout_ms=6000, heartbeat_interval_ms=500, max_poll_records=100))
@@ -95,7 +96,7 @@ class KafkaPython(Copier):
             while thread.is_alive() and before < self.copied:
                 before = self.copied
                 thread.join(5)
-            producer.close(timeout=0)
+            abandon(producer)
             consumer.close()
 
     def copy(self, consumer, producer):

@@ -7,6 +7,8 @@ from aiokafka import AIOKafkaConsumer, TopicPartition as AiokafkaPartition
 from confluent_kafka import Consumer, TopicPartition
 from kafka import KafkaConsumer, TopicPartition as KafkaPythonPartition
 
+from kafka_python_workarounds import end_offsets
+
 PATIENCE = 60
 
 
@@ -29,10 +31,12 @@ def with_librdkafka(cluster, topic, partitions):
 
 
 def with_kafka_python(cluster, topic, partitions):
-    consumer = KafkaConsumer(**cluster.kafka_python(isolation_level="read_committed", auto_offset_reset="earliest"))
+    settings = cluster.kafka_python(isolation_level="read_committed", auto_offset_reset="earliest")
     places = [KafkaPythonPartition(topic, partition) for partition in range(partitions)]
+    ends = end_offsets(settings, places, PATIENCE)
+    consumer = KafkaConsumer(**settings)
     consumer.assign(places)
-    found, ends, end = [], consumer.end_offsets(places), time.monotonic() + PATIENCE
+    found, end = [], time.monotonic() + PATIENCE
     while any(consumer.position(place) < ends[place] for place in places):
         if time.monotonic() > end:
             raise SystemExit(f"kafka-python reads {topic} to {[consumer.position(place) for place in places]} of {ends}")

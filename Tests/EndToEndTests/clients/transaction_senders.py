@@ -11,6 +11,8 @@ from confluent_kafka import KafkaException, Producer
 from kafka import KafkaProducer
 from kafka.errors import KafkaError
 
+from kafka_python_workarounds import TRANSACTIONAL_TIMEOUTS, abandon
+
 
 class Sender:
     """What became of each transaction, as its producer was told: committed, aborted, fenced, or unknown. The first is that of a
@@ -115,7 +117,7 @@ class KafkaPython(Sender):
     def open(self):
         while True:
             producer = KafkaProducer(**self.cluster.kafka_python(
-                transactional_id=self.name, transaction_timeout_ms=10_000, request_timeout_ms=5000, max_block_ms=5000))
+                transactional_id=self.name, max_block_ms=5000, **TRANSACTIONAL_TIMEOUTS))
             try:
                 producer.init_transactions()
                 return producer
@@ -137,7 +139,7 @@ class KafkaPython(Sender):
             return "Fenced" in repr(error) or "InvalidProducerEpoch" in repr(error)
 
     def write(self, producer, number):
-        """kafka-python 3.0.12 forgets a request whose coordinator refuses the connection, and waits for its answer for ever."""
+        """kafka-python may drop a request whose coordinator refuses the connection, and then waits forever for the response."""
         told = []
         thread = threading.Thread(target=lambda: told.append(self.end(producer, number)), daemon=True)
         thread.start()
@@ -145,7 +147,7 @@ class KafkaPython(Sender):
         return told[0] if told else "unknown"
 
     def discard(self, producer):
-        producer.close(timeout=0)
+        abandon(producer)
 
     def end(self, producer, number):
         try:
