@@ -1,4 +1,4 @@
-# The one entry to everything. `make demo` sets up and shows Millrace at work; `make test` sets up and runs all tests.
+# Each target installs its own dependencies. `make help` lists the targets.
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
@@ -15,51 +15,58 @@ SWIFT_TEST := swift test -c release --skip-build --no-parallel
 # What failed is told again at the end: it is far up else.
 TELL_FAILURES = 2>&1 | tee .build/tests.log || { grep -A 3 'recorded an issue' .build/tests.log | cut -c 1-300; exit 1; }
 
-help: ## this list
-	@grep -hE '^[a-z]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 10
+help: ## List the targets
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 14
 
-deps: ## installs what the build, the tests and the demo need (Debian packages, Python packages)
+deps: ## Install the Debian and Python packages for all targets
 	@.ci/deps
 
-build: ## .build/release/millrace and the tests
+build: ## Build .build/release/millrace and the tests
 	@.ci/deps build
 	$(SWIFT_BUILD)
 
-test: deps ## builds and runs all tests
+test: deps ## Run the static checks, then build and run the tests
+	@.ci/lint
 	$(SWIFT_BUILD)
 	$(SWIFT_TEST) $(TELL_FAILURES)
 
-soak: deps ## long fault and fuzz runs: make soak MINUTES=60
+soak: deps ## Run the long fault and fuzz tests: make soak MINUTES=60
 	$(SWIFT_BUILD)
 	MILLRACE_SOAK_MINUTES=$(MINUTES) $(SWIFT_TEST) --filter soak $(TELL_FAILURES)
 
-sim: ## one run of a whole cluster in virtual time: make sim SEED=7 LENGTH=60
+sim: ## Simulate a cluster in virtual time: make sim SEED=7 LENGTH=60
+	@.ci/deps build
 	swift build -c release --product millrace
 	.build/release/millrace simulate --seed $(SEED) --seconds $(LENGTH)
 
-demo: deps ## three nodes, two workers, a Python producer with real data, a streaming job; some are killed meanwhile
+demo: ## Run a streaming job on a local cluster while a node and a worker are killed
+	@.ci/deps demo
 	swift build -c release --product millrace
 	swift build -c release --product RoutesByWeek
 	@deploy/demo/run
 
-bench: deps ## the hot paths beside a minimal C server, in one run
+bench: deps ## Benchmark the broker against a minimal C server
 	swift build -c release --product millrace
 	@Benchmarks/run
 
-bench-stream: ## streaming jobs, a word count beside one in C: make bench-stream INPUT=file
+bench-stream: ## Benchmark streaming jobs against a word count in C: make bench-stream [INPUT=file]
+	@.ci/deps clients
 	for product in millrace WordCount EventWindows OperatorCosts; do swift build -c release --product $$product; done
 	@Benchmarks/stream $(if $(INPUT),--input $(INPUT))
 
-lint: ## swift format, in check mode
-	swift format lint --strict --recursive Package.swift Sources Examples Benchmarks Tests
+lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt
+	@.ci/deps lint
+	@.ci/lint
 
-docs: ## docs/reference/ from the executable's own tables
+docs: ## Regenerate the generated pages in docs/reference/
+	@.ci/deps build
 	swift build -c release --product millrace
 	.build/release/millrace docs --dir docs/reference
 
-package: ## .build/package/: a Debian package and a tar archive
+package: ## Build a Debian package and a tar archive in .build/package/
+	@.ci/deps build
 	swift build -c release --product millrace
 	@deploy/package
 
-clean: ## removes what was built; .venv (what deps installed) stays
+clean: ## Remove .build; keep the Python environments in .venv
 	rm -rf .build

@@ -1,5 +1,4 @@
-"""Shows the job's result while it grows, as anybody may read it who takes only what is committed; in the end each route of each
-week must have its flights, no more and no less."""
+"""Shows the job's committed output as it grows, then compares each weekly count with the input data."""
 import collections
 import csv
 import datetime
@@ -10,8 +9,6 @@ import time
 import zipfile
 
 from kafka import KafkaConsumer
-
-import kafka_python_mended  # noqa: F401
 
 bootstrap, ca = sys.argv[1:3]
 WEEK = 7 * 86_400_000
@@ -56,5 +53,5 @@ while sum(routes.values()) < len(rows) and time.monotonic() < end:
         shown = time.monotonic()
 show()
 wrong = sum(found[key] != expected[key] for key in found.keys() | expected.keys())
-print(f"{len(found):,} counts of {sum(found.values()):,} flights read: {wrong or 'none'} wrong, {twice or 'none'} twice")
+print(f"Verified {len(found):,} weekly counts of {sum(found.values()):,} flights: {wrong} wrong, {twice} duplicated")
 sys.exit(1 if wrong or twice else 0)
