@@ -268,15 +268,16 @@ struct JobTests {
                     .to(.topic("a", as: .json))
             }
         }
-        func problem(_ job: some StreamJob) -> String {
-            do {
-                _ = try JobTest(job)
-                return ""
-            } catch { return "\(error)" }
-        }
         #expect(problem(Nothing()).contains("job.topic"))
         #expect(problem(Twice()).contains(#"countByKey(name: "…")"#))
         #expect(problem(Odd()).contains("multiple"))
+    }
+
+    private func problem(_ job: some StreamJob) -> String {
+        do {
+            _ = try JobTest(job)
+            return ""
+        } catch { return "\(error)" }
     }
 
     @Test func thePlanShowsWhatIsKeptAndMoved() throws {
