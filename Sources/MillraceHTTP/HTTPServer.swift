@@ -20,13 +20,16 @@ package final class HTTPServer: Sendable {
     ///   - port: 0 takes a free one.
     ///   - bodyBytesMax: a larger body is answered with 413. Bodies are held before the handler
     ///     sees the request, those of all connections at once.
+    ///   - limit: at the limit, each new connection replaces the longest-idle one.
     package init(
         host: String, port: UInt16, tls: TLSContextHolder? = nil,
-        bodyBytesMax: Int = 4096, handler: @escaping Handler
+        bodyBytesMax: Int = 4096, limit: HTTPConnectionLimit = HTTPConnectionLimit(),
+        handler: @escaping Handler
     ) throws(NetError) {
-        let socket = try ListeningSocket(name: "HTTP", host: host, port: port)
+        // Connections in the backlog use no descriptors, and a full backlog would delay probes.
+        let socket = try ListeningSocket(name: "HTTP", host: host, port: port, backlog: 1024)
         self.port = socket.address.port
-        let core = try HTTPCore(socket, tls, bodyBytesMax, handler)
+        let core = try HTTPCore(socket, tls, bodyBytesMax, limit, handler)
         self.core = core
         thread = Mutex(try WorkerThread(name: "http") { core.run() })
     }
@@ -61,10 +64,11 @@ final class HTTPCore: @unchecked Sendable {
     private var http: OpaquePointer?
     private let tls: TLSContextHolder?
     private let handler: HTTPServer.Handler
+    private var connections: HTTPConnections?
 
     init(
         _ socket: ListeningSocket, _ tls: TLSContextHolder?, _ bodyBytesMax: Int,
-        _ handler: @escaping HTTPServer.Handler
+        _ limit: HTTPConnectionLimit, _ handler: @escaping HTTPServer.Handler
     ) throws(NetError) {
         guard Self.threadsReady, let base = event_base_new() else {
             throw .system("event_base_new", ENOMEM)
@@ -83,11 +87,11 @@ final class HTTPCore: @unchecked Sendable {
         evhttp_set_allowed_methods(http, UInt16(methods))
         // libevent closes what it listens on; the listening socket closes its own.
         let descriptor = fcntl(socket.descriptor, F_DUPFD_CLOEXEC, 0)
-        guard descriptor >= 0, let bound = evhttp_accept_socket_with_handle(http, descriptor) else {
-            throw .system("evhttp_accept_socket", errno)
-        }
-        evconnlistener_set_error_cb(
-            evhttp_bound_socket_get_listener(bound), { listener, _ in HTTPCore.pause(listener) })
+        guard descriptor >= 0, let bound = evhttp_accept_socket_with_handle(http, descriptor),
+            let listener = evhttp_bound_socket_get_listener(bound)
+        else { throw .system("evhttp_accept_socket", errno) }
+        evconnlistener_set_error_cb(listener, { listener, _ in HTTPCore.pause(listener) })
+        connections = HTTPConnections(limit: limit, listener: listener)
         let context = Unmanaged.passUnretained(self).toOpaque()
         evhttp_set_gencb(
             http,
@@ -95,12 +99,11 @@ final class HTTPCore: @unchecked Sendable {
                 guard let request, let context else { return }
                 Unmanaged<HTTPCore>.fromOpaque(context).takeUnretainedValue().answer(request)
             }, context)
-        guard tls != nil else { return }
         evhttp_set_bevcb(
             http,
             { base, context in
                 guard let base, let context else { return nil }
-                return Unmanaged<HTTPCore>.fromOpaque(context).takeUnretainedValue().sealed(base)
+                return Unmanaged<HTTPCore>.fromOpaque(context).takeUnretainedValue().stream(base)
             }, context)
     }
 
@@ -118,6 +121,7 @@ final class HTTPCore: @unchecked Sendable {
     private func close() {
         if let http { evhttp_free(http) }
         http = nil
+        connections?.releasePending()
     }
 
     /// Ends `run`, also one that has not begun. Any thread.
@@ -140,6 +144,13 @@ final class HTTPCore: @unchecked Sendable {
             UnsafeMutableRawPointer(listener), &delay)
     }
 
+    /// Creates the bufferevent for a connection that was just accepted.
+    private func stream(_ base: OpaquePointer) -> OpaquePointer? {
+        let stream = tls == nil ? bufferevent_socket_new(base, -1, 0) : sealed(base)
+        if let stream { connections?.accepted(stream) }
+        return stream
+    }
+
     private func sealed(_ base: OpaquePointer) -> OpaquePointer? {
         guard let tls, let ssl = SSL_new(tls.current.pointer) else { return nil }
         return bufferevent_openssl_socket_new(
@@ -149,6 +160,9 @@ final class HTTPCore: @unchecked Sendable {
     // MARK: requests
 
     private func answer(_ request: OpaquePointer) {
+        if let connection = evhttp_request_get_connection(request) {
+            connections?.markUsed(connection)
+        }
         let response = handler(self.request(request))
         let headers = evhttp_request_get_output_headers(request)
         evhttp_add_header(headers, "Content-Type", response.contentType)

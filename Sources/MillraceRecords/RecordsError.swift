@@ -29,3 +29,19 @@ package enum RecordsError: Error, Hashable, Sendable {
     /// Decompressed, the records are more than the bound: RECORD_TOO_LARGE. A bomb, most likely.
     case inflatesBeyond(limit: Int)
 }
+
+extension RecordsError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .corrupt(let text), .refused(let text), .invalid(let text, _): text
+        case .timestampsOutOfRange(let records):
+            records.first?.message ?? "record timestamps are out of range"
+        case .tooLarge(let bytes, let limit):
+            "the batch is \(bytes) bytes, above the limit of \(limit) (max.message.bytes)"
+        case .unknownCodec(let id): "unknown compression codec \(id)"
+        case .undecodable(let codec): "cannot decompress the batch: invalid \(codec.name) data"
+        case .inflatesBeyond(let limit):
+            "the decompressed batch exceeds the limit of \(limit) bytes"
+        }
+    }
+}

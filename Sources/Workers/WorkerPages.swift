@@ -8,21 +8,27 @@ final class WorkerPages: Sendable {
     private let registry: MetricsRegistry
     private let server: HTTPServer?
 
-    init(_ address: NodeSettings.Address?, _ registry: MetricsRegistry) throws(PoolError) {
+    init(
+        _ address: NodeSettings.Address?, _ registry: MetricsRegistry, log: Log
+    ) throws(PoolError) {
         self.registry = registry
         guard let address else {
             server = nil
             return
         }
+        let limit = HTTPConnectionLimit(log: log, metrics: registry)
         do throws(NetError) {
-            server = try HTTPServer(host: address.host, port: address.port) { request in
+            server = try HTTPServer(host: address.host, port: address.port, limit: limit) {
+                request in
                 switch request.path {
                 case "/metrics":
                     HTTPResponse(
                         contentType: "text/plain; version=0.0.4; charset=utf-8",
                         text: registry.prometheusText())
                 case "/livez": HTTPResponse(text: "alive\n")
-                default: HTTPResponse(status: 404, text: "there are /livez and /metrics\n")
+                default:
+                    HTTPResponse(
+                        status: 404, text: "not found; available paths: /livez, /metrics\n")
                 }
             }
         } catch { throw PoolError("millrace.http.listener: \(error)") }
@@ -39,18 +45,20 @@ final class WorkerPages: Sendable {
     private func set(_ job: String, _ state: JobHere) {
         let labels = [(name: "job", value: job)]
         registry.gauge(
-            "millrace_worker_job_processes", help: "Processes of a job that run here.", labels
+            "millrace_worker_job_processes", help: "Processes of the job running on this worker.",
+            labels
         ).set(state.running)
         registry.gauge(
             "millrace_worker_job_processes_wanted",
-            help: "Processes of a job that should run here.", labels
+            help: "Processes of the job assigned to this worker.", labels
         ).set(state.wanted)
         registry.gauge(
             "millrace_worker_job_restarts",
-            help: "How often a process of the job has ended by itself here, since it came.", labels
+            help: "Unexpected exits of the job's processes on this worker.", labels
         ).set(state.restarts)
         registry.gauge(
-            "millrace_worker_job_refused", help: "1: the worker does not run this job.", labels
+            "millrace_worker_job_refused", help: "1 if this worker rejected the job, otherwise 0.",
+            labels
         ).set(state.isRefused ? 1 : 0)
     }
 

@@ -50,7 +50,7 @@ package final class WorkerProcess: Sendable {
         }
         if let user { try JobFolder.checkWay(to: settings.directory, for: user) }
         let metrics = MetricsRegistry()
-        pages = try WorkerPages(settings.http, metrics)
+        pages = try WorkerPages(settings.http, metrics, log: log)
         lanes = LaneMetrics(client, metrics)
         (events, post) = AsyncStream.makeStream()
     }
@@ -61,14 +61,20 @@ package final class WorkerProcess: Sendable {
             guard let name = settings.user, JobUser(name: name)?.user != geteuid() else {
                 return nil
             }
-            throw PoolError("millrace.worker.user=\(name): only root can give jobs another user")
+            throw PoolError(
+                "millrace.worker.user=\(name) requires the worker to run as root: start it as "
+                    + "root, or remove the setting")
         }
         let names = settings.user.map { [$0] } ?? ["millrace-job", "nobody"]
         guard let user = names.compactMap(JobUser.init(name:)).first else {
-            throw PoolError("there is no user \(names.joined(separator: " or ")) for the jobs")
+            throw PoolError(
+                "job user \(names.joined(separator: " or ")) does not exist: create it, or set "
+                    + "millrace.worker.user")
         }
         guard user.user != 0 else {
-            throw PoolError("millrace.worker.user=\(user.name): jobs do not run as root")
+            throw PoolError(
+                "millrace.worker.user=\(user.name) is not allowed: jobs must run as a non-root "
+                    + "user")
         }
         return user
     }
@@ -96,7 +102,7 @@ package final class WorkerProcess: Sendable {
                 try await PoolTopics.make(admin)
                 return true
             } catch {
-                log.warn("waits for the cluster", about: "cluster", ["cause": "\(error)"])
+                log.warn("waiting for the cluster", about: "cluster", ["cause": "\(error)"])
                 // Nobody cancels the task; a stop is seen a second later at most.
                 try? await Task.sleep(for: .seconds(1))
             }
@@ -117,7 +123,7 @@ package final class WorkerProcess: Sendable {
             }
         }
         log.info(
-            "worker runs",
+            "worker started",
             [
                 "name": "\(identity)", "directory": "\(settings.directory)",
                 "jobs_run_as": "\(user?.name ?? "the worker's own user")",

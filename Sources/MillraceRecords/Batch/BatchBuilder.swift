@@ -154,7 +154,7 @@ package struct BatchBuilder: ~Copyable {
     }
 
     private mutating func begin(at timestamp: Timestamp, delta: Int32) {
-        precondition(count < Int32.max, "a batch counts its records in 32 bits")
+        precondition(count < Int32.max, "the record count of a batch must fit in 32 bits")
         if count == 0 { baseTimestamp = deleteHorizon ?? timestamp }
         maxTimestamp = max(maxTimestamp, timestamp)
         lastOffsetDelta = max(lastOffsetDelta, delta)

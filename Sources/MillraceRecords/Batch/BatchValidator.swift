@@ -49,11 +49,13 @@ package enum BatchValidator {
     package static func checkForm(
         _ bytes: UnsafeRawBufferPointer
     ) throws(RecordsError) -> RecordBatchHeader {
-        guard !bytes.isEmpty else { throw .refused("a record set holds one batch, this one none") }
+        guard !bytes.isEmpty else {
+            throw .refused("the record set is empty; it must contain exactly one batch")
+        }
         let header = try RecordBatchHeader(reading: bytes)
         let rest = UnsafeRawBufferPointer(rebasing: bytes[header.byteCount...])
         guard rest.isEmpty || !holdsBatch(rest) else {
-            throw .refused("a record set holds one batch, this one more")
+            throw .refused("the record set contains several batches; it must contain exactly one")
         }
         return header
     }
@@ -94,7 +96,7 @@ package enum BatchValidator {
         return try RecordPayload.withBytes(of: plain) {
             records throws(RecordsError) -> ValidatedBatch in
             let scan = try RecordScan(records, header: header, rules: rules, now: now)
-            if target != codec || !scan.isDense {
+            if target != codec || !scan.isDense || !PortableFraming.check(payload, codec: codec) {
                 return try reencode(
                     records, header, codec: target, scan: scan, rules, now: now, contexts)
             }
@@ -105,22 +107,24 @@ package enum BatchValidator {
     private static func checkHeader(_ header: RecordBatchHeader) throws(RecordsError) {
         guard header.baseOffset == .zero else {
             throw .invalid(
-                "a produced batch begins at offset 0, not \(header.baseOffset.rawValue)",
+                "a produced batch must have base offset 0, not \(header.baseOffset.rawValue)",
                 records: [])
         }
         guard header.recordCount > 0, header.lastOffsetDelta >= 0,
             Int64(header.lastOffsetDelta) + 1 == Int64(header.recordCount)
         else {
             throw .invalid(
-                "\(header.recordCount) records cannot end at delta \(header.lastOffsetDelta)",
+                "record count \(header.recordCount) does not match last offset delta "
+                    + "\(header.lastOffsetDelta)",
                 records: [])
         }
         guard !header.attributes.isControl else {
-            throw .invalid("clients do not write control batches", records: [])
+            throw .invalid("clients are not allowed to write control batches", records: [])
         }
         // An epoch of -1 is taken, as by Kafka.
         guard !header.hasProducerID || header.baseSequence >= 0 else {
-            throw .invalid("a batch with a producer id has a sequence", records: [])
+            throw .invalid(
+                "a batch with a producer id must have a non-negative base sequence", records: [])
         }
     }
 
@@ -183,7 +187,7 @@ package enum BatchValidator {
             // Our own builder's header reads well; an error here would be a bug of ours.
             try? RecordBatchHeader(reading: bytes)
         }
-        guard let encoded else { preconditionFailure("a batch that was built can be read") }
+        guard let encoded else { preconditionFailure("the re-encoded batch has an invalid header") }
         return ValidatedBatch(
             header: encoded, replacement: batch,
             maxTimestampOffsetDelta: rules.isLogAppendTime
@@ -240,7 +244,7 @@ struct RecordScan {
             index += 1
         }
         guard !iterator.hasTrailingBytes else {
-            throw .invalid("bytes follow the batch's last record", records: [])
+            throw .invalid("unexpected bytes after the last record of the batch", records: [])
         }
         try refused.throwIfAny()
     }

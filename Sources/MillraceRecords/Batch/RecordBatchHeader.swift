@@ -90,24 +90,26 @@ package struct RecordBatchHeader: Hashable, Sendable {
         prefix bytes: UnsafeRawBufferPointer, available: Int
     ) throws(RecordsError) {
         guard bytes.count >= 17 else {
-            throw .refused("the bytes end before a batch's size and magic")
+            throw .refused("truncated batch: the data ends before the length and magic fields")
         }
         let length = Self.load(bytes, 8, Int32.self)
         let magic = Self.load(bytes, 16, Int8.self)
         guard length >= 14 else {
-            throw .corrupt("a batch of \(length) bytes is less than any batch")
+            throw .corrupt("batch length \(length) is below the minimum batch size")
         }
         guard (0...2).contains(magic) else {
-            throw .corrupt("magic \(magic) is no version of a batch")
+            throw .corrupt("invalid batch magic \(magic); expected 2")
         }
         guard available - Self.overhead >= Int(length) else {
-            throw .refused("the bytes end before the batch does")
+            throw .refused("truncated batch: the data is shorter than the batch length")
         }
         guard magic == 2 else {
-            throw .refused("magic \(magic) is older than this protocol's versions")
+            throw .refused(
+                "message format (magic) \(magic) is not supported; use a client that writes "
+                    + "magic 2")
         }
         guard Int(length) >= Self.size - Self.overhead, bytes.count >= Self.size else {
-            throw .corrupt("a batch of \(length) bytes is less than its header")
+            throw .corrupt("batch length \(length) is smaller than the batch header")
         }
         baseOffset = Offset(Self.load(bytes, 0, Int64.self))
         batchLength = length
@@ -130,7 +132,7 @@ package struct RecordBatchHeader: Hashable, Sendable {
         let covered = UnsafeRawBufferPointer(rebasing: bytes[Self.checksumStart..<byteCount])
         let found = crc32c(covered)
         guard found == crc else {
-            throw .corrupt("the batch's CRC is \(crc), that of its bytes \(found)")
+            throw .corrupt("batch CRC mismatch: stored \(crc), computed \(found)")
         }
     }
 
@@ -138,7 +140,7 @@ package struct RecordBatchHeader: Hashable, Sendable {
     package static func stamp(
         _ bytes: UnsafeMutableRawBufferPointer, baseOffset: Offset, leaderEpoch: LeaderEpoch
     ) {
-        precondition(bytes.count >= size, "a batch has a header")
+        precondition(bytes.count >= size, "the buffer is smaller than a batch header")
         bytes.storeBytes(of: baseOffset.rawValue.bigEndian, toByteOffset: 0, as: Int64.self)
         bytes.storeBytes(of: leaderEpoch.rawValue.bigEndian, toByteOffset: 12, as: Int32.self)
     }

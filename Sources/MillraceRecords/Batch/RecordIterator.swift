@@ -29,7 +29,7 @@ package struct RecordView {
                         value: length < 0 ? nil : try reader.readBytes(Int(length))))
             }
         } catch {
-            throw .invalid("a record's headers are malformed", records: [])
+            throw .invalid("malformed record headers", records: [])
         }
         return headers
     }
@@ -73,7 +73,7 @@ package struct RecordIterator {
         do throws(CodecError) {
             return try read()
         } catch {
-            throw .invalid("a record's fields do not fit its bytes", records: [])
+            throw .invalid("malformed record: its fields do not match its length", records: [])
         }
     }
 

@@ -44,7 +44,7 @@ enum Gzip {
         let status = deflateInit2_(
             &stream, level, Z_DEFLATED, gzipWindow, 8, Z_DEFAULT_STRATEGY, ZLIB_VERSION,
             Int32(MemoryLayout<z_stream>.size))
-        precondition(status == Z_OK, "zlib takes its own levels: \(level)")
+        precondition(status == Z_OK, "zlib initialization failed at level \(level)")
         defer { deflateEnd(&stream) }
         let bytes = input.bindMemory(to: UInt8.self)
         stream.next_in = UnsafeMutablePointer(mutating: bytes.baseAddress)
@@ -54,7 +54,7 @@ enum Gzip {
             stream.next_out = space.bindMemory(to: UInt8.self).baseAddress
             stream.avail_out = UInt32(space.count)
             let status = deflate(&stream, Z_FINISH)
-            precondition(status == Z_STREAM_END, "the bound holds all output")
+            precondition(status == Z_STREAM_END, "gzip output exceeded its bound")
             return space.count - Int(stream.avail_out)
         }
     }

@@ -35,13 +35,15 @@ enum LZ4 {
         var preferences = LZ4F_preferences_t()
         preferences.frameInfo.blockMode = LZ4F_blockIndependent
         preferences.frameInfo.blockSizeID = LZ4F_max64KB
-        preferences.compressionLevel = level
+        // Kafka uses the fast compressor for its default level, 9. In liblz4, level 9 selects the
+        // high-compression mode, which takes several times the CPU, and level 0 the fast one.
+        preferences.compressionLevel = level == CompressionCodec.lz4.defaultLevel ? 0 : level
         output.writeUninitialized(
             atMost: LZ4F_compressFrameBound(input.count, &preferences)
         ) { space in
             let written = LZ4F_compressFrame(
                 space.baseAddress, space.count, input.baseAddress, input.count, &preferences)
-            precondition(LZ4F_isError(written) == 0, "the bound holds all output")
+            precondition(LZ4F_isError(written) == 0, "LZ4 output exceeded its bound")
             return written
         }
     }

@@ -7,11 +7,16 @@ enum Snappy {
     private static let xerialMagic: [UInt8] = [0x82, 0x53, 0x4E, 0x41, 0x50, 0x50, 0x59, 0x00]
     private static let blockBytes = 32 * 1024
 
+    /// Whether `input` starts with the magic number and two version fields of snappy-java.
+    static func hasXerialHeader(_ input: UnsafeRawBufferPointer) -> Bool {
+        input.count >= 16 && input.prefix(8).elementsEqual(xerialMagic)
+    }
+
     static func decompress(
         _ input: UnsafeRawBufferPointer, limit: Int
     ) throws(RecordsError) -> [UInt8] {
         var output = BoundedOutput(limit: limit)
-        guard input.count >= 16, input.prefix(8).elementsEqual(xerialMagic) else {
+        guard hasXerialHeader(input) else {
             try decompressBlock(input, limit: limit, into: &output)
             return output.bytes
         }
@@ -69,7 +74,7 @@ enum Snappy {
                 let status = snappy_compress(
                     block.bindMemory(to: CChar.self).baseAddress, block.count,
                     space.bindMemory(to: CChar.self).baseAddress, &written)
-                precondition(status == SNAPPY_OK, "the bound holds all output")
+                precondition(status == SNAPPY_OK, "snappy output exceeded its bound")
                 return written
             }
             output.overwriteInteger(Int32(output.count - lengthAt - 4), at: lengthAt)

@@ -35,7 +35,7 @@ enum Zstd {
         output.writeUninitialized(atMost: ZSTD_compressBound(input.count)) { space in
             let written = ZSTD_compressCCtx(
                 context, space.baseAddress, space.count, input.baseAddress, input.count, level)
-            precondition(ZSTD_isError(written) == 0, "the bound holds all output")
+            precondition(ZSTD_isError(written) == 0, "zstd output exceeded its bound")
             return written
         }
     }
