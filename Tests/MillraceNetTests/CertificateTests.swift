@@ -58,7 +58,7 @@ import Testing
         let fixture = try TLSFixture()
         #expect(
             message { () throws(NetError) in try fixture.authority.write(to: fixture.path) }
-                .contains("is there already"))
+                .contains("already exists"))
         let again = try CertificateAuthority(directory: fixture.path)
         #expect(again.certificate == fixture.authority.certificate)
         let issued = try again.issue(commonName: "n", names: ["n"], usage: .server, days: 1)
@@ -117,20 +117,21 @@ import Testing
             #expect(text.contains(word) && text.contains("CN=\(name)"), "\(text)")
         }
         #expect(
-            refusal { $0.key = .file("\(fixture.path)/client.key") }.contains("does not belong"))
+            refusal { $0.key = .file("\(fixture.path)/client.key") }.contains("does not match"))
         #expect(
             refusal { $0.certificateChain = .file("\(fixture.path)/none.crt") }
                 .contains("none.crt: No such file"))
         let rubbish = try fixture.directory.write(Array("hello".utf8), "rubbish")
         #expect(
-            refusal { $0.certificateChain = .file(rubbish) }.contains("holds no certificate"))
-        #expect(refusal { $0.key = .file(rubbish) }.contains("holds no private key"))
+            refusal { $0.certificateChain = .file(rubbish) }.contains("contains no PEM certificate")
+        )
+        #expect(refusal { $0.key = .file(rubbish) }.contains("contains no PEM private key"))
         let cut = try fixture.directory.write(
             Array(
                 "-----BEGIN CERTIFICATE-----\nMIIBszCC\n-----END CERTIFICATE-----\n".utf8), "cut")
-        #expect(refusal { $0.certificateChain = .file(cut) }.contains("cannot be read"))
-        #expect(refusal { $0.clientAuth = .required }.contains("needs a trust store"))
-        #expect(refusal { $0.certificateChain = nil }.contains("TLS needs a certificate"))
+        #expect(refusal { $0.certificateChain = .file(cut) }.contains("invalid certificate"))
+        #expect(refusal { $0.clientAuth = .required }.contains("requires a trust store"))
+        #expect(refusal { $0.certificateChain = nil }.contains("TLS requires a certificate"))
     }
 
     @Test func keysMayBeEncrypted() throws {
@@ -151,7 +152,7 @@ import Testing
         settings.keyPassword = "wrong"
         #expect(
             message { () throws(NetError) in _ = try fixture.holder2(settings) }
-                .contains("does not open"))
+                .contains("cannot decrypt"))
         settings.keyPassword = "secret"
         _ = try fixture.holder(settings)
     }
@@ -199,7 +200,7 @@ import Testing
         try issued.write(to: fixture.path)
         // The loop looks once a second; it says so in its log.
         var line = try server.lines.next()
-        while !line.contains("taken up from changed files") { line = try server.lines.next() }
+        while !line.contains("reloaded TLS certificates") { line = try server.lines.next() }
         #expect(holder.reloads == 1)
         #expect(holder.certificateExpiry ?? 0 > (before ?? 0) + 8 * 86400)
         let new = try TLSClient(port: server.port, fixture.clientSettings)

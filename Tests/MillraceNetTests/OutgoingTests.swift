@@ -56,7 +56,7 @@ import Testing
             Issue.record("not ended")
             return
         }
-        #expect(failure.reason == "it was not finished in time")
+        #expect(failure.reason == "the handshake timed out")
     }
 
     @Test func aCertificateWithAnotherNameIsRefused() throws {

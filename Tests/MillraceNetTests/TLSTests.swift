@@ -130,7 +130,7 @@ import Testing
             Issue.record("not a failed handshake")
             return
         }
-        #expect(failure.reason == "it was not finished in time")
+        #expect(failure.reason == "the handshake timed out")
     }
 
     @Test func sessionsAreResumedByTickets() throws {

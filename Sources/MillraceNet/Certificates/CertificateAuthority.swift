@@ -62,13 +62,13 @@ package final class CertificateAuthority {
     package init(directory: String) throws(NetError) {
         let path = "\(directory)/\(Self.certificateFile)"
         let keyPath = "\(directory)/\(Self.keyFile)"
-        let pem = try PEM.read(.file(path), "the authority's certificate")
+        let pem = try PEM.read(.file(path), "the CA certificate")
         let found = try PEM.certificates(pem, path)
         for extra in found.dropFirst() { X509_free(extra) }
-        guard let own = found.first else { throw .tls("\(path) holds no certificate") }
+        guard let own = found.first else { throw .tls("\(path) contains no PEM certificate") }
         let key: OpaquePointer
         do {
-            let text = try PEM.read(.file(keyPath), "the authority's key")
+            let text = try PEM.read(.file(keyPath), "the CA key")
             key = try PEM.key(text, password: nil, keyPath)
         } catch {
             X509_free(own)
@@ -78,7 +78,7 @@ package final class CertificateAuthority {
         certificate = Self.pem(certificate: own)
         guard X509_check_private_key(own, key) == 1 else {
             ERR_clear_error()
-            throw .tls("\(keyPath) does not belong to \(path)")
+            throw .tls("the private key in \(keyPath) does not match the certificate in \(path)")
         }
     }
 
@@ -91,7 +91,8 @@ package final class CertificateAuthority {
     package func write(to directory: String) throws(NetError) {
         for name in [Self.certificateFile, Self.keyFile]
         where access("\(directory)/\(name)", F_OK) == 0 {
-            throw .tls("\(directory)/\(name) is there already")
+            throw .tls(
+                "\(directory)/\(name) already exists: use another directory to create a new CA")
         }
         try PEMFile.write(Self.pem(key: key), to: "\(directory)/\(Self.keyFile)", mode: 0o600)
         try PEMFile.write(certificate, to: "\(directory)/\(Self.certificateFile)", mode: 0o644)
@@ -150,7 +151,8 @@ package final class CertificateAuthority {
                 continue
             }
             guard isHost(name) else {
-                throw .tls("\"\(name)\" is neither a host name nor an address")
+                throw .tls(
+                    "\"\(SecretText.redacted(name))\" is not a valid host name or IP address")
             }
             list.append("DNS:\(name)")
         }
@@ -177,7 +179,7 @@ package final class CertificateAuthority {
 
     private static func newKey() throws(NetError) -> OpaquePointer {
         guard let key = millrace_new_p256_key() else {
-            throw .tls("no key can be made: \(TLSErrors.take())")
+            throw .tls("cannot generate a private key: \(TLSErrors.take())")
         }
         return key
     }
@@ -186,7 +188,9 @@ package final class CertificateAuthority {
         subject: String, key: OpaquePointer, issuer: OpaquePointer?, signer: OpaquePointer,
         notBefore: Int64, notAfter: Int64, extensions: [(Int32, String)]
     ) throws(NetError) -> OpaquePointer {
-        guard let certificate = X509_new() else { throw .tls("no memory for a certificate") }
+        guard let certificate = X509_new() else {
+            throw .tls("cannot create a certificate: out of memory")
+        }
         ERR_clear_error()
         var serial = [UInt8](repeating: 0, count: 16)
         var isDone =
@@ -216,12 +220,14 @@ package final class CertificateAuthority {
         }
         guard isDone, X509_sign(certificate, signer, EVP_sha256()) > 0 else {
             X509_free(certificate)
-            throw .tls("a certificate for \(subject) cannot be made: \(TLSErrors.take())")
+            throw .tls(
+                "cannot create a certificate for \(SecretText.redacted(subject)): "
+                    + "\(TLSErrors.take())")
         }
         return certificate
     }
 
-    private static func pem(certificate: OpaquePointer) -> [UInt8] {
+    static func pem(certificate: OpaquePointer) -> [UInt8] {
         guard let bio = BIO_new(BIO_s_mem()) else { return [] }
         defer { BIO_free(bio) }
         PEM_write_bio_X509(bio, certificate)
@@ -252,7 +258,8 @@ enum PEMFile {
         unlink(temporary)
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard descriptor >= 0 else {
-            throw .tls("cannot write \(path): \(NetError.text(of: errno))")
+            let code = errno
+            throw .tls("cannot write \(PEMSource.printable(path)): \(NetError.text(of: code))")
         }
         var code: Int32 = fchmod(descriptor, mode) == 0 ? 0 : errno
         var done = 0

@@ -19,7 +19,7 @@ package struct CertificateDescription: Sendable, Equatable {
 
     /// Reads the certificates of a PEM text, in their order.
     package static func read(pem: [UInt8]) throws(NetError) -> [CertificateDescription] {
-        let found = try PEM.certificates(PEM.normalized(pem), "the text")
+        let found = try PEM.certificates(PEM.normalized(pem), "the PEM text")
         defer { for certificate in found { X509_free(certificate) } }
         return found.map { CertificateDescription($0) }
     }

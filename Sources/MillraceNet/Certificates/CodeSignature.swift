@@ -20,20 +20,24 @@ package struct CodeSignature: Sendable, Equatable {
         let pem = try PEM.read(.file(certificate), "the certificate file")
         let chain = try PEM.certificates(pem, certificate)
         defer { for certificate in chain { X509_free(certificate) } }
-        guard let leaf = chain.first else { throw .tls("\(certificate) holds no certificate") }
+        guard let leaf = chain.first else {
+            throw .tls("\(certificate) contains no PEM certificate")
+        }
         try Self.checkUsage(leaf)
         let secret = try PEM.key(try PEM.read(.file(key), "the key file"), password: nil, key)
         defer { EVP_PKEY_free(secret) }
         guard X509_check_private_key(leaf, secret) == 1 else {
             ERR_clear_error()
-            throw .tls("the private key in \(key) does not belong to \(certificate)")
+            throw .tls("the private key in \(key) does not match the certificate in \(certificate)")
         }
         var made = [UInt8](repeating: 0, count: 1024)
         var count = made.count
         guard millrace_sign(secret, text, text.count, &made, &count) == 1 else {
-            throw .tls("the key in \(key) does not sign: \(TLSErrors.take())")
+            throw .tls("cannot sign with the key in \(key): \(TLSErrors.take())")
         }
-        (certificates, signature) = (pem, Array(made[..<count]))
+        // Signatures are published, and the certificate file may also contain the private key.
+        certificates = chain.flatMap { CertificateAuthority.pem(certificate: $0) }
+        signature = Array(made[..<count])
     }
 
     /// Checks that the text was signed, and by whom.
@@ -45,7 +49,7 @@ package struct CodeSignature: Sendable, Equatable {
     ) throws(NetError) -> CertificateDescription {
         let chain = try PEM.certificates(PEM.normalized(certificates), "the signature")
         defer { for certificate in chain { X509_free(certificate) } }
-        guard let leaf = chain.first else { throw .tls("the signature has no certificate") }
+        guard let leaf = chain.first else { throw .tls("the signature includes no certificate") }
         let what = PEM.describe(authority)
         let trusted = try PEM.certificates(try PEM.read(authority, "the trust store"), what)
         defer { for certificate in trusted { X509_free(certificate) } }
@@ -61,7 +65,7 @@ package struct CodeSignature: Sendable, Equatable {
         guard let key, millrace_is_signed(key, text, text.count, signature, signature.count) == 1
         else {
             ERR_clear_error()
-            throw .tls("the signature of \(signer.subject) is for something else")
+            throw .tls("the signature of \(signer.subject) does not match the signed content")
         }
         return signer
     }
@@ -77,7 +81,8 @@ package struct CodeSignature: Sendable, Equatable {
     private static func checkUsage(_ certificate: OpaquePointer) throws(NetError) {
         guard millrace_x509_signs_code(certificate) == 1 else {
             throw .tls(
-                "\(CertificateDescription(certificate).subject) is not certified for signing code")
+                "the certificate \(CertificateDescription(certificate).subject) is not valid for "
+                    + "code signing: issue one with millrace cert client NAME --submits")
         }
     }
 }

@@ -42,7 +42,7 @@ extension Connection {
             guard now >= openDeadline, let session else { return }
             close(
                 because: .handshakeFailed(
-                    session.failure(peer: peer, reason: "it was not finished in time")))
+                    session.failure(peer: peer, reason: "the handshake timed out")))
         case .open:
             if isStalled(at: now) { return close(because: .memoryExhausted) }
             guard let idleMax = profile.settings.idleMax, now - lastActive >= idleMax else {

@@ -123,7 +123,7 @@ extension Connection {
                 left -= written
             case .wouldBlock:
                 // The buffer for ciphertext holds all that a full scratch buffer makes.
-                return close(because: .tlsError("no room for ciphertext"))
+                return close(because: .tlsError("cannot allocate a buffer for encrypted data"))
             case .closed: return close(because: .peerClosed)
             case .failed(let reason): return close(because: .tlsError(reason))
             }
@@ -175,7 +175,9 @@ extension Connection {
             }
             sealed.append(contentsOf: made)
             if sealed.count - sealedHead > Self.sealedBytesMax {
-                close(because: .tlsError("the peer asks and does not read"))
+                close(
+                    because: .tlsError(
+                        "the peer keeps sending TLS messages without reading the responses"))
             }
             return sendBacklog()
         }

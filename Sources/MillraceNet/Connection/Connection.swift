@@ -230,7 +230,7 @@ struct Stash {
     var hasFrame: Bool { declaredSize.map { count >= 4 + Int($0) } ?? false }
 
     mutating func put(_ buffer: UnsafeMutableRawBufferPointer, start: Int, end: Int) {
-        precondition(self.buffer == nil, "a stash has one buffer")
+        precondition(self.buffer == nil, "the stash already has a buffer")
         self.buffer = buffer
         self.start = start
         self.end = end

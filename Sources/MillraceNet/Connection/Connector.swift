@@ -71,7 +71,7 @@ final class Connector {
         }
         guard waiting.count < Self.lookupsMax else {
             return connection.close(
-                because: .connectFailed(.unresolved(host, "too many names are being looked up")))
+                because: .connectFailed(.unresolved(host, "too many DNS lookups are in progress")))
         }
         do {
             try WorkerThread.detached(name: "resolver") {
@@ -126,7 +126,8 @@ final class Connector {
             dropSocket(connection)
         }
         connection.close(
-            because: .connectFailed(attempt.lastError ?? .unresolved(attempt.host, "no address")))
+            because: .connectFailed(
+                attempt.lastError ?? .unresolved(attempt.host, "no address found")))
     }
 
     private func dropSocket(_ connection: Connection) {
@@ -155,7 +156,8 @@ final class Connector {
         let context = holder.current
         connection.session = TLSSession(context, io: loop.io, serverName: attempt.host)
         guard connection.session != nil else {
-            return connection.close(because: .tlsError("\(attempt.host) cannot be a server's name"))
+            return connection.close(
+                because: .tlsError("\(attempt.host) is not a valid TLS server name"))
         }
         connection.state = .handshaking
         connection.isReadable = false

@@ -57,7 +57,7 @@ struct OutputQueue {
 
     /// Drops what has been sent.
     mutating func advance(_ count: Int) {
-        precondition(count <= byteCount, "more was sent than was there")
+        precondition(count <= byteCount, "sent more bytes than were queued")
         byteCount -= count
         var left = count
         while left > 0 {

@@ -130,7 +130,8 @@ final class AcceptorList {
         if let holder = settings.tls {
             connection.session = TLSSession(holder.current, io: loop.io, serverName: nil)
             guard connection.session != nil else {
-                return connection.close(because: .tlsError("no memory for a session"))
+                return connection.close(
+                    because: .tlsError("cannot create a TLS session: out of memory"))
             }
         }
         loop.watch(connection)
@@ -148,7 +149,8 @@ final class AcceptorList {
             case .perIP(let limit): ("max.connections.per.ip", limit)
             }
         loop.log.warn(
-            "connection refused: \(key) is reached", code: "net.limit",
+            "connection refused: \(key) reached; close unused connections or raise the limit",
+            code: "net.limit",
             [
                 "peer": .text("\(arrival.peer)"), "listener": .text(acceptor.socket.name),
                 "limit": .integer(Int64(limit)),
@@ -169,7 +171,8 @@ final class AcceptorList {
         if !isShort {
             isShort = true
             loop.log.error(
-                "cannot accept connections: \(NetError.text(of: code)); trying again every second",
+                "cannot accept connections: \(NetError.text(of: code)); retrying every second; "
+                    + "check the open-file limit (ulimit -n, LimitNOFILE) and free memory",
                 code: "net.descriptors")
         }
         for acceptor in acceptors.compactMap({ $0 }) where acceptor.isWatched {

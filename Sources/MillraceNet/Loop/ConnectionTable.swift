@@ -20,7 +20,9 @@ final class ConnectionTable {
     }
 
     func put(_ connection: Connection) {
-        precondition(slots[Int(connection.id.slot)].connection == nil, "a slot has one connection")
+        precondition(
+            slots[Int(connection.id.slot)].connection == nil,
+            "the connection slot is already in use")
         slots[Int(connection.id.slot)].connection = connection
         count += 1
     }

@@ -310,7 +310,7 @@ extension EventLoop {
 
     /// Closes at the end of this turn.
     func finish(_ connection: Connection) {
-        precondition(connection.state != .closed, "a connection closes once")
+        precondition(connection.state != .closed, "the connection is already closed")
         connection.state = .closed
         finished.append(connection)
     }
@@ -348,7 +348,9 @@ extension EventLoop {
                 ["listener": listener])
         case .frameSize(let size):
             log.warn(
-                "a frame of a size that is not allowed: connection closed", code: "net.frame",
+                "invalid request size: connection closed; check that the client uses this "
+                    + "listener's security protocol and stays within socket.request.max.bytes",
+                code: "net.frame",
                 about: subject,
                 [
                     "peer": .text("\(connection.peer)"), "listener": listener,
@@ -367,7 +369,7 @@ extension EventLoop {
         case .reloaded:
             let certificate = holder.current.certificate
             log.info(
-                "TLS certificates taken up from changed files",
+                "reloaded TLS certificates from changed files",
                 [
                     "listener": .text(name), "subject": .text(certificate?.subject ?? ""),
                     "valid_until": .text(
@@ -375,7 +377,8 @@ extension EventLoop {
                 ])
         case .failed(let error):
             log.error(
-                "changed TLS files are not taken up, the earlier ones stay: \(error)",
+                "cannot reload the changed TLS files; still using the previous certificates: "
+                    + "\(error)",
                 code: "net.certificate", ["listener": .text(name)])
         }
     }

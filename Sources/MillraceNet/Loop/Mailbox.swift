@@ -43,7 +43,7 @@ package final class Mailbox<Message: Sendable>: Sendable {
     /// Swaps what has arrived into `messages`, which must be empty; its storage becomes the
     /// queue's. The loop's thread.
     package func take(into messages: inout [Message]) {
-        precondition(messages.isEmpty, "messages would be lost")
+        precondition(messages.isEmpty, "the destination array must be empty")
         guard filled.exchange(false, ordering: .sequentiallyConsistent) else { return }
         // `messages` is not captured by the lock's closure as inout of another region: swap by
         // hand.

@@ -24,8 +24,8 @@ extension NetError: CustomStringConvertible {
         case .addressInUse(let address): "\(address) is in use by another process"
         case .cannotBind(let address, let code):
             "cannot listen on \(address): \(Self.text(of: code))"
-        case .invalidAddress(let text): "\(text) is not an address"
-        case .unresolved(let host, let why): "\(host) does not resolve: \(why)"
+        case .invalidAddress(let text): "\(text) is not a valid address"
+        case .unresolved(let host, let why): "cannot resolve \(host): \(why)"
         case .tls(let text): text
         }
     }

@@ -29,7 +29,7 @@ package enum Resolver {
             let found = SocketAddress(storage)
             if !addresses.contains(found) { addresses.append(found) }
         }
-        guard !addresses.isEmpty else { throw .unresolved(host, "no address") }
+        guard !addresses.isEmpty else { throw .unresolved(host, "no address found") }
         return addresses
     }
 }

@@ -7,16 +7,19 @@ extension HandshakeFailure {
 
     /// - Parameter error: why the peer's certificate was refused here, in OpenSSL's words.
     private static func remedy(forCertificate error: String) -> String {
-        if error.contains("expired") { return "renew it, or set the clock that is wrong" }
-        if error.contains("not yet valid") { return "set the clock that is wrong" }
+        if error.contains("expired") {
+            return "renew the peer's certificate, or correct the system clock"
+        }
+        if error.contains("not yet valid") { return "check the system clocks of both hosts" }
         if error.contains("mismatch") {
-            return "issue one that names the host, or advertise a name that it has"
+            return "issue a certificate that includes the host name, or advertise a name that the "
+                + "certificate includes"
         }
         if error.contains("purpose") {
-            return "this listener takes only nodes (extended key usage serverAuth): send clients "
-                + "to a listener of theirs"
+            return "this listener accepts only node certificates (extended key usage serverAuth): "
+                + "connect clients to a client listener"
         }
-        return "issue one by an authority that is trusted here (ssl.truststore.…, "
+        return "use a certificate issued by a CA that this side trusts (ssl.truststore.*, "
             + "millrace.ssl.ca.file)"
     }
 
@@ -25,20 +28,30 @@ extension HandshakeFailure {
     private static let remedies: [(words: String, remedy: String)] = [
         (
             "did not return a certificate",
-            "this listener takes only who shows one of an authority that is trusted here: give it "
-                + "one, or send it to a listener for clients"
+            "this listener requires a client certificate from a trusted CA: configure one on the "
+                + "peer, or connect it to a client listener"
         ),
-        ("certificate required", "the other side wants a certificate: set millrace.ssl.…"),
+        (
+            "certificate required",
+            "the peer requires a client certificate: set millrace.ssl.certificate.file and "
+                + "millrace.ssl.key.file"
+        ),
         (
             "alert unknown ca",
-            "the other side does not trust the authority of our certificate: give both one of the "
-                + "same"
+            "the peer does not trust the CA that issued the local certificate: use certificates "
+                + "from the same CA on both sides"
         ),
-        ("certificate expired", "the other side finds our certificate expired: renew it"),
-        ("alert bad certificate", "the other side refuses our certificate: its log may say why"),
-        ("alert certificate unknown", "the other side refuses our certificate"),
-        ("wrong version number", "the other side speaks no TLS: set it to SSL"),
-        ("http request", "a browser or a probe speaks plain HTTP here"),
+        ("certificate expired", "the peer rejected the local certificate as expired: renew it"),
+        ("alert bad certificate", "the peer rejected the local certificate: check the peer's log"),
+        (
+            "alert certificate unknown",
+            "the peer rejected the local certificate: check the peer's trust store"
+        ),
+        ("wrong version number", "the peer is not using TLS: set its security protocol to SSL"),
+        (
+            "http request",
+            "a browser or probe sent plain HTTP to this TLS port: use the HTTP port instead"
+        ),
     ]
 
     /// The same for TLS that ended after the handshake, as it does under TLS 1.3 where the other

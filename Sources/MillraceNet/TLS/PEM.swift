@@ -13,6 +13,7 @@ enum PEM {
         case .file(let path):
             do { return normalized(try readFile(path)) } catch {
                 guard case .system(_, let code) = error else { throw error }
+                guard PEMSource.printable(path) == path else { throw notAPath(what) }
                 throw .tls("cannot read \(what) \(path): \(NetError.text(of: code))")
             }
         }
@@ -21,9 +22,16 @@ enum PEM {
     /// The name by which an error calls a source.
     static func describe(_ source: PEMSource) -> String {
         switch source {
-        case .inline: "given in the settings"
-        case .file(let path): path
+        case .inline: "(inline PEM)"
+        case .file(let path): PEMSource.printable(path)
         }
+    }
+
+    private static func notAPath(_ what: String) -> NetError {
+        .tls(
+            "cannot read \(what): its path looks like PEM or base64 text and is not shown; give "
+                + "the path of a file (a node also takes PEM text in ssl.keystore.key, "
+                + "ssl.keystore.certificate.chain and ssl.truststore.certificates)")
     }
 
     static func readFile(_ path: String) throws(NetError) -> [UInt8] {
@@ -39,7 +47,7 @@ enum PEM {
             if count == 0 { return bytes }
             bytes.append(contentsOf: piece[..<count])
         }
-        throw .tls("\(path) is larger than \(bytesMax) bytes")
+        throw .tls("\(path) is too large for a PEM file: the limit is \(bytesMax) bytes")
     }
 
     /// Breaks the base64 of each block at 64 columns. Blocks with headers stay as they are.
@@ -105,7 +113,7 @@ enum PEM {
         }
         if let failure {
             for certificate in found { X509_free(certificate) }
-            throw .tls("\(what) holds a certificate that cannot be read: \(failure)")
+            throw .tls("\(what) contains an invalid certificate: \(failure)")
         }
         return found
     }
@@ -116,7 +124,7 @@ enum PEM {
     ) throws(NetError) -> OpaquePointer {
         // OpenSSL's decoders would only say "unsupported".
         guard find(Array("PRIVATE KEY-----".utf8), in: pem, from: 0) != nil else {
-            throw .tls("\(what) holds no private key")
+            throw .tls("\(what) contains no PEM private key")
         }
         ERR_clear_error()
         let key = pem.withUnsafeBytes { bytes in
@@ -131,8 +139,9 @@ enum PEM {
             throw .tls("the private key in \(what) is encrypted: set ssl.key.password")
         }
         if encrypted {
-            throw .tls("ssl.key.password does not open the private key in \(what) (\(reason))")
+            throw .tls(
+                "cannot decrypt the private key in \(what) (\(reason)): check ssl.key.password")
         }
-        throw .tls("the private key in \(what) cannot be read: \(reason)")
+        throw .tls("cannot parse the private key in \(what): \(reason)")
     }
 }

@@ -18,9 +18,10 @@ package final class TLSContext: @unchecked Sendable {
 
     /// Reads certificates and keys and checks that they fit, are valid now, and can be used.
     package init(_ settings: TLSSettings, role: Role) throws(NetError) {
+        try settings.checkPathsAreNotThePassword()
         let method = role == .server ? TLS_server_method() : TLS_client_method()
         guard let pointer = SSL_CTX_new(method) else {
-            throw .tls("libssl makes no context: \(TLSErrors.take())")
+            throw .tls("cannot create a TLS context: \(TLSErrors.take())")
         }
         do {
             millrace_tls_context_defaults(pointer)
@@ -50,7 +51,9 @@ package final class TLSContext: @unchecked Sendable {
             if !suites.tls12 { versions.remove(.tls12) }
         }
         guard !versions.isEmpty else {
-            throw .tls("ssl.enabled.protocols and ssl.cipher.suites leave no protocol")
+            throw .tls(
+                "no TLS version is usable: ssl.cipher.suites must include a suite for a version "
+                    + "in ssl.enabled.protocols")
         }
         let lowest = versions.contains(.tls12) ? TLS1_2_VERSION : TLS1_3_VERSION
         let highest = versions.contains(.tls13) ? TLS1_3_VERSION : TLS1_2_VERSION
@@ -75,11 +78,13 @@ package final class TLSContext: @unchecked Sendable {
         }
         if !new.isEmpty, SSL_CTX_set_ciphersuites(pointer, new.joined(separator: ":")) != 1 {
             throw .tls(
-                "ssl.cipher.suites: none of \(new.joined(separator: ", ")) is known to OpenSSL")
+                "ssl.cipher.suites: OpenSSL supports none of "
+                    + "\(SecretText.redacted(new.joined(separator: ", ")))")
         }
         if !old.isEmpty, SSL_CTX_set_cipher_list(pointer, old.joined(separator: ":")) != 1 {
             throw .tls(
-                "ssl.cipher.suites: none of \(old.joined(separator: ", ")) is known to OpenSSL")
+                "ssl.cipher.suites: OpenSSL supports none of "
+                    + "\(SecretText.redacted(old.joined(separator: ", ")))")
         }
         return (!old.isEmpty, !new.isEmpty)
     }
@@ -91,17 +96,20 @@ package final class TLSContext: @unchecked Sendable {
     ) throws(NetError) -> CertificateDescription? {
         guard let chainSource = settings.certificateChain else {
             guard role == .client, settings.key == nil else {
-                throw .tls("TLS needs a certificate: set ssl.keystore.location and its type PEM")
+                throw .tls(
+                    "TLS requires a certificate: set ssl.keystore.location and "
+                        + "ssl.keystore.type=PEM")
             }
             return nil
         }
         guard let keySource = settings.key else {
-            throw .tls("TLS needs the private key of its certificate")
+            throw .tls(
+                "a TLS certificate is configured without its private key: configure the key too")
         }
         let what = "the certificate file \(PEM.describe(chainSource))"
         let chain = try PEM.certificates(try PEM.read(chainSource, "the certificate file"), what)
         defer { for certificate in chain { X509_free(certificate) } }
-        guard let leaf = chain.first else { throw .tls("\(what) holds no certificate") }
+        guard let leaf = chain.first else { throw .tls("\(what) contains no PEM certificate") }
         let key = try PEM.key(
             try PEM.read(keySource, "the key file"), password: settings.keyPassword,
             PEM.describe(keySource))
@@ -110,22 +118,23 @@ package final class TLSContext: @unchecked Sendable {
         guard X509_check_private_key(leaf, key) == 1 else {
             ERR_clear_error()
             throw .tls(
-                "the private key in \(PEM.describe(keySource)) does not belong to the certificate "
-                    + "\(description.subject) in \(PEM.describe(chainSource))")
+                "the private key in \(PEM.describe(keySource)) does not match the certificate "
+                    + "\(description.subject) in \(PEM.describe(chainSource)): check the key, "
+                    + "and that the leaf certificate comes first in the chain")
         }
         try checkValidity(description, PEM.describe(chainSource))
         if let name = description.namesNotCovered(of: settings.ownNames).first {
             throw .tls(
                 "the certificate \(description.subject) in \(PEM.describe(chainSource)) does not "
-                    + "name \(name), where other nodes look for this one: issue one that does, or "
-                    + "change advertised.listeners")
+                    + "include \(name), which other nodes use to reach this node: issue a "
+                    + "certificate that includes it, or change advertised.listeners")
         }
         guard SSL_CTX_use_certificate(pointer, leaf) == 1,
             SSL_CTX_use_PrivateKey(pointer, key) == 1
-        else { throw .tls("\(what) cannot be used: \(TLSErrors.take())") }
+        else { throw .tls("cannot use \(what): \(TLSErrors.take())") }
         for certificate in chain.dropFirst() {
             guard millrace_tls_add_chain_certificate(pointer, certificate) == 1 else {
-                throw .tls("the chain in \(what) cannot be used: \(TLSErrors.take())")
+                throw .tls("cannot use the chain in \(what): \(TLSErrors.take())")
             }
         }
         return description
@@ -137,12 +146,15 @@ package final class TLSContext: @unchecked Sendable {
         let now = Int64(time(nil))
         if certificate.notAfter < now {
             let expired = UTCText.of(seconds: certificate.notAfter)
-            throw .tls("the certificate \(certificate.subject) in \(what) expired at \(expired)")
+            throw .tls(
+                "the certificate \(certificate.subject) in \(what) expired at \(expired): renew "
+                    + "it")
         }
         if certificate.notBefore > now {
             let begins = UTCText.of(seconds: certificate.notBefore)
             throw .tls(
-                "the certificate \(certificate.subject) in \(what) is not valid before \(begins)")
+                "the certificate \(certificate.subject) in \(what) is not valid before "
+                    + "\(begins): check the system clock")
         }
     }
 
@@ -170,7 +182,9 @@ package final class TLSContext: @unchecked Sendable {
         _ = SSL_CTX_set_session_id_context(pointer, &sessionContext, 8)
         guard let source = settings.trusted else {
             guard role == .client || mode == SSL_VERIFY_NONE else {
-                throw .tls("ssl.client.auth=\(settings.clientAuth.rawValue) needs a trust store")
+                throw .tls(
+                    "ssl.client.auth=\(settings.clientAuth.rawValue) requires a trust store: set "
+                        + "millrace.ssl.ca.file or ssl.truststore.location")
             }
             if role == .client { SSL_CTX_set_default_verify_paths(pointer) }
             return
@@ -178,13 +192,13 @@ package final class TLSContext: @unchecked Sendable {
         let what = "the trust store \(PEM.describe(source))"
         let trusted = try PEM.certificates(try PEM.read(source, "the trust store"), what)
         defer { for certificate in trusted { X509_free(certificate) } }
-        guard !trusted.isEmpty else { throw .tls("\(what) holds no certificate") }
+        guard !trusted.isEmpty else { throw .tls("\(what) contains no PEM certificate") }
         let store = SSL_CTX_get_cert_store(pointer)
         // As in Java, each certificate of the store is trusted, not only roots.
         X509_STORE_set_flags(store, UInt(X509_V_FLAG_PARTIAL_CHAIN))
         for certificate in trusted {
             guard X509_STORE_add_cert(store, certificate) == 1 else {
-                throw .tls("\(what) cannot be used: \(TLSErrors.take())")
+                throw .tls("cannot use \(what): \(TLSErrors.take())")
             }
             if role == .server, mode != SSL_VERIFY_NONE {
                 SSL_CTX_add_client_CA(pointer, certificate)

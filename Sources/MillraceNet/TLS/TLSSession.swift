@@ -147,7 +147,7 @@ enum TLSErrors {
     static func take() -> String {
         let code = ERR_peek_error()
         defer { ERR_clear_error() }
-        guard code != 0 else { return "the connection broke off" }
+        guard code != 0 else { return "the connection closed unexpectedly" }
         guard let text = ERR_reason_error_string(code) else { return "error \(code)" }
         return String(cString: text)
     }

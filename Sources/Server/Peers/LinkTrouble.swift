@@ -26,26 +26,26 @@ struct LinkTrouble {
         switch reason {
         case .stopped, .idle, .memoryExhausted, .sourceFailed, .sourceTruncated: return nil
         case .handshakeFailed(let failure):
-            return (failure.description, failure.remedy ?? "its log may say more")
+            return (failure.description, failure.remedy ?? "check that node's log")
         case .tlsError(let text):
-            return (text, HandshakeFailure.remedy(for: text) ?? "its log may say more")
+            return (text, HandshakeFailure.remedy(for: text) ?? "check that node's log")
         case .frameSize(let size):
             return (
-                "an answer that would be of \(size) bytes",
-                "does a node of this cluster listen there?"
+                "invalid response size of \(size) bytes",
+                "check that the address belongs to a node of this cluster"
             )
         case .connectFailed, .peerClosed, .socketError, .timedOut, .closedByUs:
             guard now - since >= Self.patience else { return nil }
         }
         switch reason {
         case .connectFailed(.unresolved(let host, let why)):
-            return ("\(host) does not resolve: \(why)", "mend the name, or how names are found")
+            return ("cannot resolve \(host): \(why)", "check the host name and DNS")
         case .connectFailed(let error):
-            return (error.description, "start that node, or open the way to it")
+            return (error.description, "start that node, or check the network and firewall")
         case .peerClosed, .socketError:
-            return ("it closes the connection", "its log says why")
-        case .closedByUs(let text): return (text, "look at that node, and at the network")
-        default: return ("it does not answer", "look at that node, and at the network")
+            return ("the node closed the connection", "check that node's log")
+        case .closedByUs(let text): return (text, "check that node and the network")
+        default: return ("the node does not respond", "check that node and the network")
         }
     }
 }

@@ -70,7 +70,7 @@ final class PeerLink: ConnectionHandler {
     func closeIfLate(at now: Instant) {
         guard let first = calls.first else { return }
         let heard = id.flatMap { loop.connection($0)?.lastReceived } ?? first.asked
-        if max(first.asked, heard) + first.patience <= now { close("no answer in time") }
+        if max(first.asked, heard) + first.patience <= now { close("request timed out") }
     }
 
     func close(_ reason: String) {
@@ -87,7 +87,7 @@ final class PeerLink: ConnectionHandler {
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
         guard frame.count >= 4, let call = calls.first,
             Int32(bigEndian: frame.loadUnaligned(as: Int32.self)) == call.correlation
-        else { return connection.close("an answer that nobody asked for") }
+        else { return connection.close("received an unexpected response") }
         _ = calls.popFirst()
         hasAnswered = true
         owner.answered(self, call.ticket, frame)
@@ -107,7 +107,7 @@ final class PeerLink: ConnectionHandler {
 final class PeerDial: ConnectionHandler {
     private let result: (Bool) -> Void
     init(_ result: @escaping (Bool) -> Void) { self.result = result }
-    func opened(_ connection: Connection) { connection.close("somebody listens") }
+    func opened(_ connection: Connection) { connection.close("probe succeeded") }
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {}
     func closed(_ connection: Connection, reason: CloseReason) { result(reason.isRefusal) }
 }

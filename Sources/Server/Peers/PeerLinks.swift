@@ -63,7 +63,9 @@ package final class PeerLinks {
 
     /// Ends all connections to an address, whose calls are lost.
     func disconnect(_ address: PeerAddress) {
-        for (key, link) in links where key.address == address { link.close("the node is gone") }
+        for (key, link) in links where key.address == address {
+            link.close("the node is unreachable")
+        }
     }
 
     /// Connects, and tells whether the address refused: nobody listens there.
@@ -87,7 +89,7 @@ package final class PeerLinks {
 
     private func lookAtCertificates() {
         for (network, holder) in settings.holders {
-            loop.lookAtCertificate(holder, of: "links to \(network)")
+            loop.lookAtCertificate(holder, of: "outgoing connections to \(network)")
         }
         loop.schedule(at: loop.now + .seconds(1)) { [weak self] in self?.lookAtCertificates() }
     }
@@ -109,7 +111,7 @@ package final class PeerLinks {
         guard let (cause, remedy) = trouble.words(for: reason, at: loop.now) else { return }
         let address = link.key.address
         log.warn(
-            "no link to a node: \(cause): \(remedy)", code: "net.link",
+            "cannot connect to a node: \(cause): \(remedy)", code: "net.link",
             about: "\(address.host):\(address.port)",
             [
                 "host": .text(address.host), "port": LogValue(address.port),

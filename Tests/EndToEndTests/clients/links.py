@@ -98,9 +98,9 @@ class Links:
     def taken_up(self, nodes, times):
         """Until these nodes' listeners and links have taken up so many changes of their certificates."""
         for node in nodes:
-            for link in ("INTERNAL", "CONTROLLER", "links to brokers", "links to controllers"):
+            for link in ("INTERNAL", "CONTROLLER", "outgoing connections to brokers", "outgoing connections to controllers"):
                 end = time.monotonic() + 30
-                while len(self.lines(node, "taken up from changed files", f'"{link}"')) < times:
+                while len(self.lines(node, "reloaded TLS certificates", f'"{link}"')) < times:
                     assert time.monotonic() < end, f"node {node}, {link}: not taken up\n{self.cluster.logs()}"
                     time.sleep(0.05)
 
@@ -126,10 +126,10 @@ def strangers(links):
         assert exchange(port, question, links.context("friend")), f"{listener} answers who belongs to the cluster"
         for address, context, reason in (
                 ("127.0.0.2", links.context(None), "did not return a certificate"),
-                ("127.0.0.3", links.context("stranger", other), "issue one by an authority that is trusted here"),
+                ("127.0.0.3", links.context("stranger", other), "issued by a CA that this side trusts"),
                 ("127.0.0.4", links.context("late"), "certificate has expired"),
                 ("127.0.0.5", None, "wrong version number"),
-                ("127.0.0.6", links.context("submitter"), "this listener takes only nodes")):
+                ("127.0.0.6", links.context("submitter"), "this listener accepts only node certificates")):
             for _ in range(20):
                 assert not exchange(port, question, context, address), f"{listener} answers {address}"
             links.wait_for_line([1], "net.handshake", listener, address, reason)
@@ -194,11 +194,11 @@ def names(links, new):
 
     use("elsewhere")
     for listener in ("INTERNAL", "CONTROLLER"):
-        links.wait_for_line([3], "not taken up", "does not name 127.0.0.1", f'"{listener}"')
+        links.wait_for_line([3], "cannot reload", "does not include 127.0.0.1", f'"{listener}"')
     links.cluster.local("stop", "--node", 3)
     start = subprocess.run([links.millrace, "local", "start", "--dir", links.cluster.folder, "--node", "3"],
                            stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=False)
-    assert start.returncode and b"does not name 127.0.0.1" in start.stderr, start.stderr
+    assert start.returncode and b"does not include 127.0.0.1" in start.stderr, start.stderr
     use("node-3")
     links.cluster.local("start", "--node", 3)
     links.cluster.wait_until_in_sync(TOPIC, 3)
