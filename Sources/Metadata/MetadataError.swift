@@ -15,12 +15,12 @@ package enum MetadataError: Error, Hashable, Sendable {
 extension MetadataError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .undecodable(let error): "a record cannot be read: \(error)"
+        case .undecodable(let error): "cannot decode a metadata record: \(error)"
         case .inconsistent(let text): text
-        case .unwritable(let error): "a record cannot be written: \(error)"
+        case .unwritable(let error): "cannot encode a metadata record: \(error)"
         case .newer(let feature, let level, let known):
-            "the cluster works at \(feature) \(level) and this version knows \(known): install the "
-                + "version that its other nodes have"
+            "the cluster uses \(feature) \(level), but this version of Millrace supports at most "
+                + "\(known): install the version that the other nodes run"
         }
     }
 }

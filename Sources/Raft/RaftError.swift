@@ -14,3 +14,16 @@ package enum RaftError: Error, Hashable, Sendable {
     /// The log does not begin where the snapshot ends, or has a gap.
     case gap(expected: Offset, found: Offset)
 }
+
+extension RaftError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .invalidQuorumState(let reason): "invalid quorum state: \(reason)"
+        case .invalidSnapshot(let reason): "invalid metadata snapshot: \(reason)"
+        case .corrupt(let error): "corrupt metadata batch: \(error)"
+        case .codec(let error): "cannot decode or encode a metadata record: \(error)"
+        case .gap(let expected, let found):
+            "gap in the metadata log: expected offset \(expected.rawValue), found \(found.rawValue)"
+        }
+    }
+}

@@ -79,14 +79,14 @@ final class ChildProcess: Sendable {
     private func run(_ plan: ChildPlan, _ lines: ([UInt8]) -> Void) -> String {
         // No program gets them: each is started without all that this process has open.
         var ends: [Int32] = [-1, -1]
-        guard pipe(&ends) == 0 else { return "no pipe: \(NetError.text(of: errno))" }
+        guard pipe(&ends) == 0 else { return "cannot create a pipe: \(NetError.text(of: errno))" }
         defer { close(ends[0]) }
         let started = Self.start(plan, output: ends[1])
         close(ends[1])
         let id: Int32
         switch started {
         case .success(let process): id = process
-        case .failure(let error): return "it cannot be started: \(error)"
+        case .failure(let error): return "failed to start: \(error)"
         }
         state.withLock { state in
             if case .starting(let signal?) = state { kill(id, signal) }
@@ -104,13 +104,13 @@ final class ChildProcess: Sendable {
         let status = millrace_end_group(id)
         let signal = status & 0x7F
         return signal == 0
-            ? "it ended with code \(status >> 8 & 0xFF)" : Self.text(ofSignal: signal)
+            ? "exited with code \(status >> 8 & 0xFF)" : Self.text(ofSignal: signal)
     }
 
     private static func text(ofSignal signal: Int32) -> String {
         signal == SIGKILL
-            ? "it was killed (signal 9): by somebody, or for want of memory"
-            : "it was ended by signal \(signal)"
+            ? "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
+            : "terminated by signal \(signal)"
     }
 
     private static func start(_ plan: ChildPlan, output: Int32) -> Result<Int32, PoolError> {

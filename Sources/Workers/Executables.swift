@@ -21,12 +21,16 @@ package struct Executable: Sendable {
         defer { close(descriptor) }
         var status = stat()
         guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-            throw PoolError("\(path) is no file")
+            throw PoolError("\(path) is not a regular file")
         }
-        guard status.st_mode & 0o111 != 0 else { throw PoolError("\(path) is not executable") }
+        guard status.st_mode & 0o111 != 0 else {
+            throw PoolError("\(path) is not executable: give the job's compiled binary")
+        }
         let size = Int(status.st_size)
         guard (1...JobRecord.sizeMax).contains(size) else {
-            throw PoolError("\(path) has \(size) bytes; 1 to \(JobRecord.sizeMax) can be submitted")
+            throw PoolError(
+                "\(path) is \(size) bytes; a job executable must be 1 to \(JobRecord.sizeMax) "
+                    + "bytes")
         }
         bytes = [UInt8](unsafeUninitializedCapacity: size) { buffer, count in
             while count < size {
@@ -36,7 +40,9 @@ package struct Executable: Sendable {
                 count += got
             }
         }
-        guard bytes.count == size else { throw PoolError("\(path) cannot be read whole") }
+        guard bytes.count == size else {
+            throw PoolError("cannot read all of \(path): check that it is not being modified")
+        }
         hash = SHA256Digest.of(bytes)
     }
 
@@ -98,7 +104,7 @@ struct ExecutableFolder: Sendable {
         var problem: PoolError?
         do throws(ClientError) {
             problem = try await Self.copy(record, to: descriptor, client)
-        } catch { problem = PoolError("its executable cannot be read: \(error)") }
+        } catch { problem = PoolError("cannot download the job executable: \(error)") }
         if problem == nil, fchmod(descriptor, 0o555) != 0 {
             problem = PoolError("\(partial): \(NetError.text(of: errno))")
         }
@@ -106,7 +112,8 @@ struct ExecutableFolder: Sendable {
             problem = PoolError("\(partial): \(NetError.text(of: errno))")
         }
         if problem == nil, Self.hash(of: partial) != record.executable {
-            problem = PoolError("its executable is not what was submitted: submit it again")
+            problem = PoolError(
+                "the job executable does not match its submitted SHA-256: submit the job again")
         }
         if problem == nil, rename(partial, file) != 0 {
             problem = PoolError("\(file): \(NetError.text(of: errno))")
@@ -132,7 +139,8 @@ struct ExecutableFolder: Sendable {
                 guard let bytes = piece.value, offset + bytes.count <= record.size else { return }
                 pieces[offset] = bytes.count
                 if !write(bytes, at: offset, to: descriptor) {
-                    problem = PoolError("no room for its executable: \(NetError.text(of: errno))")
+                    problem = PoolError(
+                        "cannot write the job executable: \(NetError.text(of: errno))")
                 }
             }
         } catch {
@@ -141,7 +149,7 @@ struct ExecutableFolder: Sendable {
         }
         await reading.close()
         guard problem == nil, pieces.values.reduce(0, +) != record.size else { return problem }
-        return PoolError("its executable is not in the cluster: submit it again")
+        return PoolError("the job executable is missing from the cluster: submit the job again")
     }
 
     private static func write(_ bytes: [UInt8], at offset: Int, to descriptor: Int32) -> Bool {

@@ -11,7 +11,7 @@ struct JobFolder: Sendable {
         // What an earlier run of the worker has left.
         Self.remove(path)
         guard mkdir(path, 0o700) == 0, user.map({ chown(path, $0.user, $0.group) == 0 }) ?? true
-        else { throw PoolError("cannot make \(path): \(NetError.text(of: errno))") }
+        else { throw PoolError("cannot create \(path): \(NetError.text(of: errno))") }
     }
 
     func remove() { Self.remove(path) }
@@ -52,8 +52,8 @@ struct JobFolder: Sendable {
             var status = stat()
             guard stat(partial, &status) == 0, status.st_mode & S_IXOTH == 0 else { continue }
             throw PoolError(
-                "jobs run as \(user.name), who cannot enter \(partial): choose another "
-                    + "millrace.worker.dir")
+                "the job user \(user.name) cannot access \(partial): change its permissions or "
+                    + "choose another millrace.worker.dir")
         }
     }
 
@@ -63,10 +63,11 @@ struct JobFolder: Sendable {
         for part in path.split(separator: "/") {
             partial += "/" + part
             guard mkdir(partial, 0o755) != 0, errno != EEXIST else { continue }
-            throw PoolError("cannot make the directory \(partial): \(NetError.text(of: errno))")
+            throw PoolError("cannot create the directory \(partial): \(NetError.text(of: errno))")
         }
         guard access(path, W_OK) == 0, chmod(path, 0o755) == 0 else {
-            throw PoolError("\(path) is not this worker's: \(NetError.text(of: errno))")
+            throw PoolError(
+                "cannot use \(path): \(NetError.text(of: errno)); the worker's user must own it")
         }
     }
 }

@@ -111,8 +111,7 @@ package struct JobPool: Sendable {
 
     private static func taken(_ name: String) -> PoolError {
         PoolError(
-            "there is a job '\(name)' already: cancel it first, or give this one another name "
-                + "(--name)")
+            "job '\(name)' already exists: cancel it first, or choose another name with --name")
     }
 
     private func sign(_ record: inout JobRecord) throws(NetError) {
@@ -193,7 +192,7 @@ package struct JobPool: Sendable {
     private static func unknown(_ name: String, _ there: [String: [UInt8]]) -> PoolError {
         let names = there.keys.sorted().joined(separator: ", ")
         return PoolError(
-            "there is no job '\(name)'" + (names.isEmpty ? "" : "; there are \(names)"))
+            "job '\(name)' does not exist" + (names.isEmpty ? "" : "; existing jobs: \(names)"))
     }
 
     // MARK: changes
@@ -218,7 +217,7 @@ package struct JobPool: Sendable {
             let pause = Duration.milliseconds(Int.random(in: 50...min(100 << attempt, 5000)))
             guard (try? await Task.sleep(for: pause)) != nil else { throw .closed }
         }
-        return PoolError("'\(name)' stays as it is: others change it all the time; try it again")
+        return PoolError("job '\(name)' was not changed because of concurrent updates: try again")
     }
 
     /// What a producer is told once another one has its transactional id.

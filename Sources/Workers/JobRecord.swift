@@ -39,7 +39,9 @@ package struct JobRecord: Codable, Equatable, Sendable {
     package init(_ bytes: [UInt8], key: String) throws(PoolError) {
         self = try PoolJSON.read(bytes)
         if let problem { throw PoolError(problem) }
-        guard name == key else { throw PoolError("the record is that of '\(name)'") }
+        guard name == key else {
+            throw PoolError("the job name '\(name)' does not match the key of its record")
+        }
     }
 
     /// What nobody would run, in one line.
@@ -47,21 +49,22 @@ package struct JobRecord: Codable, Equatable, Sendable {
         if let problem = Self.problem(ofName: name) { return problem }
         let isDigest = executable.utf8.count == 64 && HexText.bytes(executable) != nil
         guard isDigest, executable == executable.lowercased() else {
-            return "'\(executable.prefix(80))' is no SHA-256"
+            return "'\(executable.prefix(80))' is not a valid SHA-256 digest"
         }
         guard (1...Self.sizeMax).contains(size) else {
-            return "an executable has 1 to \(Self.sizeMax) bytes, not \(size)"
+            return "the executable size must be 1 to \(Self.sizeMax) bytes, not \(size)"
         }
         let bytes = arguments.reduce(0) { $0 + $1.utf8.count }
         guard arguments.count <= Self.argumentsMax, bytes <= Self.argumentBytesMax else {
-            return "a job has at most \(Self.argumentsMax) arguments "
-                + "of \(Self.argumentBytesMax) bytes together"
+            return
+                "too many or too long job arguments: the limit is \(Self.argumentsMax) arguments "
+                + "and \(Self.argumentBytesMax) bytes in total"
         }
         guard !arguments.contains(where: { $0.utf8.contains(0) }) else {
-            return "an argument holds a zero byte"
+            return "job arguments must not contain a NUL byte"
         }
         guard (0...Self.processesMax).contains(processes) else {
-            return "a job has 0 to \(Self.processesMax) processes, not \(processes)"
+            return "the number of processes must be 0 to \(Self.processesMax), not \(processes)"
         }
         return nil
     }
@@ -82,8 +85,8 @@ package struct JobRecord: Codable, Equatable, Sendable {
             }
         guard !isGood else { return nil }
         return
-            "'\(name.prefix(80))' cannot be a job's name: it has up to 200 of a-z A-Z 0-9 . _ -, "
-            + "and begins with a letter or digit"
+            "'\(name.prefix(80))' is not a valid job name: use 1 to 200 characters from a-z A-Z "
+            + "0-9 . _ - and start with a letter or digit"
     }
 
     /// What the submitter signs: which executable runs, under which name and with which arguments.

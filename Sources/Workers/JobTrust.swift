@@ -12,18 +12,20 @@ struct JobTrust {
     /// - Throws: why the job does not run here.
     func check(_ record: JobRecord) throws(PoolError) {
         guard !allowsUnsigned else { return }
-        guard let authority else { throw PoolError("the worker has no authority to ask") }
+        guard let authority else {
+            throw PoolError("cannot verify job signatures: set millrace.ssl.ca.file on the worker")
+        }
         guard let certificate = record.certificate, let text = record.signature else {
             throw PoolError(
-                "it is not signed: submit it with --cert and --key of somebody who may "
-                    + "(millrace cert client NAME --submits)")
+                "the job is not signed: submit it with the --cert and --key of a submitter "
+                    + "certificate (millrace cert client NAME --submits)")
         }
         guard let signature = HexText.bytes(text) else {
-            throw PoolError("its signature cannot be read")
+            throw PoolError("the job signature is malformed: submit the job again")
         }
         do throws(NetError) {
             _ = try CodeSignature(certificates: Array(certificate.utf8), signature: signature)
                 .check(record.statement, authority: .file(authority))
-        } catch { throw PoolError("its signature is not taken: \(error)") }
+        } catch { throw PoolError("job signature verification failed: \(error)") }
     }
 }

@@ -80,29 +80,29 @@ final class LaneMetrics: Sendable {
                 self?.status(of: lane).flatMap(value)
             }
         }
-        gauge("lag_records", "Records that are there and not read yet.") { Double($0.lag) }
-        gauge("lag_seconds", "The age of the last record read, if there are more.") {
+        gauge("lag_records", "Input records not yet read by the lane.") { Double($0.lag) }
+        gauge("lag_seconds", "Age of the last record read, while the lane has lag.") {
             Double($0.behindMs) / 1000
         }
-        gauge("time_seconds", "How far event time has come, since 1970.") {
+        gauge("time_seconds", "Lowest watermark of the lane's operators, in Unix seconds.") {
             $0.slowest?.reached.map { Double($0.rawValue) / 1000 }
         }
-        gauge("process_seconds", "How long operators ran for the last batch.") {
+        gauge("process_seconds", "Time spent in operators for the last batch.") {
             $0.lastBatch.processMs / 1000
         }
-        gauge("commit_seconds", "How long the last batch took to commit.") {
+        gauge("commit_seconds", "Time spent committing the last batch.") {
             $0.lastBatch.commitMs / 1000
         }
-        gauge("state_keys", "Keys that operators keep.") { Double($0.stateKeys) }
-        gauge("bad_records", "Bad records since the lane began here.") { Double($0.badRecords) }
-        gauge("late_records", "Late records since the lane began here.") { Double($0.lateRecords) }
-        gauge("lost_records", "Records that were gone before they were read.") {
+        gauge("state_keys", "Keys in the lane's operator state.") { Double($0.stateKeys) }
+        gauge("bad_records", "Bad records since the lane started.") { Double($0.badRecords) }
+        gauge("late_records", "Late records since the lane started.") { Double($0.lateRecords) }
+        gauge("lost_records", "Records deleted before the lane read them.") {
             Double($0.lostRecords)
         }
-        gauge("stopped", "1 while it cannot go on; it is tried again by itself.") {
+        gauge("stopped", "1 while the lane is stopped by an error and retrying, otherwise 0.") {
             $0.stoppedBy == nil ? 0 : 1
         }
-        gauge("restarts", "How often it has begun anew in its process.") { Double($0.restarts) }
+        gauge("restarts", "Restarts of the lane in its current process.") { Double($0.restarts) }
         for step in status(of: lane)?.operators ?? [] { show(step.id, step.name, of: lane, labels) }
     }
 
@@ -110,7 +110,7 @@ final class LaneMetrics: Sendable {
         _ id: Int, _ name: String, of lane: Lane, _ labels: MetricsRegistry.Labels
     ) {
         let labels = labels + [(name: "operator", value: "\(id) \(name)")]
-        let help = "Records of an operator since the lane began here."
+        let help = "Records in and out of an operator since the lane started."
         for (direction, count) in [("in", \LaneStatus.Operator.recordsIn), ("out", \.recordsOut)] {
             registry.gauge(
                 "millrace_lane_operator_records", help: help,

@@ -121,7 +121,7 @@ struct TopicReading {
             }
             guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { throw .closed }
         }
-        throw .timedOut("the end of \(partition)")
+        throw .timedOut("waiting for open transactions on \(partition) to finish")
     }
 
     /// - Returns: nil while its leader cannot tell.

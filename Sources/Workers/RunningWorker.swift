@@ -90,10 +90,11 @@ struct RunningWorker {
             cleanAt = isFirst ? cleanAt ?? Self.now().instant + settings.cleaningInterval : nil
             askForWorkers()
         case .member(.lost(let error)):
-            log.error("the workers' group takes no member", ["cause": "\(error)"])
+            log.error("cannot join the worker group; retrying", ["cause": "\(error)"])
             joinAt = Self.now().instant + .seconds(5)
         case .workers(let number, let living) where number == round:
-            log.info("workers", ["living": "\(living.joined(separator: " "))"])
+            log.info(
+                "worker group membership changed", ["living": "\(living.joined(separator: " "))"])
             return await step(.workers(living))
         case .workers: break
         case .fetched(let hash, let problem): return await step(.fetched(hash, problem))
@@ -149,7 +150,7 @@ struct RunningWorker {
             var cleaner = before
             do throws(ClientError) {
                 try await cleaner.clean(client, admin, with: producer)
-            } catch { log.warn("the pool's topics are not cleared up", ["cause": "\(error)"]) }
+            } catch { log.warn("cannot clean up the worker pool's topics", ["cause": "\(error)"]) }
             post(.cleaned(cleaner))
         }
     }
@@ -178,7 +179,7 @@ struct RunningWorker {
             try JobTrust(settings).check(record)
             return .accepted(record)
         } catch {
-            log.warn("a job is refused", about: job, ["job": "\(job)", "cause": "\(error)"])
+            log.warn("job rejected", about: job, ["job": "\(job)", "cause": "\(error)"])
             return .refused("\(error)")
         }
     }
@@ -212,14 +213,15 @@ struct RunningWorker {
         do throws(PoolError) {
             folder = try JobFolder("\(settings.directory)/run/\(record.name)-\(number)", for: user)
         } catch { return post(.ended(number, "\(error)")) }
-        log.info("starts", ["job": "\(record.name)", "process": LogValue(number)])
+        log.info("starting job process", ["job": "\(record.name)", "process": LogValue(number)])
         let process = ChildProcess(
             plan(number, record, folder), lines: { tail.add($0, of: number) }
         ) { how in
             folder.remove()
             tail.end(of: number, "-- process \(number): \(how)")
             log.info(
-                "ended", ["job": "\(record.name)", "process": LogValue(number), "how": "\(how)"])
+                "job process exited",
+                ["job": "\(record.name)", "process": LogValue(number), "how": "\(how)"])
             post(.ended(number, how))
         }
         children[number] = (record.name, process)

@@ -25,7 +25,7 @@ struct TopicWatch: Sendable {
                 try await follow()
             } catch {
                 guard !Task.isCancelled else { return }
-                log?.warn("\(topic) cannot be read", about: topic, ["cause": "\(error)"])
+                log?.warn("cannot read topic \(topic)", about: topic, ["cause": "\(error)"])
                 // Cancelled: the loop ends.
                 try? await Task.sleep(for: .seconds(1))
             }

@@ -98,7 +98,7 @@ struct JobPoolTests {
             try await wait(for: "WordCount", node) { $0.workers.map(\.running) == [1, 1] }
             let again = try await job(node, "submit", program)
             #expect(
-                again.status == 1 && again.errors.contains("there is a job 'WordCount' already"))
+                again.status == 1 && again.errors.contains("job 'WordCount' already exists"))
 
             let producer = try await Producer.open(client, ProducerSettings())
             var reading = ConsumerSettings()
@@ -153,7 +153,7 @@ struct JobPoolTests {
             let unsigned = try await job(node, "submit", curious)
             #expect(unsigned.status == 1)
             let lines = unsigned.errors.split(separator: "\n")
-            #expect(lines.count == 1 && lines[0].contains("refuse curious: it is not signed"))
+            #expect(lines.count == 1 && lines[0].contains("curious: the job is not signed"))
             let signed = try await job(node, "submit", curious, signed: true)
             #expect(signed.status == 0, "\(signed.errors)")
             try await wait(for: "curious", node) { $0.workers.first?.lines.count ?? 0 >= 6 }
@@ -174,7 +174,9 @@ struct JobPoolTests {
             try await write("__millrace_jobs", "curious", Array(forged.utf8), client)
             try await wait(for: "curious", node) { $0.state == "refused" && $0.running == 0 }
             let refused = try await describe("curious", node)
-            #expect(refused.trouble?.contains("for something else") == true, "\(refused)")
+            #expect(
+                refused.trouble?.contains("does not match the signed content") == true, "\(refused)"
+            )
             try await write("__millrace_jobs", "nonsense", [1, 2, 3], client)
             try await write("__millrace_jobs", "curious", nil, client)
 
@@ -190,7 +192,8 @@ struct JobPoolTests {
                 "__millrace_executables", key, Array("#!/bin/sh\nsleep 666\n".utf8), client)
             #expect(try await job(node, "scale", "next", "1").status == 0)
             try await wait(for: "next", node) {
-                $0.trouble?.contains("is not what was submitted") == true && $0.running == 0
+                $0.trouble?.contains("does not match its submitted SHA-256") == true
+                    && $0.running == 0
             }
         }
     }

@@ -121,6 +121,8 @@ struct LocalClusterTests {
                 script.contains("\nReadWritePaths=\"/data\"\nEND\n"), "the unit must let it write")
             #expect(FileManager.default.fileExists(atPath: "\(path)/node.key"))
         }
+        let readme = try #require(LocalCluster.text(of: "\(made)/README.txt"))
+        #expect(readme.contains("open to anyone who can reach it"))
         #expect(throws: CommandError.self) {
             try ClusterFolders(hosts: hosts + hosts, port: 9092, dataDirectory: "/data")
         }

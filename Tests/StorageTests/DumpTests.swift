@@ -93,6 +93,6 @@ struct DumpTests {
         let path = "/data/t-0/00000000000000000001.snapshot"
         try fixture.files.open(path, .readWrite).write([9], at: 20)
         let dump = try LogDump.partition("/data/t-0", fileSystem: fixture.files, records: false)
-        #expect(dump.snapshots[0].defects.map(\.reason) == ["the CRC does not fit the content"])
+        #expect(dump.snapshots[0].defects.map(\.reason) == ["producer snapshot CRC mismatch"])
     }
 }

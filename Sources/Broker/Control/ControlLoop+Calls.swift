@@ -276,7 +276,7 @@ extension ControlLoop {
             }
         } catch {
             log.warn(
-                "an answer of the controller cannot be read", code: "controller.answer",
+                "cannot decode a response from the controller", code: "controller.answer",
                 ["api": .text(call.api.name), "cause": .text("\(error)")])
             finish(call, refusing: .unknownServerError)
         }
@@ -409,8 +409,8 @@ extension ControlLoop {
 
     func noteDuplicate() {
         log.warn(
-            "another process with this node.id is alive, as far as is known: asking again until "
-                + "its session has ended; give one of them another node.id if both are to run",
+            "another live broker is registered with this node.id; retrying until its session "
+                + "expires; if both brokers should run, give each a unique node.id",
             code: "broker.duplicate", about: "")
     }
 
@@ -432,16 +432,19 @@ extension ControlLoop {
         case .duplicateBrokerRegistration: noteDuplicate()
         case .unsupportedVersion:
             log.error(
-                "the cluster works at feature levels that this version does not know: install the "
-                    + "version that its other nodes have", code: "broker.refused", about: "")
+                "the cluster uses feature levels that this version of Millrace does not support: "
+                    + "install the version that the other nodes run", code: "broker.refused",
+                about: "")
         case .inconsistentClusterId:
             log.error(
-                "this node's data belong to another cluster than the controller's: mend "
-                    + "controller.quorum.…, or give it an empty directory", code: "broker.refused",
+                "cluster id mismatch: this node's data belongs to a different cluster than the "
+                    + "controller; correct the controller.quorum.* settings, or start with an "
+                    + "empty data directory", code: "broker.refused",
                 about: "", ["cluster_id": .text(identity.clusterID)])
         default:
             log.error(
-                "the controller does not take this broker", code: "broker.refused", about: "",
+                "the controller rejected this broker's registration", code: "broker.refused",
+                about: "",
                 ["error": .text("\(code)")])
         }
     }

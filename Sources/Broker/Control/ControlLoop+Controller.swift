@@ -106,8 +106,8 @@ extension ControlLoop {
                 answer(waiting, message)
             case .electedUncleanly(let partitions):
                 log.error(
-                    "leaders were elected that may lack committed records: nobody who surely has "
-                        + "them is left", code: "partition.unclean",
+                    "unclean leader election: no in-sync or eligible replica; committed records "
+                        + "may be lost", code: "partition.unclean",
                     [
                         "count": LogValue(partitions.count),
                         "partitions": .text(partitions.prefix(20).joined(separator: ", ")),
@@ -131,11 +131,11 @@ extension ControlLoop {
         for node in askers.serving.subtracting(serving).sorted() {
             let hasStopped = replay.image.brokers[node]?.isShuttingDown == true
             log.warn(
-                hasStopped ? "a broker has stopped" : "a broker is gone",
+                hasStopped ? "broker shut down" : "broker fenced: it is unreachable or has failed",
                 code: "broker.gone", ["broker": LogValue(node.rawValue)])
         }
         for node in serving.subtracting(askers.serving).sorted() {
-            log.info("a broker serves", ["broker": LogValue(node.rawValue)])
+            log.info("broker is online", ["broker": LogValue(node.rawValue)])
         }
         askers.serving = serving
     }
@@ -147,7 +147,7 @@ extension ControlLoop {
         do throws(MetadataError) {
             for record in records { values.append(try record.bytes()) }
         } catch {
-            preconditionFailure("the controller decides what can be written: \(error)")
+            preconditionFailure("cannot encode the controller's own records: \(error)")
         }
         stepQuorum(.appended(values))
     }
@@ -207,7 +207,8 @@ extension ControlLoop {
             }
         } catch {
             log.warn(
-                "a broker's answer about its logs cannot be read", code: "controller.answer",
+                "cannot decode a broker's response with its log end offsets",
+                code: "controller.answer",
                 ["broker": LogValue(node.rawValue), "cause": .text("\(error)")])
         }
         stepController(.logEnds(node, round: round, ends))

@@ -93,14 +93,14 @@ extension ControlLoop {
         do throws(CodecError) {
             try dispatch(frame, on: key)
         } catch {
-            close(key, "a request cannot be read: \(error)")
+            close(key, "cannot decode a request: \(error)")
         }
     }
 
     private func close(_ key: ConnectionKey, _ reason: String) {
         let info = peers.info(key)
         log.warn(
-            "connection to the controller closed", code: "controller.connection",
+            "closed a connection to the controller listener", code: "controller.connection",
             about: info?.clientHost,
             [
                 "peer": .text(info?.clientHost ?? ""), "listener": .text(info?.listener ?? ""),
@@ -123,16 +123,16 @@ extension ControlLoop {
         reader.memoryLeft = identity.settings.decodedBytesMax
         let header = try RequestHeader.read(from: &reader)
         guard let api = ApiKey(rawValue: header.requestApiKey), PeerConnections.served.contains(api)
-        else { return close(key, "API \(header.requestApiKey) is not served by controllers") }
+        else { return close(key, "API \(header.requestApiKey) is not supported by controllers") }
         var version = header.requestApiVersion
         let isServed = api.requestSchema.versions.contains(version)
         guard isServed || api == .apiVersions else {
-            return close(key, "\(api.name) \(version) is not served by controllers")
+            return close(key, "\(api.name) \(version) is not supported by controllers")
         }
         if !isServed { version = 0 }
         guard peers.outstanding(key) < PeerConnections.outstandingMax,
             let place = peers.begin(key, bytes: frame.count)
-        else { return close(key, "too many requests wait for answers") }
+        else { return close(key, "too many requests in flight") }
         let token = ReplyToken(
             shard: -1, connection: key, sequence: place, correlationID: header.correlationId,
             api: api, version: version, received: now.instant, bytes: frame.count)
@@ -155,7 +155,7 @@ extension ControlLoop {
         default:
             guard
                 let request = try ControllerAPI.request(api, version: token.version, from: &reader)
-            else { return close(token.connection, "\(api.name) is not served by controllers") }
+            else { return close(token.connection, "\(api.name) is not supported by controllers") }
             decide(
                 request, version: token.version, for: .peer(token), connection: token.connection)
         }

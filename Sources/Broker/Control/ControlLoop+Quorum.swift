@@ -72,8 +72,8 @@ extension ControlLoop {
         case .changed(let ticket, let outcome): changed(ticket, outcome)
         case .contradicted(let node, let offset):
             log.error(
-                "the quorum's leader wants committed metadata replaced: one of the two logs has "
-                    + "lost records; compare them with millrace log dump",
+                "the quorum leader's log diverges from this node's committed metadata: one of "
+                    + "the two logs has lost records; compare them with millrace log dump",
                 code: "quorum.contradiction",
                 ["leader": LogValue(node.rawValue), "offset": LogValue(offset.rawValue)])
         }
@@ -98,7 +98,7 @@ extension ControlLoop {
         if let fault {
             if case .snapshot(let id, _) = job.work {
                 log.warn(
-                    "a snapshot of the metadata was not written", code: "metadata.snapshot",
+                    "cannot write a metadata snapshot", code: "metadata.snapshot",
                     ["cause": .text(fault.description)])
                 return stepQuorum(.snapshotFailed(id))
             }
@@ -132,7 +132,7 @@ extension ControlLoop {
         writing { () throws(MetadataStoreError) in
             let snapshot = try store.install(id, now: now)
             replay.install(snapshot.image)
-            log.info("the metadata was taken from a snapshot", ["end": LogValue(id.end.rawValue)])
+            log.info("loaded metadata from a snapshot", ["end": LogValue(id.end.rawValue)])
             stepQuorum(.snapshotInstalled(id, snapshot.voters))
             stepLife(.replayed(end: id.end))
         }
@@ -182,8 +182,9 @@ extension ControlLoop {
         if case .join = question {
             questions.awaitsSeat = true
             log.warn(
-                "this directory is not the one that votes for this node: it asks for the seat, and "
-                    + "gets it unless a process with the other one is alive", code: "quorum.seat",
+                "this node's voter entry has a different directory id; requesting to replace it, "
+                    + "which succeeds unless a process with the other directory is running",
+                code: "quorum.seat",
                 about: "", ["directory": .text("\(identity.quorum.me.key.directory)")])
         }
         guard let (call, version) = call(to: node, question, ticket) else {
@@ -248,7 +249,7 @@ extension ControlLoop {
             noteServed(reply.answer, question, by: node)
         } catch {
             log.warn(
-                "an answer of the quorum cannot be read", code: "quorum.answer",
+                "cannot decode a response from a quorum member", code: "quorum.answer",
                 ["node": LogValue(node.rawValue), "cause": .text("\(error)")])
             stepQuorum(.failed(question, by: node, isRefused: false))
         }
@@ -269,7 +270,9 @@ extension ControlLoop {
             quorum.voters(before: quorum.highWatermark)?.voter(own.id)?.key == own
         else { return }
         questions.awaitsSeat = false
-        log.info("this directory votes for this node now", ["directory": .text("\(own.directory)")])
+        log.info(
+            "this node is now a voter with its current directory id",
+            ["directory": .text("\(own.directory)")])
     }
 
     /// If this node's id leads, and it does not itself, another process does; or did, and others do
@@ -319,8 +322,9 @@ extension ControlLoop {
     private func endAsCopy() {
         questions.isCopy = true
         fail(
-            "another process votes as this node, with its node.id or with a copy of its data "
-                + "directory: stop one of the two, and give a new node both of its own")
+            "another process votes as this node, with the same node.id or a copy of its data "
+                + "directory: stop one of them, and give each node its own node.id and data "
+                + "directory")
     }
 
     /// The leader takes this process for the replica that it says it is.
@@ -354,8 +358,9 @@ extension ControlLoop {
         guard code == .inconsistentClusterId else { return }
         let address = address(of: node)
         log.error(
-            "this node's data belong to another cluster than the controllers that it asks: mend "
-                + "controller.quorum.…, or give it an empty directory", code: "quorum.cluster",
+            "cluster id mismatch: this node's data belongs to a different cluster than the "
+                + "controllers it contacts; correct the controller.quorum.* settings, or start "
+                + "with an empty data directory", code: "quorum.cluster",
             about: "\(node)",
             [
                 "cluster_id": .text(identity.clusterID),
@@ -411,8 +416,9 @@ extension ControlLoop {
             if code == .inconsistentClusterId {
                 let peer = peers.info(token.connection)?.clientHost ?? ""
                 log.warn(
-                    "a node of another cluster asks here and is refused: its data, or its "
-                        + "controller.quorum.…, are not of this cluster", code: "quorum.stranger",
+                    "rejected a request from a node of a different cluster: check that node's "
+                        + "data directory and controller.quorum.* settings",
+                    code: "quorum.stranger",
                     about: peer, ["peer": .text(peer)])
             }
             reply(token, QuorumWire.refusal(of: api, code: code))

@@ -175,7 +175,7 @@ package final class ControlLoop {
             try replay.replay(entries)
         } catch {
             // Others may read what this node cannot; it must not go on with half of it.
-            return fail("the metadata log cannot be replayed: \(error)")
+            return fail("cannot replay the metadata log: \(error)")
         }
         guard let end = entries.last?.end else { return }
         noteSeat()
@@ -325,7 +325,7 @@ package final class ControlLoop {
         guard failure == nil else { return }
         failure = reason
         log.error(
-            "the metadata log cannot be used: restart the node when its cause is mended",
+            "the metadata log is offline: fix the cause, then restart the node",
             code: "metadata.offline", ["cause": .text(reason)])
         stepQuorum(.diskFailed)
         failCalls()
@@ -348,7 +348,7 @@ extension ControlLoop {
             in: directory, openFiles: OpenFileCache(capacity: 16), now: host.now)
         if store.bytesCutAtOpening > 0 {
             log.warn(
-                "torn tail cut", code: "storage.cut",
+                "truncated an incomplete write at the end of the log", code: "storage.cut",
                 [
                     "partition": .text(MetadataLogStore.folderName),
                     "bytes": LogValue(store.bytesCutAtOpening),
@@ -362,9 +362,10 @@ extension ControlLoop {
             mayVote: found.recovery.state != nil)
         if found.recovery.hasForgottenVotes(identity.quorum.me.key) {
             throw MetadataStoreError(
-                "\(directory.path)/\(MetadataLogStore.folderName)/quorum-state is missing: without "
-                    + "it this node may vote twice. Bring the file back, or replace the data "
-                    + "directory by an empty one: the node then takes everything from the others")
+                "\(directory.path)/\(MetadataLogStore.folderName)/quorum-state is missing: "
+                    + "without it this node could vote twice in one election. Restore the file, "
+                    + "or start with an empty data directory so that the node copies all data "
+                    + "from the other nodes")
         }
         identity.quorum.mutation = host.brokenRules.quorum
         identity.brokenRules = host.brokenRules

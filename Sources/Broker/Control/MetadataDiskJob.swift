@@ -54,7 +54,7 @@ package struct SnapshotDraft: Sendable {
             do throws(MetadataError) {
                 writer.append(try record.bytes())
             } catch {
-                preconditionFailure("what was replayed can be written: \(error)")
+                preconditionFailure("cannot encode the metadata image: \(error)")
             }
         }
         return writer.finish()

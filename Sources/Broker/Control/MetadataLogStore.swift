@@ -204,8 +204,8 @@ package final class MetadataLogStore {
             }
             guard next >= log.endOffset else {
                 throw MetadataStoreError(
-                    "damaged at offset \(next.rawValue): replace the data directory by an empty "
-                        + "one, and the node takes everything from the others")
+                    "the metadata log is damaged at offset \(next.rawValue): start with an empty "
+                        + "data directory so that the node copies all data from the other nodes")
             }
             return try reader.finish()
         } catch {
@@ -220,7 +220,8 @@ package final class MetadataLogStore {
         do {
             try batch.withUnsafeBytes { bytes in
                 guard case .staged(let append) = try log.stage(replica: bytes, now: now) else {
-                    throw MetadataStoreError("\(folder): a batch does not follow the log's end")
+                    throw MetadataStoreError(
+                        "\(folder): the batch does not start at the log end offset")
                 }
                 do throws(FileFault) {
                     try append.perform(bytes)

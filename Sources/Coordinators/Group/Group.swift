@@ -87,7 +87,9 @@ struct Group {
     var joined: [Member] { order.compactMap { members[$0] } }
 
     mutating func add(_ member: Member) {
-        precondition(member.instanceID.map { statics[$0] == nil } ?? true, "an instance is one")
+        precondition(
+            member.instanceID.map { statics[$0] == nil } ?? true,
+            "group instance ids must be unique")
         if members.updateValue(member, forKey: member.id) == nil { order.append(member.id) }
         if let instance = member.instanceID { statics[instance] = member.id }
         if leader == nil { leader = member.id }

@@ -65,7 +65,7 @@ extension GroupCoordinator {
 
     /// Takes a group out of the log and out of memory.
     mutating func remove(_ id: String, _ effects: inout [GroupEffect]) -> ChangeToken {
-        precondition(groups[id]?.members.isEmpty ?? true, "only an empty group is removed")
+        precondition(groups[id]?.members.isEmpty ?? true, "only an empty group can be removed")
         var records = offsets.places(in: id).map { forget($0, of: id) }
         records.append(GroupRecords.group(id, nil))
         for timer in (groups[id]?.pending ?? [:]).values { timers.cancel(timer) }

@@ -202,7 +202,7 @@ extension GroupCoordinator {
             changes.wait(for: change, .returned(group: id, member: new, response))
         case .stable, .completingRebalance: prepareRebalance(id, now, &effects)
         case .preparingRebalance: completeJoinIfAllAreHere(id, now, &effects)
-        case .empty: preconditionFailure("a group with a static member is not empty")
+        case .empty: preconditionFailure("a group with a static member cannot be empty")
         }
     }
 }

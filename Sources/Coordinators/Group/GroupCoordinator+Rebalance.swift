@@ -18,7 +18,7 @@ extension GroupCoordinator {
         _ id: String, _ now: Moment, _ effects: inout [GroupEffect]
     ) {
         guard let group = groups[id] else { return }
-        precondition(group.state != .preparingRebalance, "a rebalance begins once")
+        precondition(group.state != .preparingRebalance, "the group is already rebalancing")
         if group.state == .completingRebalance {
             for member in group.order { groups[id]?.members[member]?.assignment = [] }
             refuseSyncs(of: id, .rebalanceInProgress, now, &effects)

@@ -158,7 +158,7 @@ package struct GroupCoordinator: CoordinatorMachine {
     mutating func append(
         _ records: [CoordinatorRecord], group: String, _ effects: inout [GroupEffect]
     ) -> ChangeToken {
-        precondition(!records.isEmpty, "a change has records")
+        precondition(!records.isEmpty, "a change must contain records")
         var batch: [CoordinatorRecord] = []
         var bytes = 0
         for record in records {
@@ -197,7 +197,7 @@ package struct GroupCoordinator: CoordinatorMachine {
     }
 
     private mutating func loaded(_ now: Moment) {
-        precondition(!isLoaded, "a log is loaded once")
+        precondition(!isLoaded, "the log is already loaded")
         isLoaded = true
         clock = WallClockGuard(now: now)
         for id in groups.keys.sorted() {

@@ -200,7 +200,7 @@ package struct CoordinatorHost<Machine: CoordinatorMachine> {
         case .failure(let error): return "\(error)"
         case .success(let end):
             guard end > start.rawValue else {
-                return "the log does not go on at offset \(start.rawValue)"
+                return "the log has no readable batch at offset \(start.rawValue)"
             }
             next = Offset(end)
         }

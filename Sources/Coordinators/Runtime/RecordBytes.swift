@@ -8,7 +8,7 @@ extension CoordinatorRecord {
             return try CoordinatorFraming.bytes(message, version: version)
         } catch {
             // Texts were checked when they came; no other field can be too long.
-            preconditionFailure("a coordinator's record can be written: \(error)")
+            preconditionFailure("cannot encode a coordinator record: \(error)")
         }
     }
 

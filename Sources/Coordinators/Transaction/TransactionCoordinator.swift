@@ -175,7 +175,7 @@ package struct TransactionCoordinator: CoordinatorMachine {
     }
 
     private mutating func loaded(_ now: Moment, _ effects: inout [TransactionEffect]) {
-        precondition(!isLoaded, "a log is loaded once")
+        precondition(!isLoaded, "the log is already loaded")
         isLoaded = true
         clock = WallClockGuard(now: now)
         for id in entries.keys.sorted() {

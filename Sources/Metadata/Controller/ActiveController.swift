@@ -327,7 +327,7 @@ package struct ActiveController: Sendable {
                 end = end + 1
             }
         } catch {
-            preconditionFailure("the controller decides what can be replayed: \(error)")
+            preconditionFailure("cannot replay the controller's own records: \(error)")
         }
         appendedAt = now.instant
         for start in stride(from: 0, to: records.count, by: batchMax) {

@@ -103,7 +103,10 @@ extension Controller {
         case .clientMetrics where resource.name.isEmpty:
             throw Refusal(.invalidRequest, "Subscription name can't be empty")
         case .brokerLogger:
-            throw Refusal(.invalidRequest, "The controller keeps no log levels of brokers.")
+            throw Refusal(
+                .invalidRequest,
+                "Broker log levels cannot be changed through the controller. Send the request to "
+                    + "the broker.")
         case .group, .clientMetrics: break
         }
         return kind

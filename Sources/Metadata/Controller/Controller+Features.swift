@@ -52,7 +52,8 @@ extension Controller {
         guard name != "kraft.version" else {
             // Who upgrades to a release names the levels of all its features.
             if level == settings.quorumLevel { return [] }
-            throw Self.refusal(update, "The level of the quorum is not changed with features.")
+            throw Self.refusal(
+                update, "Changing kraft.version with a feature update is not supported.")
         }
         if let reason = reasonNotSupported(name, level, context.image) {
             throw Self.refusal(update, reason)

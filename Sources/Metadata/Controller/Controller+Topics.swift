@@ -50,8 +50,9 @@ extension Controller {
         guard !TopicName.isInternal(request.name) else {
             throw Refusal(
                 .invalidPartitions,
-                "The topic \(request.name) cannot get more partitions: where a group or a "
-                    + "transaction is kept follows from their number, and its state would be lost.")
+                "Cannot add partitions to the internal topic \(request.name): groups and "
+                    + "transactions are mapped to partitions by the partition count, so their "
+                    + "state would be lost.")
         }
         if let assignments = request.assignments, assignments.count != added {
             throw Refusal(

@@ -120,7 +120,8 @@ package struct Controller: Sendable {
         _ request: ControlRequest, in context: DecisionContext,
         using random: inout some RandomNumberGenerator
     ) -> Decision {
-        precondition(!context.image.isInTransaction, "nothing is decided within a transaction")
+        precondition(
+            !context.image.isInTransaction, "cannot handle a request during a metadata transaction")
         switch request {
         case .createTopics(let request):
             return createTopics(request, context, &random)

@@ -90,7 +90,7 @@ struct PartitionElection {
         // A leader that is named begins a new epoch, even if it is the same.
         let isNamed = next != before.leader || change.endsTerm
         if isNamed { partition.leader = next }
-        precondition(next == .none || partition.isr.contains(next), "who leads is in sync")
+        precondition(next == .none || partition.isr.contains(next), "the leader must be in the ISR")
         return record(since: before, isNamed: isNamed)
     }
 

@@ -22,19 +22,19 @@ extension ClusterImage {
 
     private mutating func begin() throws(MetadataError) {
         guard beforeTransaction.isEmpty else {
-            throw .inconsistent("a transaction begins while another is open")
+            throw .inconsistent("a metadata transaction begins while another is open")
         }
         beforeTransaction = [self]
     }
 
     private mutating func endTransaction() throws(MetadataError) {
-        guard isInTransaction else { throw .inconsistent("no transaction is open") }
+        guard isInTransaction else { throw .inconsistent("no metadata transaction is open") }
         beforeTransaction = []
     }
 
     private mutating func abortTransaction() throws(MetadataError) {
         guard let before = beforeTransaction.first else {
-            throw .inconsistent("no transaction is open")
+            throw .inconsistent("no metadata transaction is open")
         }
         self = before
     }
@@ -106,7 +106,7 @@ extension ClusterImage {
     ) throws(MetadataError) {
         let topic = TopicImage(id: TopicID(record.topicId), name: record.name)
         guard topicIDs[record.name] == nil, topics[topic.id] == nil else {
-            throw .inconsistent("topic \(record.name) is made twice")
+            throw .inconsistent("topic \(record.name) is created twice")
         }
         topics[topic.id] = topic
         topicIDs[topic.name] = topic.id
@@ -117,7 +117,7 @@ extension ClusterImage {
         _ record: RemoveTopicRecord, _ delta: inout ClusterDelta
     ) throws(MetadataError) {
         guard let topic = topics.removeValue(forKey: TopicID(record.topicId)) else {
-            throw .inconsistent("topic \(record.topicId) is removed and was not there")
+            throw .inconsistent("cannot remove unknown topic \(record.topicId)")
         }
         topicIDs[topic.name] = nil
         configs[ConfigResource(.topic, topic.name)] = nil
@@ -141,7 +141,9 @@ extension ClusterImage {
             return true
         }
         guard placed == true else {
-            throw .inconsistent("partition \(index) of topic \(record.topicId) has no place")
+            throw .inconsistent(
+                "cannot add partition \(index) to topic \(record.topicId): unknown topic or "
+                    + "partition index out of sequence")
         }
     }
 
@@ -156,7 +158,7 @@ extension ClusterImage {
             return true
         }
         guard changed == true else {
-            throw .inconsistent("partition \(index) of topic \(record.topicId) is not there")
+            throw .inconsistent("partition \(index) of topic \(record.topicId) does not exist")
         }
     }
 
@@ -170,7 +172,7 @@ extension ClusterImage {
         } else if let id = topicIDs[record.topicName] {
             ids = [id]
         } else {
-            throw .inconsistent("topic \(record.topicName) is not there")
+            throw .inconsistent("topic \(record.topicName) does not exist")
         }
         for id in ids {
             let clears = { (partition: PartitionImage) in

@@ -8,7 +8,7 @@ extension ClusterImage {
     package func forEachSnapshotRecord<E: Error>(
         _ body: (MetadataRecord) throws(E) -> Void
     ) throws(E) {
-        precondition(!isInTransaction, "no snapshot holds half a transaction")
+        precondition(!isInTransaction, "cannot take a snapshot during a metadata transaction")
         // Kafka reads the metadata version first: it says how the rest is to be read.
         for (name, level) in features where name == Self.metadataVersion {
             try body(.featureLevel(Self.feature(name, level)))

@@ -41,14 +41,15 @@ struct Elector: Equatable {
 
     /// Somebody is in a newer epoch: this node is in it too, and has voted for nobody there.
     mutating func adopt(_ epoch: LeaderEpoch, at now: Instant) {
-        precondition(epoch > state.epoch, "epochs never fall")
+        precondition(epoch > state.epoch, "the epoch must increase")
         state = ElectionState(epoch: epoch)
         (leader, heardAt, ballot) = (.none, nil, nil)
         standAt = now + wait(timing.retryMin, timing.retryMax)
     }
 
     mutating func follow(_ leader: NodeID, at now: Instant) {
-        precondition(self.leader == .none || self.leader == leader, "an epoch has one leader")
+        precondition(
+            self.leader == .none || self.leader == leader, "an epoch cannot have two leaders")
         (self.leader, heardAt, ballot) = (leader, nil, nil)
         standAt = now + timing.fetchTimeout
     }
@@ -122,7 +123,7 @@ struct Elector: Equatable {
     }
 
     mutating func stand(_ voters: VoterSet, for me: ReplicaKey, at now: Instant) {
-        precondition(!isLastEpoch, "who may not open an epoch does not stand")
+        precondition(!isLastEpoch, "cannot start an election in the last possible epoch")
         state = ElectionState(epoch: LeaderEpoch(state.epoch.rawValue + 1), voted: me)
         (leader, heardAt) = (.none, nil)
         begin(voters, for: me, isPreVote: false, at: now)

@@ -33,7 +33,7 @@ struct ControlRecord: Equatable {
         do throws(CodecError) {
             try message.encode(into: &writer, version: 0)
         } catch {
-            preconditionFailure("version 0 of a control record holds all that it is given")
+            preconditionFailure("cannot encode a control record at version 0")
         }
         self.init(kind: kind, value: writer.array())
     }

@@ -14,7 +14,9 @@ struct EntryReader {
     ) throws(RecordsError) -> RaftEntry {
         let offsets = header.baseOffset >= .zero && header.lastOffsetDelta >= 0
         guard offsets, header.nextOffset > header.baseOffset, header.leaderEpoch >= LeaderEpoch(0)
-        else { throw .invalid("a batch ends before it begins, or has no epoch", records: []) }
+        else {
+            throw .invalid("the batch has an invalid offset range or no leader epoch", records: [])
+        }
         var entry = RaftEntry(
             baseOffset: header.baseOffset, end: header.nextOffset, epoch: header.leaderEpoch,
             timestamp: header.maxTimestamp, isControl: header.attributes.isControl, values: [],
@@ -31,7 +33,7 @@ struct EntryReader {
     static func voters(in records: [ControlRecord]) throws(RecordsError) -> VoterSet? {
         guard let record = records.last(where: { $0.kind == .kraftVoters }) else { return nil }
         guard let voters = record.voters else {
-            throw .invalid("a VotersRecord states no possible set of voters", records: [])
+            throw .invalid("a VotersRecord contains an invalid voter set", records: [])
         }
         return voters
     }
@@ -47,12 +49,13 @@ struct EntryReader {
             var values: [[UInt8]] = []
             while let record = try records.next() {
                 guard let value = record.value else {
-                    throw .invalid("a record of the metadata log has no value", records: [])
+                    throw .invalid("a metadata record has no value", records: [])
                 }
                 values.append(Array(value))
             }
             guard values.count == Int(header.lastOffsetDelta) + 1 else {
-                throw .invalid("a batch's records are not those that it counts", records: [])
+                throw .invalid(
+                    "the record count of the batch does not match its offset range", records: [])
             }
             return values
         }

@@ -33,8 +33,8 @@ package struct LogView: Hashable, Sendable {
     package var isPersisted: Bool { persistedEnd == end }
 
     package mutating func append(epoch: LeaderEpoch, to end: Offset) {
-        precondition(end > self.end, "an append moves the log end forward")
-        precondition(epoch >= lastEpoch, "epochs of a log never fall")
+        precondition(end > self.end, "an append must advance the log end offset")
+        precondition(epoch >= lastEpoch, "log epochs must not decrease")
         if epoch > lastEpoch || epochs.isEmpty {
             epochs.append(EpochStart(epoch: epoch, start: self.end))
         }
@@ -46,7 +46,7 @@ package struct LogView: Hashable, Sendable {
 
     /// - Returns: whether that is news.
     mutating func persisted(to end: Offset) -> Bool {
-        precondition(end <= self.end, "no more is on disk than was appended")
+        precondition(end <= self.end, "the flushed offset exceeds the log end offset")
         guard end > persistedEnd else { return false }
         persistedEnd = end
         return true
@@ -86,8 +86,8 @@ package struct LogView: Hashable, Sendable {
 
     /// No sync may be under way: it would speak for what is written in the place of the tail.
     mutating func truncate(to end: Offset) {
-        precondition(end >= start.end, "what a snapshot holds is committed and never cut")
-        precondition(isPersisted, "who waits for its disk asks nothing, and is not told to cut")
+        precondition(end >= start.end, "cannot truncate below the snapshot")
+        precondition(isPersisted, "cannot truncate while a flush is pending")
         guard end < self.end else { return }
         while let last = epochs.last, last.start >= end { epochs.removeLast() }
         (self.end, persistedEnd) = (end, end)
@@ -95,7 +95,7 @@ package struct LogView: Hashable, Sendable {
 
     /// Records before the snapshot's end are gone.
     mutating func release(before snapshot: SnapshotID) {
-        precondition(snapshot.end <= end, "a snapshot is made of the log")
+        precondition(snapshot.end <= end, "the snapshot ends beyond the log end offset")
         while epochs.count > 1, epochs[1].start <= snapshot.end { epochs.removeFirst() }
         if let first = epochs.first, first.start < snapshot.end { epochs[0].start = snapshot.end }
         start = snapshot
@@ -103,7 +103,7 @@ package struct LogView: Hashable, Sendable {
 
     /// A leader's snapshot takes the place of all that was here.
     mutating func replace(by snapshot: SnapshotID) {
-        precondition(isPersisted, "who waits for its disk asks nothing, and gets no snapshot")
+        precondition(isPersisted, "cannot install a snapshot while a flush is pending")
         self = LogView(start: snapshot)
     }
 }

@@ -56,7 +56,7 @@ package struct MetadataLogReader {
     private func gap(before header: RecordBatchHeader) -> RecordsError? {
         guard let next, header.baseOffset != next else { return nil }
         return .invalid(
-            "the batch at \(header.baseOffset.rawValue) should begin at \(next.rawValue)",
+            "the batch starts at offset \(header.baseOffset.rawValue); expected \(next.rawValue)",
             records: [])
     }
 }

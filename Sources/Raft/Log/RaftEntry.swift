@@ -30,7 +30,7 @@ package struct RaftEntry: Hashable, Sendable {
         baseOffset: Offset, end: Offset, epoch: LeaderEpoch, timestamp: Timestamp,
         isControl: Bool, values: [[UInt8]], byteCount: Int, voters: VoterSet? = nil
     ) {
-        precondition(end > baseOffset, "an entry holds a record")
+        precondition(end > baseOffset, "an entry must contain at least one record")
         (self.baseOffset, self.end, self.epoch) = (baseOffset, end, epoch)
         (self.timestamp, self.isControl) = (timestamp, isControl)
         (self.values, self.byteCount, self.voters) = (values, byteCount, voters)

@@ -145,8 +145,8 @@ extension QuorumNode {
     mutating func installed(
         _ id: SnapshotID, _ voters: VoterSet?, at now: Instant, into effects: inout [QuorumEffect]
     ) {
-        precondition(term == nil, "who installs a snapshot does not stand")
-        precondition(id.end >= highWatermark, "a snapshot does not go back")
+        precondition(term == nil, "a leader cannot install a snapshot")
+        precondition(id.end >= highWatermark, "the snapshot ends below the high watermark")
         fetcher.isInstalling = false
         log.replace(by: id)
         commits = Commits(after: id, [])

@@ -6,7 +6,7 @@ extension QuorumNode {
     mutating func lead(
         by granting: [NodeID], at now: Instant, into effects: inout [QuorumEffect]
     ) {
-        precondition(term == nil, "a node leads one term at a time")
+        precondition(term == nil, "the node is already the leader")
         elector.leads()
         fetcher.ask(at: .distantFuture)
         term = LeaderTerm(epoch: epoch, at: now)
@@ -51,7 +51,7 @@ extension QuorumNode {
     mutating func append(
         _ values: [[UInt8]], at now: Instant, into effects: inout [QuorumEffect]
     ) {
-        precondition(isActive, "only an active leader appends")
+        precondition(isActive, "only the active leader can append")
         guard !values.isEmpty else { return }
         append(
             LogBatch(values, at: log.end, epoch: epoch, timestamp: clock), at: now, into: &effects)
@@ -71,7 +71,7 @@ extension QuorumNode {
     private mutating func append(
         _ batch: LogBatch, at now: Instant, into effects: inout [QuorumEffect]
     ) {
-        precondition(term?.epoch == epoch, "only a leader appends, in its own epoch")
+        precondition(term?.epoch == epoch, "only the leader of the current epoch can append")
         write(batch, into: &effects)
         if term?.syncDueSince == nil { term?.syncDueSince = now }
         answerWaiting(at: now, into: &effects)

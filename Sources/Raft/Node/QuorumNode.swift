@@ -42,7 +42,7 @@ package struct QuorumNode {
             history = VoterHistory(voters, isStatic: !voters.isEmpty)
         }
         for entry in recovery.entries {
-            precondition(entry.baseOffset == log.end, "entries follow each other")
+            precondition(entry.baseOffset == log.end, "log entries must be contiguous")
             log.append(epoch: max(entry.epoch, log.lastEpoch), to: entry.end)
             if let voters = entry.voters { history.append(voters, at: entry.baseOffset) }
         }

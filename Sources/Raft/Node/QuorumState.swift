@@ -38,10 +38,10 @@ package struct QuorumState: Hashable, Sendable {
     package init(_ text: String) throws(RaftError) {
         var reader = JSONReader(text)
         guard let value = reader.value(), reader.isAtEnd, case .object(let fields) = value else {
-            throw .invalidQuorumState("it is no JSON object")
+            throw .invalidQuorumState("the file is not a JSON object")
         }
         guard let version = fields["data_version"]?.integer, version == 0 || version == 1 else {
-            throw .invalidQuorumState("its data_version is neither 0 nor 1")
+            throw .invalidQuorumState("data_version must be 0 or 1")
         }
         guard let leader = fields["leaderId"]?.integer, let leader = Int32(exactly: leader),
             let epoch = fields["leaderEpoch"]?.integer, let epoch = Int32(exactly: epoch),

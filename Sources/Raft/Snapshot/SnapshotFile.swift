@@ -104,7 +104,7 @@ package enum SnapshotReader {
             throw .corrupt(error)
         }
         guard hasHeader, hasFooter else {
-            throw .invalidSnapshot(hasHeader ? "it has no footer" : "it has no header")
+            throw .invalidSnapshot(hasHeader ? "the footer is missing" : "the header is missing")
         }
         return content
     }

@@ -37,13 +37,13 @@ struct VoterHistory: Hashable, Sendable {
     }
 
     mutating func append(_ set: VoterSet, at offset: Offset) {
-        precondition(offset > latestOffset, "the log's records follow each other")
+        precondition(offset > latestOffset, "voter records must have increasing offsets")
         changes.append(Change(offset: offset, set: set))
     }
 
     mutating func truncate(to end: Offset) {
         while changes.count > 1, latestOffset >= end { changes.removeLast() }
-        precondition(latestOffset < end, "what a snapshot holds is committed and never cut")
+        precondition(latestOffset < end, "cannot truncate the voter set of the snapshot")
     }
 
     /// The log before `start` is gone.

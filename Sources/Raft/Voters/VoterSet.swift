@@ -55,7 +55,7 @@ package struct VoterSet: Hashable, Sendable {
     package init(_ voters: [Voter] = []) {
         self.voters = voters.sorted { $0.key < $1.key }
         vacancies = []
-        precondition(Set(voters.map(\.key.id)).count == voters.count, "an id votes once")
+        precondition(Set(voters.map(\.key.id)).count == voters.count, "voter ids must be unique")
     }
 
     /// Nil if an id votes twice, or nobody does: no quorum has such a set.
@@ -73,7 +73,7 @@ package struct VoterSet: Hashable, Sendable {
     package func voter(_ id: NodeID) -> Voter? { voters.first { $0.key.id == id } }
 
     func adding(_ voter: Voter) -> VoterSet {
-        precondition(self.voter(voter.key.id) == nil, "an id votes once")
+        precondition(self.voter(voter.key.id) == nil, "voter ids must be unique")
         var new = self
         new.voters = (voters + [voter]).sorted { $0.key < $1.key }
         new.vacancies.removeAll { $0 == voter.key.id }

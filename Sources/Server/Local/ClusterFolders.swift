@@ -40,27 +40,32 @@ package struct ClusterFolders {
             hosts.flatMap { [$0.name, $0.inside, $0.outside] }
             + workers.flatMap { [$0.name, $0.address] }
         if let wrong = names.first(where: { !CertificateAuthority.isHost($0) }) {
-            throw CommandError("\(wrong) is no name or address of a host", exitCode: 64)
+            throw CommandError("\(wrong) is not a valid host name or IP address", exitCode: 64)
         }
         let folders = hosts.map(\.name) + workers.map(\.name)
         let isFolder = { (name: String) in
             name != "ca" && !name.hasPrefix(".") && !name.hasPrefix("-") && !name.contains("*")
         }
         if let wrong = folders.first(where: { !isFolder($0) }) {
-            throw CommandError("\(wrong) cannot be a folder's name here", exitCode: 64)
+            throw CommandError(
+                "\(wrong) cannot be used as a host's directory name: it must not be 'ca', start "
+                    + "with '.' or '-', or contain '*'", exitCode: 64)
         }
         // It stands in a script, and in a unit of systemd.
         let special = "'\"\\%$\n"
         if !dataDirectory.hasPrefix("/") || dataDirectory.contains(where: special.contains) {
             throw CommandError(
-                "--data-dir \(dataDirectory) is no absolute path, or has one of ' \" \\ % $",
+                "--data-dir \(dataDirectory) must be an absolute path without any of ' \" \\ % $",
                 exitCode: 64)
         }
         if Set(folders).count < folders.count {
-            throw CommandError("each host has a name of its own", exitCode: 64)
+            throw CommandError(
+                "duplicate host name: give each node and worker a unique name", exitCode: 64)
         }
         if port == 0 || port > UInt16.max - 2 {
-            throw CommandError("--port \(port): a node uses it and the next two", exitCode: 64)
+            throw CommandError(
+                "--port \(port) is out of range: a node also uses the next two ports, so choose "
+                    + "1 to 65533", exitCode: 64)
         }
         (self.hosts, self.workers) = (hosts, workers)
         (self.port, self.dataDirectory) = (port, dataDirectory)
@@ -110,7 +115,7 @@ package struct ClusterFolders {
     private func script(_ index: Int) -> String {
         """
         #!/bin/sh
-        # Run on \(hosts[index].name), as root, when the package is installed.
+        # Run as root on \(hosts[index].name) after installing the Millrace package.
         set -e
         cd "$(dirname "$0")"
         install -m 640 -g millrace server.properties node.key \(Self.installed)/
@@ -119,8 +124,8 @@ package struct ClusterFolders {
         \(privileges)\(index == Self.founder ? founding : "")systemctl enable --now millrace
         timeout 60 sh -c "until millrace cluster describe -b localhost:\(port) --ca ca.crt 2>&1 |
             grep -q '^ *\(index + 1) '; do sleep 0.2; done" ||
-            { echo 'It does not serve yet: see journalctl -u millrace' >&2; exit 1; }
-        echo '\(hosts[index].name) serves.'
+            { echo 'The node is not ready: see journalctl -u millrace' >&2; exit 1; }
+        echo '\(hosts[index].name) is ready.'
 
         """
     }
@@ -158,7 +163,7 @@ package struct ClusterFolders {
         return """
             if [ "$1" = --new-cluster ]; then
                 if [ -e \(mark) ]\(answers); then
-                    echo 'The cluster is there already: run install.sh without --new-cluster.' >&2
+                    echo 'The cluster already exists: run install.sh without --new-cluster.' >&2
                     exit 1
                 fi
                 runuser -u millrace -- millrace storage format \\
@@ -173,28 +178,37 @@ package struct ClusterFolders {
     private var readme: String {
         let copies = hosts.map { "    scp -r \($0.name) root@\($0.inside):millrace-init\n" }
         let others = hosts.dropFirst().map(\.name).joined(separator: ", ")
+        let rest = others.isEmpty ? "" : "each other host (\(others)) and on "
         return """
-            A Millrace cluster of \(hosts.count), id \(clusterID).
+            Millrace cluster \(clusterID), \(hosts.count) \(hosts.count == 1 ? "node" : "nodes").
 
-            1. Install the package on each host.
-            2. Copy each folder to its host:
+            WARNING: this cluster is open to anyone who can reach it. TLS encrypts the traffic, but
+            clients are not authenticated or authorized. Anyone who can connect to port \(port) can
+            read, write and delete all topics and administer the cluster, without a certificate.
+            Use a firewall to restrict that port, and the HTTP port, to trusted hosts.
+
+            1. Install the Millrace package on each host.
+            2. Copy each host's directory to that host:
 
             \(copies.joined())
-            3. On \(hosts[Self.founder].name), as root, once in the life of the cluster:
+            3. On \(hosts[Self.founder].name), as root, create the cluster. Do this only once:
 
                 sh millrace-init/install.sh --new-cluster
 
-            4. On each other host (\(others)), and on any host that takes a lost one's place:
+            4. On \(rest)any replacement host, as root:
 
                 sh millrace-init/install.sh
 
-            5. Look at it:
+            5. Check the cluster:
 
                 millrace cluster describe --bootstrap-server \(clients(hosts)) --ca ca/ca.crt
 
-            Ports: \(port) clients (TLS), \(port + 1) brokers, \(port + 2) controllers; the last two
-            take only certificates of ca/. Keep this directory: a host that is lost gets its folder
-            again. Keep ca/ca.key secret: who has it can join.
+            Ports: \(port) for clients (TLS), \(port + 1) for brokers, \(port + 2) for controllers.
+            The broker and controller ports require a node certificate issued by the CA in ca/.
+            The HTTP port (9644 by default) serves health checks and metrics without authentication.
+
+            Keep this directory: to replace a failed host, install its directory on the new host.
+            Keep ca/ca.key secret: anyone who has it can issue a certificate and join as a node.
 
             """
     }
@@ -205,7 +219,8 @@ package struct ClusterFolders {
         try LocalFiles.makeDirectory(path)
         let directory = try LocalFiles.absolute(path)
         if let name = try LocalFiles.firstEntry(of: directory) {
-            throw CommandError("\(path) is not empty (\(name)): give an empty or new directory")
+            throw CommandError(
+                "\(path) is not empty (it contains \(name)): use an empty or new directory")
         }
         try LocalFiles.makeDirectory("\(directory)/ca")
         let authority: CertificateAuthority
@@ -242,7 +257,8 @@ package struct ClusterFolders {
         try LocalFiles.write(ca, to: "\(folder)/ca.crt")
         let file = "\(folder)/server.properties"
         try LocalFiles.write(
-            "# Made by millrace cluster init.\n" + ClusterDefaults.text(settings(index)), to: file)
+            "# Generated by millrace cluster init.\n" + ClusterDefaults.text(settings(index)),
+            to: file)
         _ = try SettingsLoader.load(path: file, environment: [:], overrides: [])
         try LocalFiles.write(script(index), to: "\(folder)/install.sh")
     }

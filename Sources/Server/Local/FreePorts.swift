@@ -19,14 +19,14 @@ enum FreePorts {
             let descriptor = socket(
                 AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
             guard descriptor >= 0 else {
-                throw CommandError("no socket: \(NetError.text(of: errno))")
+                throw CommandError("cannot create a socket: \(NetError.text(of: errno))")
             }
             sockets.append(descriptor)
             var port = UInt16.random(in: range)
             while !bind(descriptor, to: port) {
                 tries += 1
                 guard errno == EADDRINUSE, tries < triesMax else {
-                    throw CommandError("no free port: \(NetError.text(of: errno))")
+                    throw CommandError("cannot find a free port: \(NetError.text(of: errno))")
                 }
                 port = .random(in: range)
             }

@@ -12,7 +12,9 @@ extension LocalCluster {
         let deadline = ContinuousClock.now + timeout
         let program = try DetachedProcess.ownProgram()
         // Settings by environment are for one node, these of a client are for none.
-        let environment = SettingsLoader.environment().filter { !$0.key.hasPrefix("MILLRACE_") }
+        let environment = SettingsLoader.environment().filter {
+            !$0.key.hasPrefix("MILLRACE_") && !$0.key.hasPrefix("KAFKA_")
+        }
         let wanted = try chosen(only)
         var running: [Int32] = []
         for node in wanted {
@@ -36,13 +38,13 @@ extension LocalCluster {
         var pause: UInt32 = 2_000
         while true {
             guard node.processID != nil || node.isStarting else {
-                let why = LocalFiles.lastLine(of: node.logFile) ?? "it wrote nothing"
-                throw CommandError("node \(node.id) ended: \(why) (\(node.logFile))")
+                let why = LocalFiles.lastLine(of: node.logFile) ?? "its log is empty"
+                throw CommandError("node \(node.id) exited: \(why) (\(node.logFile))")
             }
             if node.isServing(settings) { return }
             guard ContinuousClock.now < deadline else {
                 throw CommandError(
-                    "node \(node.id) does not serve yet: its log is \(node.logFile)", exitCode: 3)
+                    "node \(node.id) is not ready yet: see \(node.logFile)", exitCode: 3)
             }
             usleep(pause)
             pause = min(pause * 2, 50_000)
@@ -53,7 +55,8 @@ extension LocalCluster {
     package func pause(only: [Int32] = [], resuming: Bool = false) throws(CommandError) {
         for node in try chosen(only) {
             guard let running = node.processID else {
-                throw CommandError("node \(node.id) does not run")
+                throw CommandError(
+                    "node \(node.id) is not running: start it with millrace local start")
             }
             Glibc.kill(running, resuming ? SIGCONT : SIGSTOP)
             // The signal's effect is awaited, so that the next command sees it.
@@ -95,10 +98,13 @@ extension LocalCluster {
         for (node, _) in asked where try !node.wasStoppedCleanly() {
             unclean.append(
                 "node \(node.id) did not stop cleanly"
-                    + (removing ? ": " : ", its next start recovers its logs: ")
+                    + (removing ? ": " : " and will recover its logs at the next start: ")
                     + log(of: node, removing))
         }
-        return (died.map { "node \($0.id) had died before: \(log(of: $0, removing))" }, unclean)
+        return (
+            died.map { "node \($0.id) had already exited unexpectedly: \(log(of: $0, removing))" },
+            unclean
+        )
     }
 
     private func waitForEnd(
@@ -107,23 +113,23 @@ extension LocalCluster {
         while node.processID != nil || DetachedProcess.isEnding(process) {
             guard ContinuousClock.now < deadline else {
                 throw CommandError(
-                    "node \(node.id) (process \(process)) has not ended yet: "
-                        + (node.isPaused ? "it is paused" : "its log is \(node.logFile)")
-                        + "; millrace local kill ends it at once", exitCode: 3)
+                    "node \(node.id) (process \(process)) has not stopped yet: "
+                        + (node.isPaused ? "it is paused" : "see \(node.logFile)")
+                        + "; run millrace local kill to stop it immediately", exitCode: 3)
             }
             usleep(5_000)
         }
     }
 
     private func log(of node: LocalNode, _ removing: Bool) -> String {
-        guard removing else { return "its log is \(node.logFile)" }
-        return "its log ended with \"\(LocalFiles.lastLine(of: node.logFile) ?? "")\""
+        guard removing else { return "see \(node.logFile)" }
+        return "its last log line was \"\(LocalFiles.lastLine(of: node.logFile) ?? "")\""
     }
 
     /// Removes the cluster's directory and all its data.
     package func remove() throws(CommandError) {
         for node in nodes where node.processID != nil {
-            throw CommandError("node \(node.id) is running: millrace local down stops it first")
+            throw CommandError("node \(node.id) is running: stop it first with millrace local down")
         }
         do throws(FileFault) {
             try PosixFileSystem().removeTree(directory)

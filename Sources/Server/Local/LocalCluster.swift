@@ -64,7 +64,8 @@ package struct LocalCluster {
             LocalFiles.text(of: "\(path)/node-1/server.properties") != nil
         else {
             throw CommandError(
-                "\(path) holds no local cluster: millrace local up --dir \(path) makes one")
+                "\(path) contains no local cluster: create one with millrace local up --dir "
+                    + "\(path)")
         }
         directory = try LocalFiles.absolute(path)
     }
@@ -99,7 +100,7 @@ package struct LocalCluster {
     func chosen(_ ids: [Int32]) throws(CommandError) -> [LocalNode] {
         let nodes = nodes
         if let unknown = ids.first(where: { id in !nodes.contains { $0.id == id } }) {
-            throw CommandError("there is no node \(unknown) in \(directory)", exitCode: 64)
+            throw CommandError("node \(unknown) does not exist in \(directory)", exitCode: 64)
         }
         return ids.isEmpty ? nodes : nodes.filter { ids.contains($0.id) }
     }

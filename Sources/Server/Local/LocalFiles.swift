@@ -9,7 +9,8 @@ enum LocalFiles {
         for part in path.split(separator: "/") {
             partial += (partial.isEmpty || partial.hasSuffix("/") ? "" : "/") + part
             guard mkdir(partial, 0o777) != 0, errno != EEXIST else { continue }
-            throw CommandError("cannot make the directory \(partial): \(NetError.text(of: errno))")
+            throw CommandError(
+                "cannot create the directory \(partial): \(NetError.text(of: errno))")
         }
     }
 

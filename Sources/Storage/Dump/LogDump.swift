@@ -116,9 +116,10 @@ package enum LogDump {
         } catch {
             let reason =
                 switch error {
-                case .cut: "the file ends before the snapshot does"
-                case .version(let version): "version \(version) is not 1"
-                case .checksum: "the CRC does not fit the content"
+                case .cut: "the producer snapshot is truncated"
+                case .version(let version):
+                    "unsupported producer snapshot version \(version); expected 1"
+                case .checksum: "producer snapshot CRC mismatch"
                 }
             return Snapshot(
                 offset: offset, producers: [],
@@ -142,7 +143,8 @@ package enum LogDump {
                 var batch = Batch(header: header, position: position, records: [])
                 if header.baseOffset < end {
                     let reason =
-                        "offset \(header.baseOffset.rawValue) after \(end.rawValue - 1)"
+                        "offset out of order: \(header.baseOffset.rawValue) follows "
+                        + "\(end.rawValue - 1)"
                     segment.defects.append(Defect(file: name, position: position, reason: reason))
                 }
                 end = max(end, header.nextOffset)
@@ -219,7 +221,7 @@ package enum LogDump {
             return []
         }
         if bytes.count % size != 0 {
-            let reason = "\(bytes.count) bytes are no multiple of \(size)"
+            let reason = "index size \(bytes.count) is not a multiple of the entry size \(size)"
             segment.defects.append(Defect(file: name, position: nil, reason: reason))
         }
         var found = stride(from: 0, to: bytes.count - bytes.count % size, by: size).map {
@@ -241,7 +243,9 @@ package enum LogDump {
                     Defect(
                         file: SegmentFileKind.index.name(of: base),
                         position: Int64(index * OffsetIndexEntry.size),
-                        reason: "no batch at \(entry.position) ends at \(entry.offset.rawValue)"))
+                        reason:
+                            "invalid index entry: no batch at position \(entry.position) ends at "
+                            + "offset \(entry.offset.rawValue)"))
             }
             last = max(last, entry.offset)
         }
@@ -252,7 +256,8 @@ package enum LogDump {
                     Defect(
                         file: SegmentFileKind.timeindex.name(of: base),
                         position: Int64(index * TimeIndexEntry.size),
-                        reason: "timestamp \(entry.timestamp.rawValue) after \(time.rawValue)"))
+                        reason: "timestamp out of order: \(entry.timestamp.rawValue) follows "
+                            + "\(time.rawValue)"))
             }
             time = max(time, entry.timestamp)
         }

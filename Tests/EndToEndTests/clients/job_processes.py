@@ -183,7 +183,7 @@ def submitted_at_once(name):
     errors = [submit.communicate(timeout=PATIENCE)[1] for submit in submits]
     winners = [rival for rival, submit in zip(rivals, submits) if submit.returncode == 0]
     known = json.loads(job("describe", name, "-o", "json", check=False).stdout)["arguments"]
-    if len(winners) != 1 or known != winners or sum(f"there is a job '{name}' already" in error for error in errors) != 2:
+    if len(winners) != 1 or known != winners or sum(f"job '{name}' already exists" in error for error in errors) != 2:
         fail(f"{winners} have submitted it, {known} is there: {errors}")
     job("cancel", name)
 
@@ -194,7 +194,7 @@ def crashing():
 
     def is_told():
         told = json.loads(job("describe", "crashing", "-o", "json", check=False).stdout)
-        return told["restarts"] > 2 and told["trouble"] == "it ended with code 3"
+        return told["restarts"] > 2 and told["trouble"] == "exited with code 3"
 
     wait("it is told why a program ends", is_told)
     job("cancel", "crashing")
