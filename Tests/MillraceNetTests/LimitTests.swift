@@ -69,7 +69,7 @@ import Testing
         try first.send(framed([1]))
         #expect(try first.receiveFrame() == [1])
         #expect(try TestSocket(port: server.port).isClosedByPeer())
-        #expect(try server.lines.next().contains("max.connections is reached"))
+        #expect(try server.lines.next().contains("max.connections reached"))
         quota.update(total: 2, perIP: .max, overrides: [:])
         let second = try TestSocket(port: server.port)
         try second.send(framed([1]))
