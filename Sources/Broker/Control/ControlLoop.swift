@@ -116,7 +116,8 @@ package final class ControlLoop {
             let others = replay.image.brokers.contains {
                 $0.key != identity.settings.nodeID && !$0.value.isFenced
             }
-            if life != nil, others { stepLife(.stopRequested) } else { sayGoodbye() }
+            let handsOver = others && identity.settings.quorum.shutsDownControlled
+            if life != nil, handsOver { stepLife(.stopRequested) } else { sayGoodbye() }
         case .tick:
             if quorum.deadline <= now.instant { stepQuorum(.tick) }
             if let controller, controller.deadline <= now.instant { stepController(.tick) }
