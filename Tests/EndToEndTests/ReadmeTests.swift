@@ -36,7 +36,7 @@ struct ReadmeTests {
     }
 
     @Test func fiveMinutesWithAClusterGoAsTheyAreWritten() async throws {
-        let result = try await follow("Five minutes", in: "/tmp/try")
+        let result = try await follow("Quick start: a cluster", in: "/tmp/try")
         #expect(result.status == 0, "\(result)")
         #expect(result.output.contains("- node 2 is down: "), "\(result)")
         #expect(result.output.contains("\n1000\n"), "\(result)")
@@ -61,7 +61,7 @@ struct ReadmeTests {
     /// `NewJobTests` builds the package that is written there; the word count among the examples is
     /// the same job.
     @Test func aStreamingJobRunsAsItIsWritten() async throws {
-        let result = try await follow("A streaming job", in: "/tmp/jobs") { script in
+        let result = try await follow("Quick start: a streaming job", in: "/tmp/jobs") { script in
             let lines = script.split(separator: "\n").filter {
                 !$0.hasPrefix("millrace job new") && !$0.hasPrefix("swift build")
             }
