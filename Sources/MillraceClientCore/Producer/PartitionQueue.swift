@@ -5,8 +5,11 @@ internal import MillraceRecords
 /// sequence.
 struct SealedBatch {
     var bytes: [UInt8]
-    var isNumbered: Bool
+    /// The producer id, epoch and base sequence in its header.
+    var producer: BatchProducer
     var attempts = 0
+
+    var isNumbered: Bool { producer.id >= 0 }
 }
 
 /// The records of a batch that is still open, encoded as they come. Only `PendingBatch` has one,
@@ -62,8 +65,48 @@ struct PendingBatch {
         }
         open = nil
         let bytes = builder.finish(codec: codec, contexts: contexts, producer: producer)
-        sealed = SealedBatch(bytes: bytes, isNumbered: producer.id >= 0)
+        sealed = SealedBatch(bytes: bytes, producer: producer)
         return bytes
+    }
+
+    /// Copies the records, in order, into open batches of at most `bytesMax` bytes each. A record
+    /// that is larger than that gets a batch of its own.
+    fileprivate mutating func parts(bytesMax: Int, contexts: CodecContexts) -> [PendingBatch] {
+        let bytes = sealed?.bytes ?? seal(.none, codec: .none, contexts: contexts)
+        return bytes.withUnsafeBytes { [self] bytes -> [PendingBatch] in
+            do throws(RecordsError) {
+                let header = try RecordBatchHeader(reading: bytes)
+                return try RecordPayload.withRecords(
+                    of: header, in: bytes, contexts: contexts, limit: byteCount
+                ) { payload throws(RecordsError) in
+                    try parts(of: header, payload, bytesMax: bytesMax)
+                }
+            } catch { preconditionFailure("the producer cannot decode its own batch: \(error)") }
+        }
+    }
+
+    private func parts(
+        of header: RecordBatchHeader, _ payload: UnsafeRawBufferPointer, bytesMax: Int
+    ) throws(RecordsError) -> [PendingBatch] {
+        let isTransactional = header.attributes.isTransactional
+        var parts: [PendingBatch] = []
+        var part = PendingBatch(since: since, isTransactional: isTransactional)
+        var records = RecordIterator(payload: payload, count: header.recordCount)
+        while let record = try records.next() {
+            let size = BatchBuilder.bytesMax(
+                key: record.key?.count ?? 0, value: record.value?.count ?? 0,
+                headers: try record.headers())
+            if part.count > 0, part.byteCount + size > bytesMax {
+                parts.append(part)
+                part = PendingBatch(since: since, isTransactional: isTransactional)
+            }
+            let timestamp = Timestamp(header.baseTimestamp.rawValue &+ record.timestampDelta)
+            let delta = Int32(part.count)
+            part.open?.builder?.append(copying: record, timestamp: timestamp, offsetDelta: delta)
+            part.tickets.append(tickets[Int(record.offsetDelta)])
+            part.byteCount += size
+        }
+        return parts + [part]
     }
 }
 
@@ -101,6 +144,8 @@ struct PartitionQueue {
     private var full = Deque<PendingBatch>()
     /// The last one; apart from the others so that it grows where it is.
     private var open: PendingBatch?
+    /// Half the size of the smallest batch that the broker rejected as too large.
+    private var bytesMax = Int.max
 
     init(_ name: NamedPartition, isTransactional: Bool) {
         (self.name, self.isTransactional) = (name, isTransactional)
@@ -111,7 +156,7 @@ struct PartitionQueue {
     /// Whether the last batch has room for so many bytes more. If not, it takes no more at all.
     mutating func keepsOpen(for size: Int, batchBytes: Int) -> Bool {
         guard let byteCount = open?.byteCount else { return false }
-        guard byteCount + size > batchBytes else { return true }
+        guard byteCount + size > min(batchBytes, bytesMax) else { return true }
         if let batch = open.take() { full.append(batch) }
         return false
     }
@@ -153,6 +198,7 @@ struct PartitionQueue {
         _ producer: BatchProducer, codec: CompressionCodec, contexts: CodecContexts
     ) -> [UInt8]? {
         if let sealed = first?.sealed { return sealed.bytes }
+        splitFirstIfOversized(contexts: contexts)
         guard var batch = popFirst() else { return nil }
         var stamp = producer
         if producer.id >= 0 {
@@ -168,5 +214,29 @@ struct PartitionQueue {
         let bytes = batch.seal(stamp, codec: codec, contexts: contexts)
         prepend(batch)
         return bytes
+    }
+
+    /// Splits the first batch, which the broker rejected as too large, and lowers the size of all
+    /// later batches.
+    ///
+    /// The first part keeps the producer id, epoch and base sequence. If an earlier attempt of the
+    /// whole batch was written after all, the broker therefore rejects the part instead of storing
+    /// its records twice. The other parts get their sequences when they are sent.
+    /// - Returns: false if the batch has only one record.
+    mutating func splitRejected(codec: CompressionCodec, contexts: CodecContexts) -> Bool {
+        guard let batch = first, batch.count > 1, let stamp = batch.sealed?.producer else {
+            return false
+        }
+        bytesMax = min(bytesMax, batch.byteCount / 2)
+        splitFirstIfOversized(contexts: contexts)
+        if stamp.id >= 0 { nextSequence = stamp.baseSequence }
+        _ = seal(stamp, codec: codec, contexts: contexts)
+        return true
+    }
+
+    private mutating func splitFirstIfOversized(contexts: CodecContexts) {
+        guard (first?.byteCount ?? 0) > bytesMax, (first?.count ?? 0) > 1, var batch = popFirst()
+        else { return }
+        for part in batch.parts(bytesMax: bytesMax, contexts: contexts).reversed() { prepend(part) }
     }
 }

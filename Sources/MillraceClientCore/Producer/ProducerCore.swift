@@ -75,7 +75,7 @@ package struct ProducerCore {
 
     package init(_ settings: ProducerSettings, seed: UInt64) {
         self.settings = settings
-        metadata = MetadataCache(backoff: settings.backoff, createsTopics: true)
+        metadata = MetadataCache(backoff: settings.backoff, createsTopics: settings.createsTopics)
         random = SeededGenerator(seed: seed)
         transactions = settings.transactionalID.map {
             TransactionCore($0, settings, seed: seed &+ 1)
@@ -471,6 +471,8 @@ package struct ProducerCore {
                 if code == .none || code == .duplicateSequenceNumber {
                     // A duplicate was written by an earlier attempt: that is what was asked for.
                     succeed(place, Offset(part.baseOffset), at: now, into: &effects)
+                } else if code == .messageTooLarge || code == .recordListTooLarge {
+                    split(place, rejectedWith: code, at: now, into: &effects)
                 } else {
                     let error = ClientError.refused(code, part.errorMessage ?? "\(partition)")
                     fail(place, error, at: now, into: &effects)
@@ -524,6 +526,19 @@ package struct ProducerCore {
         settle(
             queues[place].name, batch.tickets, batch.byteCount, now - batch.since,
             .success(offset), into: &effects)
+    }
+
+    /// The first batch of a partition is too large: it is resent in parts. A single record fails.
+    private mutating func split(
+        _ place: Int, rejectedWith code: ErrorCode, at now: Instant, into effects: inout [Effect]
+    ) {
+        if queues[place].splitRejected(codec: settings.codec, contexts: contexts) { return }
+        let size = queues[place].first?.sealed?.bytes.count ?? 0
+        let limit = code == .messageTooLarge ? "max.message.bytes" : "segment.bytes"
+        let why =
+            "a single record (\(size) bytes as a batch) is too large for \(queues[place].name); "
+            + "raise the topic's \(limit)"
+        giveUp(place, .refused(code, why), at: now, into: &effects)
     }
 
     /// The first batch of a partition failed: it is repeated later, or given up.

@@ -28,6 +28,8 @@ public struct ProducerSettings: Equatable, Sendable {
     public var transactionTimeoutMs: Int32 = 60_000
     /// Requests on their way to one broker.
     public var inFlightMax = 5
+    /// Whether a broker with `auto.create.topics.enable` may create a missing topic for it.
+    public var createsTopics = true
     package var backoff = Backoff()
 
     /// Kafka's defaults.
