@@ -31,7 +31,9 @@ struct ClaimedJob {
     private func write(_ own: JobClaim) async throws(ClientError) {
         let value: [UInt8]
         do { value = try own.json } catch { throw .malformed("the plan: \(error)") }
-        let producer = try await Producer.open(client)
+        var settings = ProducerSettings()
+        settings.createsTopics = false
+        let producer = try await Producer.open(client, settings)
         let key = JobClaim.keyPrefix + String(UInt64.random(in: .min ... .max), radix: 16)
         let record = ProducerRecord(
             topic: topic, partition: 0, key: Array(key.utf8), value: value)

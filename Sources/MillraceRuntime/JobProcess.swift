@@ -73,7 +73,7 @@ public final class JobProcess: Sendable {
     }
 
     private func run(_ admin: Admin) async throws(ClientError) -> String? {
-        let setup = JobSetup(plan, options, admin: admin)
+        let setup = JobSetup(plan, options, admin: admin, log: log)
         guard let layout = try await layout(setup) else { return nil }
         log.info(
             "job \(plan.job) runs",

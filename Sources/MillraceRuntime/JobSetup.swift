@@ -20,6 +20,15 @@ struct JobLayout: Equatable, Sendable {
     var inputs: JobInputs
     /// Of the topic with the state; nil: the cluster gives topics no ids.
     var stateID: String?
+    /// Of the shuffle topic; nil also if the job has none.
+    var shuffleID: String?
+
+    /// The ids of all topics that lanes read.
+    func topicIDs(of topics: JobTopics) -> [String: String] {
+        var ids = inputs.topicIDs
+        (ids[topics.state], ids[topics.shuffle]) = (stateID, shuffleID)
+        return ids
+    }
 
     /// What one lane reads.
     func partitions(of lane: Int32) -> [NamedPartition] {
@@ -27,17 +36,18 @@ struct JobLayout: Equatable, Sendable {
     }
 }
 
-/// Sees to it that a job's topics are there.
+/// Creates and verifies a job's topics.
 struct JobSetup {
     let plan: Plan
     let admin: Admin
+    private let log: Log
     private let client: ClientSettings
     /// For a job that runs for the first time; nil: one for each partition, at most 8.
     private let lanes: Int32?
     private var topics: JobTopics { JobTopics(plan.job) }
 
-    init(_ plan: Plan, _ options: JobOptions, admin: Admin) {
-        (self.plan, self.admin) = (plan, admin)
+    init(_ plan: Plan, _ options: JobOptions, admin: Admin, log: Log) {
+        (self.plan, self.admin, self.log) = (plan, admin, log)
         (client, lanes) = (options.client, options.lanes)
     }
 
@@ -58,94 +68,191 @@ struct JobSetup {
         return inputs
     }
 
-    /// Whatever a job was given to read it can also keep and move, on a host whose clock is ahead
-    /// too.
-    private static let own = [
-        ("max.message.bytes", "\(64 << 20)"), ("message.timestamp.type", "LogAppendTime"),
-    ]
+    // MARK: starting
 
-    /// The newest segment is never compacted, and read whole by whoever takes a lane over.
-    private static func compacted(megabytes: Int) -> [(String, String)] {
-        [("cleanup.policy", "compact"), ("segment.bytes", "\(megabytes << 20)")]
-    }
-
-    /// Makes the topic where people see what the job does.
+    /// Creates the status topic if it is missing.
     func makeStatus() async throws(ClientError) {
-        let configs = Self.compacted(megabytes: 8) + Self.own
-        try await make([NewTopic(topics.status, partitions: 1, configs: configs)])
+        try await createMissing([TopicPolicy.status(topics).newTopic(partitions: 1)])
     }
 
-    /// Makes what is missing of the job's own topics and of those that it writes.
-    /// - Throws: also if the job's state is another plan's, or was deleted.
+    /// Creates the missing internal and output topics, and verifies the internal ones.
+    /// - Throws: also if the job's state belongs to another plan or is incomplete.
     func prepare(_ inputs: JobInputs) async throws(ClientError) -> JobLayout {
         let wanted = Int32(clamping: Set(inputs.partitions.map(\.index)).count)
-        let state = NewTopic(
-            topics.state, partitions: max(lanes ?? min(wanted, 8), 1),
-            configs: Self.compacted(megabytes: 64) + Self.own)
-        try await make([state])
+        let partitions = max(lanes ?? min(wanted, 8), 1)
+        try await createMissing([TopicPolicy.state(topics).newTopic(partitions: partitions)])
         try await makeStatus()
-        guard let (lanes, stateID) = try await findState() else {
-            throw .refused(.unknownTopicOrPartition, topics.state)
-        }
+        let (lanes, stateID) = try await awaitTopic(topics.state)
         try await ClaimedJob(plan.job, client).claim(
             JobClaim(plan: plan.fingerprint, stateID: stateID, lanes: lanes))
         if let asked = self.lanes, asked != lanes {
             throw .settings(
-                "the job '\(plan.job)' has \(lanes) lanes, and that cannot be changed: leave out "
-                    + "--lanes, or give the job another name")
+                "--lanes is \(asked), but job '\(plan.job)' has \(lanes) lanes and that cannot be "
+                    + "changed; omit --lanes, or run the job under a new --name")
         }
-        var rest: [NewTopic] = []
-        if lanes > 1, plan.hasShuffle {
-            // What a lane has used up is deleted; nothing else may be.
-            rest.append(
-                NewTopic(
-                    topics.shuffle, partitions: lanes,
-                    configs: [("retention.ms", "-1"), ("retention.bytes", "-1")] + Self.own))
+        var layout = JobLayout(lanes: lanes, inputs: inputs, stateID: stateID)
+        if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(lanes) }
+        try await createMissing(sinks)
+        for policy in policies(layout) {
+            do throws(ClientError) { try await enforce(policy) } catch {
+                if case .settings = error { throw error }
+                // Upkeep retries, and lanes stop if state or shuffle records are missing.
+                log.warn(
+                    "cannot verify the configuration of topic \(policy.topic)",
+                    ["required": "\(policy.requirement)", "cause": "\(error)"])
+            }
         }
-        if plan.badRecords == .deadLetter {
-            rest.append(NewTopic(topics.errors, partitions: 1, configs: Self.own))
-        }
-        rest += plan.outputTopics.map { NewTopic($0) }
-        try await make(rest)
-        return JobLayout(lanes: lanes, inputs: inputs, stateID: stateID)
+        return layout
     }
 
-    private func make(_ wanted: [NewTopic]) async throws(ClientError) {
-        guard !wanted.isEmpty else { return }
-        for answer in try await admin.createTopics(wanted) {
-            let code = ErrorCode(rawValue: answer.errorCode)
-            guard code != .none, code != .topicAlreadyExists else { continue }
-            throw .refused(code, "\(answer.name): \(answer.errorMessage ?? "")")
+    /// Creates the shuffle topic of a new job, and checks that an existing one matches the state.
+    ///
+    /// The shuffle topic exists before any lane writes state, and a lane writes state before it
+    /// writes to the shuffle topic. Each check reads the later fact first, so that another process
+    /// that is starting the same job cannot make it fail.
+    /// - Returns: the topic's id.
+    private func prepareShuffle(_ lanes: Int32) async throws(ClientError) -> String? {
+        if try await isMissing(topics.shuffle) {
+            if await wasWritten(topics.state, lanes) == true,
+                try await wasDeleted(topics.shuffle, id: nil)
+            {
+                throw .settings(JobClaim.shuffleIsLost(of: plan.job))
+            }
+            try await createMissing([TopicPolicy.shuffle(topics).newTopic(partitions: lanes)])
         }
+        let (partitions, id) = try await awaitTopic(topics.shuffle)
+        if await wasWritten(topics.shuffle, partitions) == true,
+            await wasWritten(topics.state, lanes) == false
+        {
+            throw .settings(JobClaim.stateIsLost(of: plan.job))
+        }
+        guard partitions >= lanes else {
+            throw .settings(
+                "topic \(topics.shuffle) has \(partitions) partitions, but job '\(plan.job)' has "
+                    + "\(lanes) lanes; increase the topic's partition count to \(lanes)")
+        }
+        return id
     }
 
-    /// How many partitions the state has, and its topic's id.
-    private func findState() async throws(ClientError) -> (Int32, String?)? {
+    /// Whether any record was ever written to the topic; nil if a partition's leader did not say.
+    private func wasWritten(_ topic: String, _ partitions: Int32) async -> Bool? {
+        var wanted: [NamedPartition: StartPosition] = [:]
+        for index in 0..<partitions { wanted[NamedPartition(topic, index)] = .latest }
+        guard let results = try? await admin.listOffsets(wanted) else { return nil }
+        let ends = results.values.compactMap { try? $0.get() }
+        if ends.contains(where: { $0 > .zero }) { return true }
+        return ends.count == wanted.count ? false : nil
+    }
+
+    /// The partition count and id of a topic that may have been created a moment ago.
+    private func awaitTopic(_ topic: String) async throws(ClientError) -> (Int32, String?) {
         for _ in 0..<50 {
-            let found = try await admin.describeTopics([topics.state]).first
+            let found = try await admin.describeTopics([topic]).first
             if let found, found.errorCode == 0, !found.partitions.isEmpty {
                 let id = found.topicId == .zero ? nil : "\(found.topicId)"
                 return (Int32(clamping: found.partitions.count), id)
             }
-            // Another broker may not have heard of it yet.
+            // The broker's metadata may lag behind the controller's.
             try? await Task.sleep(for: .milliseconds(100))
         }
-        return nil
+        throw .refused(.unknownTopicOrPartition, topic)
     }
 
-    /// Whether the topic with the state is gone, or another one than the lanes began with.
-    func hasLostState(_ id: String?) async throws(ClientError) -> Bool {
-        for _ in 0..<3 {
-            guard let found = try await admin.describeTopics([topics.state]).first else {
-                return false
+    // MARK: running
+
+    /// Why the job must stop, if its state or shuffle topic was deleted since the lanes started.
+    func lostTopic(of layout: JobLayout) async throws(ClientError) -> String? {
+        if try await wasDeleted(topics.state, id: layout.stateID) {
+            return JobClaim.stateIsLost(of: plan.job)
+        }
+        guard hasShuffle(layout), try await wasDeleted(topics.shuffle, id: layout.shuffleID) else {
+            return nil
+        }
+        return JobClaim.shuffleIsLost(of: plan.job)
+    }
+
+    /// Recreates deleted output topics and restores the policies of the internal topics.
+    /// - Throws: `.settings` if the job must stop.
+    func maintain(_ layout: JobLayout) async throws(ClientError) {
+        for policy in policies(layout) {
+            do throws(ClientError) {
+                try await enforce(policy)
+            } catch .refused(.topicAuthorizationFailed, _) {
+                // This was reported at the start.
+            } catch .refused(.unknownTopicOrPartition, _) {
+                guard policy.topic == topics.status else { continue }
+                log.warn(
+                    "topic \(topics.status) does not exist, so the job's progress is not "
+                        + "published; restart the job to recreate it", about: topics.status)
             }
+        }
+        try await createMissing(sinks)
+    }
+
+    /// Whether the topic is gone, or no longer has the given id.
+    private func wasDeleted(_ topic: String, id: String?) async throws(ClientError) -> Bool {
+        for _ in 0..<3 {
+            guard let found = try await admin.describeTopics([topic]).first else { return false }
             guard ErrorCode(rawValue: found.errorCode) == .unknownTopicOrPartition else {
                 guard let id, found.errorCode == 0, found.topicId != .zero else { return false }
                 return "\(found.topicId)" != id
             }
-            // One broker alone may not know it.
+            // One broker's metadata may be stale.
             try? await Task.sleep(for: .seconds(1))
         }
         return true
+    }
+
+    // MARK: topics
+
+    private func hasShuffle(_ layout: JobLayout) -> Bool { layout.lanes > 1 && plan.hasShuffle }
+
+    private func policies(_ layout: JobLayout) -> [TopicPolicy] {
+        var policies = [TopicPolicy.state(topics), TopicPolicy.status(topics)]
+        if hasShuffle(layout) { policies.append(.shuffle(topics)) }
+        if plan.badRecords == .deadLetter { policies.append(.errors(topics)) }
+        return policies
+    }
+
+    /// The topics that the job writes and never reads back.
+    private var sinks: [NewTopic] {
+        let outputs = plan.outputTopics.map { NewTopic($0) }
+        guard plan.badRecords == .deadLetter else { return outputs }
+        return [TopicPolicy.errors(topics).newTopic(partitions: 1)] + outputs
+    }
+
+    private func enforce(_ policy: TopicPolicy) async throws(ClientError) {
+        let wrong = try await policy.enforce(with: admin).joined(separator: ", ")
+        guard !wrong.isEmpty else { return }
+        log.warn(
+            "corrected the configuration of topic \(policy.topic), which could have deleted "
+                + "records that the job needs", code: "job.topic.policy",
+            ["found": "\(wrong)", "required": "\(policy.requirement)"])
+    }
+
+    private func isMissing(_ topic: String) async throws(ClientError) -> Bool {
+        let code = try await admin.describeTopics([topic]).first?.errorCode
+        return code == ErrorCode.unknownTopicOrPartition.rawValue
+    }
+
+    /// Describes the topics first: Kafka checks the Create permission before it checks whether a
+    /// topic exists.
+    private func createMissing(_ wanted: [NewTopic]) async throws(ClientError) {
+        guard !wanted.isEmpty else { return }
+        let existing = try await admin.describeTopics(wanted.map(\.name)).filter {
+            [ErrorCode.none, .leaderNotAvailable].contains(ErrorCode(rawValue: $0.errorCode))
+        }.map(\.name)
+        let missing = wanted.filter { !existing.contains($0.name) }
+        guard !missing.isEmpty else { return }
+        for answer in try await admin.createTopics(missing) {
+            let code = ErrorCode(rawValue: answer.errorCode)
+            guard code != .none, code != .topicAlreadyExists else { continue }
+            var why = "cannot create topic \(answer.name)"
+            if let message = answer.errorMessage, !message.isEmpty { why += ": \(message)" }
+            if code == .topicAuthorizationFailed {
+                why += "; create it and grant the job access, or grant the Create permission"
+            }
+            throw .refused(code, why)
+        }
     }
 }

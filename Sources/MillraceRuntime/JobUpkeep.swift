@@ -13,8 +13,8 @@ struct JobUpkeep: Sendable {
         var deleted: [Int32: Offset] = [:]
         /// Nil: nobody could say.
         var inputs: JobInputs?
-        /// The topic with the state was deleted.
-        var hasLostState = false
+        /// Why the job must stop: an internal topic was deleted or has an unsafe policy.
+        var failure: String?
         /// What failed last; it is tried again in the next round.
         var trouble: ClientError?
     }
@@ -22,8 +22,7 @@ struct JobUpkeep: Sendable {
     static let interval: Duration = .seconds(5)
 
     let setup: JobSetup
-    /// Of the topic with the state.
-    let stateID: String?
+    let layout: JobLayout
 
     /// - Parameter used: below these offsets each lane has used up what was moved to it.
     func run(_ used: [Int32: Offset]) async -> Findings {
@@ -38,8 +37,12 @@ struct JobUpkeep: Sendable {
             }
         } catch { findings.trouble = error }
         do throws(ClientError) {
-            findings.hasLostState = try await setup.hasLostState(stateID)
+            findings.failure = try await setup.lostTopic(of: layout)
+            guard findings.failure == nil else { return findings }
             findings.inputs = try await setup.inputs()
+            try await setup.maintain(layout)
+        } catch .settings(let why) {
+            findings.failure = why
         } catch { findings.trouble = error }
         return findings
     }

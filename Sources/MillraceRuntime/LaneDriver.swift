@@ -78,6 +78,7 @@ final class LaneDriver {
             }
         case .renewed(let partition): tell(.renewed(lane.number, partition))
         case .lost(let partition, let count): tell(.lost(lane.number, partition, count))
+        case .truncated(let truncation): tell(.truncated(lane.number, truncation))
         case .stopped(let failure):
             // The process may end with that.
             tellStatus()
@@ -117,5 +118,6 @@ enum LaneReport: Sendable {
     case interrupted(Int32, ClientError)
     case renewed(Int32, NamedPartition)
     case lost(Int32, NamedPartition, Int64)
+    case truncated(Int32, LogTruncation)
     case stopped(Int32, LaneFailure)
 }

@@ -54,7 +54,7 @@ struct RunningJob {
             lanes.tellStatus()
             guard let time = tendAt, .now >= time else { return nil }
             tendAt = nil
-            let upkeep = JobUpkeep(setup: setup, stateID: layout.stateID)
+            let upkeep = JobUpkeep(setup: setup, layout: layout)
             Task { [post, used = lanes.used] in post(.tended(await upkeep.run(used))) }
         case .tended(let findings):
             tendAt = .now + JobUpkeep.interval
@@ -64,7 +64,7 @@ struct RunningJob {
                     "the job's topics cannot be looked after", about: "upkeep",
                     ["cause": "\(trouble)"])
             }
-            if findings.hasLostState { return await endWithoutState() }
+            if let failure = findings.failure { return await end(because: failure) }
             guard let inputs = findings.inputs else { return nil }
             // One broker alone may know it already, or not yet.
             let wasChanged = isChanged
@@ -94,6 +94,10 @@ struct RunningJob {
             log.warn(
                 "lane \(lane) passes over \(count) records of \(partition), which were gone "
                     + "before they were read")
+        case .truncated(let lane, let truncation):
+            log.warn(
+                "lane \(lane) continues after a log truncation; its results include lost records",
+                code: "job.truncated", ["cause": "\(truncation)"])
         case .stopped(_, .unreadable(let partition, .refused(.unknownTopicOrPartition, _))):
             guard layout.inputs.partitions.contains(partition) else { return nil }
             // One broker alone may know it. Nobody cancels the task.
@@ -122,9 +126,8 @@ struct RunningJob {
         return nil
     }
 
-    /// What the lanes have counted is gone: they would count anew, and nobody would know.
-    private func endWithoutState() async -> End {
-        let why = JobClaim.stateIsLost(of: setup.plan.job)
+    /// Ends the process and records the cause in the status of each of its lanes.
+    private func end(because why: String) async -> End {
         // The group may have noticed first, and have taken the lanes away.
         for lane in Set(granted).union(told.keys).sorted() {
             await status.write(told[lane] ?? LaneStatus(lane: lane), stoppedBy: why)
@@ -135,6 +138,8 @@ struct RunningJob {
     private mutating func followTopics() async throws(ClientError) -> End? {
         log.warn("the topics that the job reads have changed: its lanes begin anew")
         await lanes.stop()
+        // Finding the layout creates missing topics, which would restart the job from zero.
+        if let why = try await setup.lostTopic(of: layout) { return await end(because: why) }
         guard let next = try await findLayout() else { return End() }
         (layout, isChanged, stopped) = (next, false, [])
         lanes = makeLanes(layout)

@@ -64,7 +64,8 @@ struct RunningLanes {
             [settings, client] loop throws(ClientError) in
             let lane = Lane(
                 plan, lane: number, lanes: layout.lanes, partitions: layout.partitions(of: number),
-                topicIDs: layout.inputs.topicIDs, settings: settings, seed: seed)
+                topicIDs: layout.topicIDs(of: JobTopics(plan.job)), settings: settings,
+                seed: seed)
             return LaneDriver(
                 lane, reading: try Router(loop, client), writing: try Router(loop, client),
                 tell: tell)

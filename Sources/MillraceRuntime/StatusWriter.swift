@@ -18,6 +18,7 @@ package struct StatusWriter {
         // Nobody waits for it, and the next one replaces it.
         (settings.acks, settings.isIdempotent) = (1, false)
         settings.deliveryTimeout = .seconds(10)
+        settings.createsTopics = false
         producer = try await Producer.open(client, settings)
         process = Self.name(ofProcess: getpid())
     }

@@ -1,3 +1,6 @@
+internal import MillraceBase
+internal import MillraceClientCore
+
 /// Whose a job's state is. It is said once for all lanes, before any of them runs: a lane knows its
 /// own state only, which may be empty yet while others have counted.
 package struct JobClaim: StatusRecord, Equatable, Sendable {
@@ -38,19 +41,34 @@ package struct JobClaim: StatusRecord, Equatable, Sendable {
         guard let before = holding.lanes, let lanes, before != lanes else { return .goOn }
         let topic = JobTopics(job).state
         return .refuse(
-            "the job '\(job)' has \(before) lanes, and \(topic) was given \(lanes) partitions: "
-                + "that cannot be changed; run the job under another name (--name)")
+            "job '\(job)' has \(before) lanes, but \(topic) now has \(lanes) partitions; the "
+                + "number of lanes cannot be changed, so run the job under a new --name")
     }
 
     package static func stateIsLost(of job: String) -> String {
+        "the state topic \(JobTopics(job).state) was deleted; \(howToReset(job))"
+    }
+
+    package static func shuffleIsLost(of job: String) -> String {
+        "the shuffle topic \(JobTopics(job).shuffle) was deleted, possibly with unprocessed "
+            + "records; \(howToReset(job))"
+    }
+
+    static func stateStartIsLost(
+        of job: String, in partition: NamedPartition, before start: Offset
+    ) -> String {
+        "the job's state is incomplete: records before offset \(start.rawValue) of \(partition) "
+            + "were deleted by retention or DeleteRecords; \(howToReset(job))"
+    }
+
+    private static func howToReset(_ job: String) -> String {
         let topics = JobTopics(job)
-        return "the state of the job '\(job)' was deleted: to begin anew, stop the job and delete "
-            + "what is left of \(topics.state), \(topics.shuffle) and \(topics.status), or give it "
-            + "another name (--name)"
+        return "to start over, stop the job and delete the topics \(topics.state), "
+            + "\(topics.shuffle) and \(topics.status), or run it under a new --name"
     }
 
     static func isOfAnotherPlan(_ job: String, _ theirs: String, not own: String) -> String {
-        "the state of the job '\(job)' belongs to its plan \(theirs), and this is plan \(own): run "
-            + "the build that wrote it, or give this one a name of its own (--name)"
+        "the state of job '\(job)' belongs to its plan \(theirs), but this build has plan \(own); "
+            + "run the build that wrote the state, or run this build under a new --name"
     }
 }

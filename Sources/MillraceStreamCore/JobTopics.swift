@@ -22,6 +22,9 @@ struct Position: Codable, Hashable, Sendable {
     var offset: Int64
     /// Nil: the cluster gives topics no ids.
     var topicID: String?
+    /// The leader epoch of the record before `offset`; nil if unknown. Version 0.1 does not write
+    /// this field and ignores it.
+    var leaderEpoch: Int32?
     /// How far time has come in it, by the operators that tell time.
     var times: [String: Int64] = [:]
 }

@@ -29,6 +29,8 @@ package final class Lane {
         case interrupted(ClientError)
         /// So many records of a partition were gone before they were read.
         case lost(NamedPartition, Int64)
+        /// The broker lost records that the lane had processed; it continues where the logs differ.
+        case truncated(LogTruncation)
         /// A partition is another one than before, and is read from its beginning.
         case renewed(NamedPartition)
         /// It is run here no more.
@@ -124,7 +126,7 @@ package final class Lane {
 
     /// - Parameters:
     ///   - partitions: those of the job's topics that are this lane's.
-    ///   - topicIDs: of these topics, where they have one.
+    ///   - topicIDs: of these topics and of the job's state and shuffle topics, where known.
     package init(
         _ plan: Plan, lane: Int32, lanes: Int32, partitions: [NamedPartition],
         topicIDs: [String: String] = [:], settings: LaneSettings, seed: UInt64
@@ -154,6 +156,7 @@ package final class Lane {
         // By then the transaction is over.
         writing.deliveryTimeout = .milliseconds(Int64(transactionTimeoutMs))
         writing.linger = .zero
+        writing.createsTopics = false
         writing.batchBytes = 512 << 10
         // What a batch makes of its input must have room, however much that is.
         writing.bufferBytes = .max / 2
@@ -397,7 +400,8 @@ package final class Lane {
         switch (ticket, phase) {
         case (1, .initialising):
             phase = .locating
-            stepState(.assigned([stateLog: .earliest]), at: now, time, into: &out)
+            let id = topicIDs.filter { $0.key == topics.state }.compactMapValues { Uuid($0) }
+            stepState(.assigned([stateLog: .earliest], topicIDs: id), at: now, time, into: &out)
         case (4, .claiming(let offset)):
             guard let offset, offset >= .zero else {
                 return fail(.unreachable("where the state ends is not known"), at: now, into: &out)
@@ -453,7 +457,12 @@ package final class Lane {
             switch effect {
             case .send(let token, let target, let request):
                 out.append(.send(LaneCall(life, .state, token), target, request))
-            case .found:
+            case .found(_, let start):
+                // Compaction never moves the log start offset; retention and DeleteRecords do.
+                guard start == .zero else {
+                    let why = JobClaim.stateStartIsLost(of: plan.job, in: stateLog, before: start)
+                    return stop(.client(.settings(why)), at: now, into: &out)
+                }
                 if phase == .locating { claim(at: now, time, into: &out) }
             case .reachedEnd(_, let offset, _):
                 guard case .loading(let end) = phase else { continue }
@@ -469,7 +478,7 @@ package final class Lane {
                     return loaded(at: now, time, into: &out)
                 }
                 stepState(.taken(bytes: fetched.bytes.count), at: now, time, into: &out)
-            case .stopped(_, .refused(.offsetOutOfRange, _)):
+            case .stopped(_, .refused(.offsetOutOfRange, _)), .truncated:
                 return fail(.unreachable(isBehind), at: now, into: &out)
             case .stopped(_, let error): return fail(error, at: now, into: &out)
             }
@@ -479,6 +488,10 @@ package final class Lane {
     private func loaded(at now: Instant, _ time: Timestamp, into out: inout [Effect]) {
         behindUntil = nil
         task.settle()
+        if let shuffle, task.renewed.contains(shuffle) {
+            let why = JobClaim.shuffleIsLost(of: plan.job)
+            return stop(.client(.settings(why)), at: now, into: &out)
+        }
         for partition in task.renewed { out.append(.renewed(partition)) }
         phase = .ready
         tellCommitted(at: now, into: &out)
@@ -497,7 +510,8 @@ package final class Lane {
         }
         // Of another topic with the same name nothing may count as read from here.
         let ids = topicIDs.compactMapValues { Uuid($0) }
-        stepInput(.assigned(starts, topicIDs: ids), at: now, time, into: &out)
+        stepInput(
+            .assigned(starts, topicIDs: ids, epochs: task.leaderEpochs), at: now, time, into: &out)
     }
 
     // MARK: reading
@@ -520,6 +534,9 @@ package final class Lane {
                 sentAt[token] = now
                 out.append(.send(LaneCall(life, .input, token), target, request))
             case .fetched(let fetched):
+                // A gap in the shuffle topic means that it was compacted.
+                let missing = fetched.partition == shuffle ? fetched.missing : 0
+                guard skip(missing, of: fetched.partition, at: now, into: &out) else { return }
                 askedAt[fetched.partition] = asked
                 emptySince[fetched.partition] = nil
                 silent.remove(fetched.partition)
@@ -545,25 +562,72 @@ package final class Lane {
                 // Records that the lane has not read are gone, or the topic is.
                 return stop(.unreadable(partition, error), at: now, into: &out)
             case .found(let partition, let offset):
-                guard let before = next[partition] else {
-                    guard partition.topic != topics.shuffle else { continue }
-                    next[partition] = offset
-                    task.begin(partition, at: offset)
-                    continue
-                }
-                guard before != offset else { continue }
-                guard before < offset else {
-                    return lacks(partition, at: now, into: &out)
-                }
-                guard plan.lostRecords == .skip else {
-                    let error = ClientError.refused(.offsetOutOfRange, "\(partition)")
-                    return stop(.unreadable(partition, error), at: now, into: &out)
-                }
-                next[partition] = offset
-                lostRecords += offset.rawValue - before.rawValue
-                out.append(.lost(partition, offset.rawValue - before.rawValue))
+                guard found(partition, offset, at: now, into: &out) else { return }
+            case .truncated(let truncation):
+                guard truncated(truncation, at: now, into: &out) else { return }
             }
         }
+    }
+
+    /// Handles the first offset of a partition that has no position or whose position is gone.
+    /// - Returns: whether the lane continues.
+    private func found(
+        _ partition: NamedPartition, _ offset: Offset, at now: Instant, into out: inout [Effect]
+    ) -> Bool {
+        // Every record of the shuffle topic counts, from offset 0 on.
+        guard let before = next[partition] ?? (partition == shuffle ? Offset.zero : nil) else {
+            next[partition] = offset
+            task.begin(partition, at: offset)
+            return true
+        }
+        guard before <= offset else {
+            lacks(partition, at: now, into: &out)
+            return false
+        }
+        next[partition] = offset
+        return skip(offset - before, of: partition, at: now, into: &out)
+    }
+
+    /// Applies `job.lostRecords` to records that were deleted before the lane read them.
+    /// - Returns: whether the lane continues.
+    private func skip(
+        _ count: Int64, of partition: NamedPartition, at now: Instant, into out: inout [Effect]
+    ) -> Bool {
+        guard count > 0 else { return true }
+        guard plan.lostRecords == .skip else {
+            let error = ClientError.refused(.offsetOutOfRange, "\(partition)")
+            stop(.unreadable(partition, error), at: now, into: &out)
+            return false
+        }
+        lostRecords += count
+        out.append(.lost(partition, count))
+        return true
+    }
+
+    /// Applies `job.lostRecords` to records that the broker lost after the lane read them.
+    /// - Returns: whether the lane continues.
+    private func truncated(
+        _ truncation: LogTruncation, at now: Instant, into out: inout [Effect]
+    ) -> Bool {
+        let (partition, offset) = (truncation.partition, truncation.offset)
+        guard offset < task.position(of: partition) ?? .zero else {
+            // The lost records were fetched but not processed: a restart discards them.
+            fail(.unreachable("\(truncation)"), at: now, into: &out)
+            return false
+        }
+        guard plan.lostRecords == .skip else {
+            stop(.truncated(truncation), at: now, into: &out)
+            return false
+        }
+        // An empty fetch stores the new position even if no record follows.
+        var rewind = FetchedRecords(
+            partition: partition, from: offset, next: offset, bytes: [], highWatermark: offset)
+        rewind.leaderEpoch = truncation.epoch
+        pending.append(rewind)
+        (next[partition], ends[partition]) = (offset, offset)
+        lostRecords += truncation.position - offset
+        out.append(.truncated(truncation))
+        return true
     }
 
     /// A partition ends before what was read of it. Its leader was replaced and does not know it,

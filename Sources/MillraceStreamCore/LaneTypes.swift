@@ -56,6 +56,7 @@ package struct LaneBatch: Equatable, Sendable {
 package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
     case record(BadRecord)
     case unreadable(NamedPartition, ClientError)
+    case truncated(LogTruncation)
     case client(ClientError)
 
     package var description: String {
@@ -68,6 +69,10 @@ package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
             "records of \(partition) were deleted before the job had read them; a build with "
                 + "job.lostRecords = .skip passes over them"
         case .unreadable(let partition, let error): "\(partition) cannot be read: \(error)"
+        case .truncated(let truncation):
+            "\(truncation): the broker lost records that the job has processed; set "
+                + "job.lostRecords = .skip to keep the results and continue from offset "
+                + "\(truncation.offset.rawValue), or run the job under a new --name to recompute"
         case .client(let error): "\(error)"
         }
     }

@@ -120,6 +120,11 @@ package final class StreamTask {
         positions[partition].map { Offset($0.offset) }
     }
 
+    /// The leader epochs stored with the positions.
+    var leaderEpochs: [NamedPartition: LeaderEpoch] {
+        positions.compactMapValues { $0.leaderEpoch.map { LeaderEpoch($0) } }
+    }
+
     /// A partition is read from here on, though nothing has come yet: what goes meanwhile is
     /// missed.
     package func begin(_ partition: NamedPartition, at offset: Offset) {
@@ -153,6 +158,8 @@ package final class StreamTask {
             noteUnseen(fetched, since: seen)
         }
         positions[partition, default: Position(offset: 0)].offset = fetched.next.rawValue
+        positions[partition]?.leaderEpoch =
+            fetched.leaderEpoch == .none ? nil : fetched.leaderEpoch.rawValue
         touched.insert(partition)
     }
 

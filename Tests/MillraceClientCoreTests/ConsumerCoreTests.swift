@@ -14,6 +14,7 @@ import Testing
         /// Position and high watermark that the last end was told with.
         var end: [Int64] = []
         var found: [Offset] = []
+        var truncations: [LogTruncation] = []
 
         init(_ change: (inout ConsumerSettings) -> Void = { _ in }) {
             var settings = ConsumerSettings()
@@ -35,6 +36,7 @@ import Testing
                     ended.append(partition)
                     end = [offset.rawValue, highWatermark.rawValue]
                 case .found(_, let offset): found.append(offset)
+                case .truncated(let truncation): truncations.append(truncation)
                 }
             }
         }

@@ -14,6 +14,15 @@ final class FakeCluster {
         /// Records behind it whose transaction is open.
         var undecided: Int64 = 0
         var batches: [(next: Int64, bytes: [UInt8])] = []
+        /// The first offset of each leader epoch; empty if batches carry no epoch.
+        var epochStarts: [Int64] = []
+
+        /// Drops the records from `offset` on and begins a new leader epoch there.
+        mutating func truncate(to offset: Int64) {
+            batches.removeAll { $0.next > offset }
+            end = offset
+            epochStarts = epochStarts.map { min($0, offset) } + [offset]
+        }
     }
 
     var now = Instant.zero
@@ -28,6 +37,10 @@ final class FakeCluster {
     var lanes: Int32 = 1
     /// Topics that take no record of a transaction, and why.
     var refusals: [String: ErrorCode] = [:]
+    /// The largest batch that a topic accepts in a transaction.
+    var batchLimits: [String: Int] = [:]
+    /// The number of metadata requests that allowed topic auto-creation.
+    private(set) var autoCreatingRequests = 0
     /// Of the lane's transactional id: who has an older one is fenced.
     private var epoch: Int16 = 0
     private var open: [(partition: NamedPartition, batch: [UInt8])] = []
@@ -123,7 +136,9 @@ final class FakeCluster {
             var answer = InitProducerIdResponse()
             (answer.producerId, answer.producerEpoch) = (1, epoch)
             return .initProducerID(answer)
-        case .metadata(let request): return .metadata(described(request))
+        case .metadata(let request):
+            if request.allowAutoTopicCreation { autoCreatingRequests += 1 }
+            return .metadata(described(request))
         case .listOffsets(let request): return .listOffsets(found(request))
         case .fetch(let request): return .fetch(fetched(request))
         case .addPartitions(let request): return .addPartitions(added(request))
@@ -189,6 +204,14 @@ final class FakeCluster {
                     partition.errorCode = ErrorCode.unknownTopicId.rawValue
                     return partition
                 }
+                let following = Int(wanted.lastFetchedEpoch) + 1
+                if following > 0, following < log.epochStarts.count,
+                    log.epochStarts[following] < wanted.fetchOffset
+                {
+                    partition.divergingEpoch.epoch = wanted.lastFetchedEpoch
+                    partition.divergingEpoch.endOffset = log.epochStarts[following]
+                    return partition
+                }
                 guard (log.start...log.end).contains(wanted.fetchOffset) else {
                     partition.errorCode = ErrorCode.offsetOutOfRange.rawValue
                     return partition
@@ -232,6 +255,8 @@ final class FakeCluster {
                     append(batch, to: name)
                 } else if Self.number(batch[51..<53]) != epoch {
                     partition.errorCode = ErrorCode.invalidProducerEpoch.rawValue
+                } else if batch.count > batchLimits[data.name] ?? .max {
+                    partition.errorCode = ErrorCode.messageTooLarge.rawValue
                 } else if let refusal = refusals[data.name] {
                     partition.errorCode = refusal.rawValue
                 } else {
@@ -269,7 +294,10 @@ final class FakeCluster {
         var log = logs[partition] ?? Log()
         let offset = withUnsafeBytes(of: log.end.bigEndian) { Array($0) }
         log.end += Self.number(batch[57..<61])
-        log.batches.append((log.end, offset + batch[8...]))
+        var bytes = offset + Array(batch[8...])
+        let epoch = Int32(log.epochStarts.count - 1)
+        bytes.replaceSubrange(12..<16, with: withUnsafeBytes(of: epoch.bigEndian) { Array($0) })
+        log.batches.append((log.end, bytes))
         logs[partition] = log
     }
 
@@ -318,6 +346,7 @@ final class LaneRun {
             case .interrupted: told.append("interrupted")
             case .lost(let partition, let count): told.append("lost \(count) of \(partition)")
             case .renewed(let partition): told.append("renewed \(partition)")
+            case .truncated(let truncation): told.append("\(truncation)")
             case .released: told.append("released")
             case .stopped(let failure):
                 told.append("stopped: \(failure)")

@@ -146,6 +146,14 @@ public final class Consumer: Sendable {
     /// For a producer that commits them in a transaction.
     var uncommitted: PolledOffsets { inbox.uncommitted }
 
+    /// The offsets with their leader epochs, for a producer that commits them in a transaction.
+    func withEpochs(_ offsets: [NamedPartition: Offset]) async -> [NamedPartition: CommittedOffset]
+    {
+        let plain = offsets.mapValues { CommittedOffset(offset: $0) }
+        guard !isClosed.load(ordering: .acquiring) else { return plain }
+        return await thread.ask { driver, done in done(driver.withEpochs(offsets)) } ?? plain
+    }
+
     /// A transaction has committed these.
     func committed(_ offsets: [NamedPartition: Offset]) { inbox.committed(offsets) }
 

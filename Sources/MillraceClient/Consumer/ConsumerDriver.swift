@@ -33,10 +33,12 @@ final class ConsumerDriver {
 
     // MARK: commands
 
-    func assign(_ starts: [NamedPartition: StartPosition]) {
+    func assign(
+        _ starts: [NamedPartition: StartPosition], epochs: [NamedPartition: LeaderEpoch] = [:]
+    ) {
         let dropped = inbox.assign(Set(starts.keys))
         step(.taken(bytes: dropped))
-        step(.assigned(starts))
+        step(.assigned(starts, epochs: epochs))
     }
 
     func subscribe(_ topics: [String]) { stepMember(.subscribed(topics)) }
@@ -74,7 +76,12 @@ final class ConsumerDriver {
             if error == nil { inbox.committed(offsets.mapValues(\.offset)) }
             body(error)
         }
-        stepMember(.commit(ticket: lastTicket, offsets))
+        stepMember(.commit(ticket: lastTicket, core.withEpochs(offsets)))
+    }
+
+    /// The offsets with their leader epochs, ready to be committed.
+    func withEpochs(_ offsets: [NamedPartition: Offset]) -> [NamedPartition: CommittedOffset] {
+        core.withEpochs(offsets.mapValues { CommittedOffset(offset: $0) })
     }
 
     func close(_ body: @escaping () -> Void) {
@@ -117,7 +124,7 @@ final class ConsumerDriver {
         case .fetched(let records): inbox.add(records)
         case .stopped(_, let error): inbox.fail(error)
         case .reachedEnd(let partition, _, _): inbox.reachedEnd(partition)
-        case .found: break
+        case .found, .truncated: break
         }
     }
 
@@ -143,9 +150,7 @@ final class ConsumerDriver {
         case .assigned(let committed, _):
             inbox.setMembership(member?.membership)
             begin(committed)
-        case .revoking:
-            stepMember(
-                .processed(inbox.processed.mapValues { CommittedOffset(offset: $0) }))
+        case .revoking: stepMember(.processed(withEpochs(inbox.processed)))
         case .revoked:
             assign([:])
             inbox.setMember(false)
@@ -172,7 +177,7 @@ final class ConsumerDriver {
                 inbox.fail(.settings("nothing is committed for \(partition), and no reset is set"))
             }
         }
-        assign(starts)
+        assign(starts, epochs: member?.committedEpochs ?? [:])
         inbox.setMember(true)
     }
 

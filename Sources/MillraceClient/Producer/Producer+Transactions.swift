@@ -46,7 +46,7 @@ extension Producer {
         guard let group = polled.membership else {
             throw .settings("a consumer without a group has no offsets to commit")
         }
-        try await run(.sendOffsets(polled.ends.mapValues { CommittedOffset(offset: $0) }, group))
+        try await run(.sendOffsets(consumer.withEpochs(polled.ends), group))
         sources.withLock { $0.append((consumer, polled.ends)) }
     }
 

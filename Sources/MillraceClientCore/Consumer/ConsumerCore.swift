@@ -12,7 +12,11 @@ package struct ConsumerCore {
         /// that is given an id is read as long as it has that: one of the same name that was made
         /// later stops its partitions as unknown ones. Brokers before Kafka 3.1 fetch by name
         /// alone, and may be noticed to have another topic only after records of it have come.
-        case assigned([NamedPartition: StartPosition], topicIDs: [String: Uuid] = [:])
+        ///
+        /// `epochs` has the leader epoch of the record before a start offset, where it is known.
+        case assigned(
+            [NamedPartition: StartPosition], topicIDs: [String: Uuid] = [:],
+            epochs: [NamedPartition: LeaderEpoch] = [:])
         case sought(NamedPartition, StartPosition)
         /// What was fetched of it cannot be read: it is stopped.
         case spoiled(NamedPartition)
@@ -34,6 +38,8 @@ package struct ConsumerCore {
         /// end. Up to the high watermark there may be more, whose transaction is open; where all up
         /// to it seems to have been cleaned away, the position is told in its place.
         case reachedEnd(NamedPartition, Offset, highWatermark: Offset)
+        /// Reading continues at the first offset that differs.
+        case truncated(LogTruncation)
     }
 
     private enum Position: Equatable {
@@ -53,6 +59,11 @@ package struct ConsumerCore {
         var gaveAt = Instant.zero
         /// How often in a row none came, though the log goes on.
         var emptyAnswers = 0
+        var epochs = EpochHistory()
+        /// The topic that `epochs` belongs to; zero if unknown.
+        var topicID = Uuid.zero
+        /// The metadata request that must be answered before the next fetch; 0: none.
+        var awaitedMetadata = 0
     }
 
     private struct Call {
@@ -73,6 +84,8 @@ package struct ConsumerCore {
     private var random: SeededGenerator
     /// So many empty answers in a row are taken for the end.
     private static let emptyAnswersMax = 3
+    /// Retries at a leader whose epoch is older than the position's, before the offset is reset.
+    private static let staleLeaderAttemptsMax = 10
 
     package init(_ settings: ConsumerSettings, seed: UInt64) {
         self.settings = settings
@@ -82,9 +95,9 @@ package struct ConsumerCore {
 
     package mutating func step(_ event: Event, at now: Instant, into effects: inout [Effect]) {
         switch event {
-        case .assigned(let starts, let ids):
+        case .assigned(let starts, let ids, let epochs):
             topicIDs = ids
-            assign(starts)
+            assign(starts, epochs)
         case .sought(let partition, let start):
             guard partitions[partition] != nil else { return }
             partitions[partition] = begin(at: start)
@@ -116,18 +129,38 @@ package struct ConsumerCore {
 
     // MARK: positions
 
-    private mutating func begin(at start: StartPosition) -> Partition {
-        lastGeneration += 1
-        var position = Position.unknown(start)
-        if case .offset(let offset) = start { position = .at(offset) }
-        return Partition(position: position, generation: lastGeneration)
+    /// Adds the leader epoch of the last consumed record to offsets that are to be committed.
+    package func withEpochs(
+        _ offsets: [NamedPartition: CommittedOffset]
+    ) -> [NamedPartition: CommittedOffset] {
+        var stamped = offsets
+        for (name, committed) in offsets {
+            guard let partition = partitions[name], case .at(let position) = partition.position,
+                committed.offset <= position
+            else { continue }
+            stamped[name]?.leaderEpoch = partition.epochs.epoch(before: committed.offset)
+        }
+        return stamped
     }
 
-    private mutating func assign(_ starts: [NamedPartition: StartPosition]) {
+    private mutating func begin(at start: StartPosition, epoch: LeaderEpoch = .none) -> Partition {
+        lastGeneration += 1
+        var partition = Partition(position: .unknown(start), generation: lastGeneration)
+        if case .offset(let offset) = start {
+            partition.position = .at(offset)
+            if offset > .zero { partition.epochs = EpochHistory(epoch, before: offset) }
+        }
+        return partition
+    }
+
+    private mutating func assign(
+        _ starts: [NamedPartition: StartPosition], _ epochs: [NamedPartition: LeaderEpoch]
+    ) {
         let before = partitions
         partitions = [:]
         for (partition, start) in starts.sorted(by: { $0.key < $1.key }) {
-            partitions[partition] = before[partition] ?? begin(at: start)
+            partitions[partition] =
+                before[partition] ?? begin(at: start, epoch: epochs[partition] ?? .none)
         }
         metadata.want(only: Set(starts.keys.map(\.topic)))
     }
@@ -148,6 +181,8 @@ package struct ConsumerCore {
         where !partition.isAsked && now >= partition.notBefore && partition.position != .stopped {
             // It waits for something else now, if for anything.
             partitions[name]?.notBefore = .zero
+            guard metadata.lastAnswered >= partition.awaitedMetadata else { continue }
+            forgetEpochsIfRecreated(name)
             guard !isReplaced(name.topic) else {
                 let error = ClientError.refused(
                     .unknownTopicOrPartition, "\(name): its topic was deleted and made again")
@@ -214,6 +249,8 @@ package struct ConsumerCore {
                 var partition = FetchRequest.Topic.Partition()
                 partition.partition = index
                 partition.fetchOffset = offset.rawValue
+                let epoch = self.partitions[NamedPartition(name, index)]?.epochs.fetchEpoch
+                partition.lastFetchedEpoch = (epoch ?? .none).rawValue
                 partition.partitionMaxBytes = settings.partitionBytes
                 return partition
             }
@@ -326,6 +363,14 @@ package struct ConsumerCore {
                 }
                 partitions[name]?.attempts = 0
                 partitions[name]?.notBefore = .zero
+                let diverging = part.divergingEpoch
+                guard diverging.endOffset < 0 else {
+                    diverged(
+                        name, from, epoch: LeaderEpoch(diverging.epoch),
+                        end: Offset(diverging.endOffset), into: &effects)
+                    continue
+                }
+                partitions[name]?.awaitedMetadata = 0
                 let end =
                     settings.isolation == .readCommitted
                     ? part.lastStableOffset : part.highWatermark
@@ -374,50 +419,103 @@ package struct ConsumerCore {
         aborted: [AbortedTransaction], _ highWatermark: Offset, end: Offset,
         into effects: inout [Effect]
     ) {
-        let next: Offset?
+        let extent: FetchedExtent
         var whole = bytes
         do throws(RecordsError) {
-            let used: Int
-            (next, used) = try Self.extent(of: bytes)
-            if used < bytes.count { whole = Array(bytes[..<used]) }
+            extent = try FetchedExtent.of(bytes, from: from)
+            if extent.byteCount < bytes.count { whole = Array(bytes[..<extent.byteCount]) }
             if settings.isolation == .readCommitted, !aborted.isEmpty {
                 whole = try CommittedBatches.of(whole, aborted: aborted)
             }
         } catch {
             return stop(name, .malformed("records of \(name): \(error)"), into: &effects)
         }
-        guard let next, next > from else {
+        guard let next = extent.next, next > from else {
             let error = ClientError.malformed("\(name) at \(from.rawValue): no whole batch came")
             return stop(name, error, into: &effects)
         }
+        if let epoch = extent.epochs.first?.epoch,
+            partitions[name]?.epochs.diverges(atBatchOf: epoch) == true
+        {
+            return truncated(name, from, epoch: epoch, end: from, into: &effects)
+        }
         partitions[name]?.position = .at(next)
+        partitions[name]?.epochs.add(extent.epochs)
         bufferedBytes += whole.count
-        effects.append(
-            .fetched(
-                FetchedRecords(
-                    partition: name, from: from, next: next, bytes: whole,
-                    highWatermark: highWatermark, readableEnd: end)))
+        var records = FetchedRecords(
+            partition: name, from: from, next: next, bytes: whole, highWatermark: highWatermark,
+            readableEnd: end)
+        records.leaderEpoch = extent.epochs.last?.epoch ?? .none
+        records.missing = extent.missing
+        effects.append(.fetched(records))
     }
 
-    /// The offset after the last whole batch, and where that ends: a fetch may cut the last one.
-    private static func extent(of bytes: [UInt8]) throws(RecordsError) -> (Offset?, Int) {
-        let result = bytes.withUnsafeBytes { all -> Result<(Offset?, Int), RecordsError> in
-            var next: Offset?
-            var end = 0
-            do throws(RecordsError) {
-                while end + RecordBatchHeader.size <= all.count {
-                    let rest = UnsafeRawBufferPointer(rebasing: all[end...])
-                    let length = rest.loadUnaligned(fromByteOffset: 8, as: Int32.self).bigEndian
-                    guard Int(length) + RecordBatchHeader.overhead <= rest.count else { break }
-                    let header = try RecordBatchHeader(reading: rest)
-                    next = header.nextOffset
-                    end += header.byteCount
-                }
-                return .success((next, end))
-            } catch { return .failure(error) }
-        }
-        return try result.get()
+    // MARK: truncation
+
+    /// Whether metadata was refreshed since the leader first rejected the position. If not, this
+    /// starts the refresh, and the fetch is repeated afterwards. Epochs of a recreated topic or of
+    /// a replaced leader would otherwise look like a truncation.
+    private mutating func isRejectionConfirmed(_ name: NamedPartition) -> Bool {
+        guard partitions[name]?.awaitedMetadata == 0 else { return true }
+        partitions[name]?.awaitedMetadata = metadata.lastSent + 1
+        metadata.invalidate()
+        return false
     }
+
+    /// Drops the epochs of a topic that was deleted and recreated.
+    private mutating func forgetEpochsIfRecreated(_ name: NamedPartition) {
+        guard let id = metadata.topics[name.topic]?.id, id != .zero,
+            let known = partitions[name]?.topicID, known != id
+        else { return }
+        if known != .zero { partitions[name]?.epochs = EpochHistory() }
+        partitions[name]?.topicID = id
+    }
+
+    /// The leader's log has `epoch` up to `end`, which does not match the last fetched epoch.
+    private mutating func diverged(
+        _ name: NamedPartition, _ from: Offset, epoch: LeaderEpoch, end: Offset,
+        into effects: inout [Effect]
+    ) {
+        guard end < from else {
+            partitions[name]?.epochs.fallBack(to: epoch)
+            return
+        }
+        guard isRejectionConfirmed(name) else { return }
+        truncated(name, from, epoch: epoch, end: end, into: &effects)
+    }
+
+    private mutating func truncated(
+        _ name: NamedPartition, _ from: Offset, epoch: LeaderEpoch, end: Offset,
+        into effects: inout [Effect]
+    ) {
+        let offset = partitions[name]?.epochs.divergence(from: epoch, endingAt: end) ?? end
+        let truncation = LogTruncation(
+            partition: name, position: from, offset: offset, epoch: epoch)
+        guard settings.reset != nil else {
+            let why = "\(truncation); seek to a valid offset or set ConsumerSettings.reset"
+            return stop(name, .refused(.offsetOutOfRange, why), into: &effects)
+        }
+        partitions[name] = begin(at: .offset(offset), epoch: epoch)
+        effects.append(.truncated(truncation))
+    }
+
+    /// Handles OFFSET_OUT_OF_RANGE, which a broker also returns for an epoch later than its own.
+    /// - Returns: whether the fetch is retried, because the broker may be a former leader.
+    private mutating func retriesOutOfRange(
+        _ name: NamedPartition, at now: Instant, into effects: inout [Effect]
+    ) -> Bool {
+        guard let partition = partitions[name], partition.epochs.last > .none else { return false }
+        guard isRejectionConfirmed(name) else { return true }
+        let known = metadata.leaderEpoch(of: name)
+        guard known > .none, known < partition.epochs.last,
+            partition.attempts < Self.staleLeaderAttemptsMax
+        else { return false }
+        metadata.invalidate()
+        fail(name, ErrorCode.unknownLeaderEpoch, at: now, into: &effects)
+        return true
+    }
+
+    // MARK: errors
 
     private mutating func failed(
         _ token: RequestToken, _ error: ClientError, at now: Instant, into effects: inout [Effect]
@@ -432,6 +530,7 @@ package struct ConsumerCore {
     private mutating func fail(
         _ name: NamedPartition, _ code: ErrorCode, at now: Instant, into effects: inout [Effect]
     ) {
+        if code == .offsetOutOfRange, retriesOutOfRange(name, at: now, into: &effects) { return }
         if code == .offsetOutOfRange, let reset = settings.reset {
             partitions[name] = begin(at: reset)
             return

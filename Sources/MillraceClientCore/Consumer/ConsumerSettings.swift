@@ -42,7 +42,8 @@ public struct ConsumerSettings: Equatable, Sendable {
     /// Fetched bytes that nobody has polled yet; above it no more are asked for.
     public var bufferBytes = 64 << 20
     /// What is done about an offset that is not there, and where a group has committed none; nil:
-    /// it is an error (`auto.offset.reset=none`).
+    /// it is an error (`auto.offset.reset=none`). After a log truncation the consumer continues
+    /// at the first offset that differs; with nil that is an error too.
     public var reset: StartPosition? = .latest
     /// Whether records of transactions are read before they are committed.
     public var isolation = IsolationLevel.readUncommitted
@@ -65,6 +66,10 @@ package struct FetchedRecords: Equatable, Sendable {
     package var highWatermark: Offset
     /// Up to where it could be read then: what is behind is of transactions that are open.
     package var readableEnd: Offset
+    /// The leader epoch of the last batch.
+    package var leaderEpoch = LeaderEpoch.none
+    /// The number of offsets before `next` whose records the broker has removed (compaction).
+    package var missing: Int64 = 0
 
     package init(
         partition: NamedPartition, from: Offset, next: Offset, bytes: [UInt8],

@@ -52,6 +52,8 @@ package struct GroupMember {
     private var topics: [String] = []
     private var coordinator: NodeID?
     private var memberID = ""
+    /// The leader epochs committed with the offsets of the last `assigned` effect.
+    package private(set) var committedEpochs: [NamedPartition: LeaderEpoch] = [:]
     private var generation: Int32 = -1
     private var protocolName: String?
     private var assigned: [NamedPartition] = []
@@ -405,15 +407,16 @@ package struct GroupMember {
         let whole = ErrorCode(rawValue: group?.errorCode ?? answer.errorCode)
         guard whole == .none else { return refused(whole, at: now, into: &effects) }
         var committed: [NamedPartition: Offset?] = [:]
+        committedEpochs = [:]
         for partition in assigned { committed.updateValue(nil, forKey: partition) }
         for topic in group?.topics ?? [] {
             for part in topic.partitions {
                 let code = ErrorCode(rawValue: part.errorCode)
                 guard code == .none else { return refused(code, at: now, into: &effects) }
                 guard part.committedOffset >= 0 else { continue }
-                committed.updateValue(
-                    Offset(part.committedOffset),
-                    forKey: NamedPartition(topic.name, part.partitionIndex))
+                let name = NamedPartition(topic.name, part.partitionIndex)
+                committed.updateValue(Offset(part.committedOffset), forKey: name)
+                committedEpochs[name] = LeaderEpoch(part.committedLeaderEpoch)
             }
         }
         become(committed, into: &effects)

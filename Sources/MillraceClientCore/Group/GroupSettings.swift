@@ -32,6 +32,8 @@ public struct CommittedOffset: Hashable, Sendable {
     public var offset: Offset
     /// A text that is kept with it.
     public var metadata: String
+    /// The leader epoch of the record before `offset`, for truncation detection (KIP-320).
+    package var leaderEpoch = LeaderEpoch.none
 
     /// An offset to be committed.
     public init(offset: Offset, metadata: String = "") {

@@ -322,6 +322,7 @@ struct TransactionCore {
                 var partition = TxnOffsetCommitRequest.Topic.Partition()
                 partition.partitionIndex = index
                 partition.committedOffset = committed.offset.rawValue
+                partition.committedLeaderEpoch = committed.leaderEpoch.rawValue
                 partition.committedMetadata = committed.metadata
                 return partition
             }

@@ -12,6 +12,8 @@ package struct MetadataCache {
         package var id: Uuid
         /// Partition → leader; `none` while there is no leader.
         package var leaders: [NodeID]
+        /// Partition → leader epoch.
+        var epochs: [LeaderEpoch] = []
     }
 
     private let backoff: Backoff
@@ -35,6 +37,9 @@ package struct MetadataCache {
     /// After so many, and so long, there is no such partition.
     private static let (missesMax, missingTime) = (3, Duration.seconds(2))
     private var answeredAt = Instant.zero
+    /// Requests are numbered from 1: the last one sent, and the last one answered.
+    private(set) var lastSent = 0
+    private(set) var lastAnswered = 0
 
     package init(
         backoff: Backoff = Backoff(), maxAge: Duration = .seconds(300), createsTopics: Bool = false
@@ -99,6 +104,14 @@ package struct MetadataCache {
         return leader == .none ? nil : leader
     }
 
+    /// The partition's leader epoch, or `none` if it is unknown.
+    func leaderEpoch(of partition: NamedPartition) -> LeaderEpoch {
+        guard let epochs = topics[partition.topic]?.epochs,
+            epochs.indices.contains(Int(partition.index))
+        else { return .none }
+        return epochs[Int(partition.index)]
+    }
+
     /// Of a topic's partitions, in their order; nil while they are not known.
     package func leaders(of topic: String) -> [NodeID]? {
         guard let known = topics[topic], known.error == .none else { return nil }
@@ -110,6 +123,7 @@ package struct MetadataCache {
         if now >= staleAt, !wanted.isEmpty { isDue = true }
         guard isDue, asked == nil, now >= notBefore, !wanted.isEmpty else { return nil }
         asked = token
+        lastSent += 1
         isDue = false
         soonest = now + backoff.first
         notBefore = soonest
@@ -130,18 +144,21 @@ package struct MetadataCache {
     ) -> Bool {
         guard token == asked else { return false }
         asked = nil
+        lastAnswered = lastSent
         staleAt = now + maxAge
         var hasErrors = false
         for topic in response.topics {
             guard let name = topic.name, wanted.contains(name) else { continue }
             let error = ErrorCode(rawValue: topic.errorCode)
             var leaders: [NodeID] = []
+            var epochs: [LeaderEpoch] = []
             // A broker numbers partitions densely; what it says else is not a size to allocate.
             for partition in topic.partitions.sorted(by: { $0.partitionIndex < $1.partitionIndex })
             where partition.partitionIndex == Int32(leaders.count) {
                 leaders.append(NodeID(partition.leaderId))
+                epochs.append(LeaderEpoch(partition.leaderEpoch))
             }
-            topics[name] = Topic(error: error, id: topic.topicId, leaders: leaders)
+            topics[name] = Topic(error: error, id: topic.topicId, leaders: leaders, epochs: epochs)
             if error.isRetriable { hasErrors = true }
             if error.isRetriable || leaders.contains(.none) { isDue = true }
         }

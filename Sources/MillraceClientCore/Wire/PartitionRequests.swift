@@ -72,6 +72,7 @@ extension OffsetCommitRequest {
                 var partition = Topic.Partition()
                 partition.partitionIndex = index
                 partition.committedOffset = committed.offset.rawValue
+                partition.committedLeaderEpoch = committed.leaderEpoch.rawValue
                 partition.committedMetadata = committed.metadata
                 return partition
             }

@@ -167,6 +167,7 @@ final class SimulatedLane {
         case .committed(let batch):
             world.record.detail("lane \(lane.number): \(batch.records) records, \(batch.offsets)")
         case .located, .lost, .renewed: break
+        case .truncated(let truncation): world.violated("a job goes on", "\(truncation)")
         case .interrupted(let error): world.record.detail("lane \(lane.number): \(error)")
         case .released: end()
         case .stopped(let failure): world.violated("a job goes on", "\(lane.number): \(failure)")
@@ -215,6 +216,7 @@ final class SimulatedCounts {
                 take(fetched)
                 step(.taken(bytes: fetched.bytes.count))
             case .stopped(_, let error): world.violated("a result can be read", "\(error)")
+            case .truncated(let truncation): world.violated("a result can be read", "\(truncation)")
             case .found, .reachedEnd: break
             }
         }

@@ -1,0 +1,85 @@
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceStreamCore
+
+/// The configuration of one of a job's internal topics.
+struct TopicPolicy: Sendable {
+    let topic: String
+    /// With any other value the broker could delete records that the job needs.
+    private let required: [(key: String, value: String)]
+    /// Set at creation; an operator may change them.
+    private let initial: [(key: String, value: String)]
+
+    /// Any record that a job can read must fit, even from a host whose clock is ahead.
+    private static let common = [
+        ("max.message.bytes", "\(64 << 20)"), ("message.timestamp.type", "LogAppendTime"),
+    ]
+    /// The `ConfigSource` of a value that is set on the topic itself.
+    private static let topicSource: Int8 = 1
+
+    /// A new owner of a lane reads the active segment in full, because it is never compacted.
+    /// Tombstones must outlast that restore.
+    static func state(_ topics: JobTopics) -> TopicPolicy {
+        TopicPolicy(
+            topic: topics.state, required: [("cleanup.policy", "compact")],
+            initial: [("segment.bytes", "\(64 << 20)"), ("delete.retention.ms", "86400000")])
+    }
+
+    static func status(_ topics: JobTopics) -> TopicPolicy {
+        TopicPolicy(
+            topic: topics.status, required: [("cleanup.policy", "compact")],
+            initial: [("segment.bytes", "\(8 << 20)")])
+    }
+
+    /// Only the job deletes shuffle records, after it has processed them.
+    static func shuffle(_ topics: JobTopics) -> TopicPolicy {
+        TopicPolicy(
+            topic: topics.shuffle,
+            required: [
+                ("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1"),
+            ], initial: [])
+    }
+
+    /// Compaction would reject bad records without a key, and drop those that share a key.
+    static func errors(_ topics: JobTopics) -> TopicPolicy {
+        TopicPolicy(topic: topics.errors, required: [("cleanup.policy", "delete")], initial: [])
+    }
+
+    func newTopic(partitions: Int32) -> NewTopic {
+        var new = NewTopic(topic, partitions: partitions)
+        for (key, value) in required + initial { new.configs.append((name: key, value: value)) }
+        for (key, value) in Self.common { new.configs.append((name: key, value: value)) }
+        return new
+    }
+
+    /// Sets the required values on the topic where they are wrong or only inherited.
+    /// - Returns: the wrong values that were replaced, as `key=value`.
+    /// - Throws: `.settings` if a wrong value cannot be replaced. Any other error means that the
+    ///   check did not complete.
+    func enforce(with admin: Admin) async throws(ClientError) -> [String] {
+        let configs = try await admin.describeConfigs(of: .topic(topic))
+        var wrong: [String] = []
+        var changes: [(key: String, value: String?)] = []
+        for (key, value) in required {
+            guard let found = configs.first(where: { $0.name == key }) else { continue }
+            if found.value != value { wrong.append("\(key)=\(found.value ?? "")") }
+            if found.value != value || found.configSource != Self.topicSource {
+                changes.append((key: key, value: value))
+            }
+        }
+        guard !changes.isEmpty else { return [] }
+        do throws(ClientError) { try await admin.alterConfigs(of: .topic(topic), changes) } catch {
+            guard !wrong.isEmpty else { return [] }
+            guard !error.isRetriable else { throw error }
+            throw .settings(
+                "topic \(topic) has \(wrong.joined(separator: ", ")), which can delete records "
+                    + "that the job needs, and the job cannot change it (\(error)); set "
+                    + "\(requirement) on the topic")
+        }
+        return wrong
+    }
+
+    /// The required values, for messages.
+    var requirement: String { required.map { "\($0.key)=\($0.value)" }.joined(separator: ", ") }
+}
