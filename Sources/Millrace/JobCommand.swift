@@ -18,20 +18,22 @@ struct JobCommand {
 
     private var help: String {
         """
-        Runs the streaming job \(name).
+        Run the streaming job \(name).
 
-          \(name) [run]     takes part in the job until it is stopped (SIGTERM, Ctrl-C)
-          \(name) plan      shows what the job does
+          \(name) [run]     Run the job until SIGTERM or Ctrl-C
+          \(name) plan      Print the job's operators and plan fingerprint
 
-        -b, --bootstrap-server HOST:PORT,…  the cluster
-                                            (MILLRACE_BOOTSTRAP_SERVER; localhost:9092)
-        --tls                               speak TLS
-        --ca FILE                           certificates to trust (MILLRACE_CA)
-        --cert FILE --key FILE              the client's own
-        --name NAME                         the job's name: its state, and its share of the topics
-        --lanes N                           how many parts of it may run beside each other; chosen
-                                            when it runs for the first time
-        --interval MS                       from one commit to the next (100)
+        -b, --bootstrap-server HOST:PORT,…  Connect to these brokers (default:
+                                            MILLRACE_BOOTSTRAP_SERVER or localhost:9092)
+        --tls                               Connect with TLS
+        --ca FILE                           Trust these CA certificates (default: MILLRACE_CA)
+        --cert FILE --key FILE              Authenticate with this client certificate and key
+        --name NAME                         Set the job name; processes with the same name share
+                                            the job's state and work (default: \(name))
+        --lanes N                           Set the number of lanes (parallel tasks); fixed at the
+                                            first run (default: one per input partition, up to 8)
+        --interval MS                       Commit at this interval (default: 100)
+        -h, --help                          Show this help
         """
     }
 
@@ -56,10 +58,10 @@ struct JobCommand {
                     continue
                 }
                 guard Self.flags.contains(flag) else {
-                    throw Usage(description: "there is no \(word); --help shows what there is")
+                    throw Usage(description: "unknown option \(word); see --help")
                 }
                 guard let value = parts.count == 2 ? String(parts[1]) : rest.popFirst() else {
-                    throw Usage(description: "\(flag) needs a value")
+                    throw Usage(description: "\(flag) requires a value")
                 }
                 values[flag] = value
             }
@@ -69,7 +71,7 @@ struct JobCommand {
             guard let text = values[flag] else { return nil }
             guard let number = Int(text), range.contains(number) else {
                 throw Usage(
-                    description: "\(flag) takes a number from \(range.lowerBound) to "
+                    description: "\(flag) must be a number from \(range.lowerBound) to "
                         + "\(range.upperBound), not '\(text)'")
             }
             return number
@@ -90,7 +92,7 @@ struct JobCommand {
             return 0
         case "run": return try await run(plan, try options(arguments))
         default:
-            throw Usage(description: "there is no '\(arguments.verb)'; --help shows what there is")
+            throw Usage(description: "unknown command '\(arguments.verb)'; see --help")
         }
     }
 
@@ -101,7 +103,7 @@ struct JobCommand {
         var client = try ClientSettings(bootstrap: server ?? "localhost:9092")
         let ca = values["--ca"] ?? variable("MILLRACE_CA")
         guard (values["--cert"] == nil) == (values["--key"] == nil) else {
-            throw Usage(description: "--cert and --key belong together")
+            throw Usage(description: "--cert and --key must be given together")
         }
         if ca != nil || values["--cert"] != nil || values["--tls"] != nil {
             client.useTLS(authority: ca, certificate: values["--cert"], key: values["--key"])
@@ -122,7 +124,7 @@ struct JobCommand {
             try await process.run()
             return 0
         } catch {
-            log.error("the job cannot go on", ["cause": "\(error)"])
+            log.error("the job failed", ["cause": "\(error)"])
             return 1
         }
     }

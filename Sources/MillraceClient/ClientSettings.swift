@@ -56,11 +56,13 @@ public struct ClientSettings: Sendable {
         for text in servers.split(separator: ",") {
             let words = text.split(separator: " ")
             guard words.count == 1, let address = BrokerAddress(words[0]) else {
-                throw .settings("'\(text)' is no host:port")
+                throw .settings("invalid bootstrap server '\(text)': expected host:port")
             }
             bootstrap.append(address)
         }
-        guard !bootstrap.isEmpty else { throw .settings("no bootstrap server is given") }
+        guard !bootstrap.isEmpty else {
+            throw .settings("no bootstrap server was given: expected host:port")
+        }
     }
 
     /// Asks for TLS with these PEM files.

@@ -43,11 +43,11 @@ public enum ClientError: Error, Hashable, Sendable, CustomStringConvertible {
         switch self {
         case .refused(let code, let message): message.isEmpty ? "\(code)" : "\(code): \(message)"
         case .unreachable(let why): why
-        case .timedOut(let what): "no answer in time: \(what)"
-        case .unsupported(let api): "the broker does not serve \(api.name)"
-        case .malformed(let what): "malformed: \(what)"
+        case .timedOut(let what): "timed out waiting for \(what)"
+        case .unsupported(let api): "the broker does not support the \(api.name) API"
+        case .malformed(let what): "malformed data: \(what)"
         case .settings(let text): text
-        case .bufferFull: "the producer's buffer is full"
+        case .bufferFull: "the producer's buffer is full; send more slowly or raise bufferBytes"
         case .closed: "the client is closed"
         }
     }

@@ -25,12 +25,12 @@ struct ClaimedJob {
                 isWritten = true
             }
         }
-        throw .timedOut("the plan in \(topic)")
+        throw .timedOut("the job's plan record in \(topic)")
     }
 
     private func write(_ own: JobClaim) async throws(ClientError) {
         let value: [UInt8]
-        do { value = try own.json } catch { throw .malformed("the plan: \(error)") }
+        do { value = try own.json } catch { throw .malformed("plan record: \(error)") }
         var settings = ProducerSettings()
         settings.createsTopics = false
         let producer = try await Producer.open(client, settings)
@@ -70,11 +70,11 @@ struct ClaimedJob {
                     continue
                 }
                 do { return try JobClaim.read(record.value ?? []) } catch {
-                    throw .malformed("the plan in \(topic) cannot be read: \(error)")
+                    throw .malformed("cannot read the plan record in \(topic): \(error)")
                 }
             }
             if records.isEmpty, consumer.isAtEnd { return nil }
         }
-        throw consumer.trouble?.error ?? .timedOut("the plan in \(topic)")
+        throw consumer.trouble?.error ?? .timedOut("the job's plan record in \(topic)")
     }
 }

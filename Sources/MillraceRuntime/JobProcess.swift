@@ -76,7 +76,7 @@ public final class JobProcess: Sendable {
         let setup = JobSetup(plan, options, admin: admin, log: log)
         guard let layout = try await layout(setup) else { return nil }
         log.info(
-            "job \(plan.job) runs",
+            "job \(plan.job) started",
             ["plan": "\(plan.fingerprint)", "lanes": LogValue(layout.lanes)])
         var job = try await RunningJob(
             setup, options, layout, log: log, post: { [post] in post.yield($0) },
@@ -118,7 +118,7 @@ public final class JobProcess: Sendable {
 
     /// Whoever runs lane 0 later says otherwise.
     private func tellMissing(_ topic: String, _ setup: JobSetup) async throws(ClientError) {
-        let why = "waits for the topic \(topic), which is not there"
+        let why = "waiting for input topic \(topic), which does not exist"
         log.warn(why)
         try await setup.makeStatus()
         let status = try await StatusWriter(plan.job, options.client)

@@ -49,7 +49,7 @@ struct RunningJob {
             try await lanes.run(wanted)
         case .lane(let report): return try await take(report)
         case .lost(let error):
-            return End(failure: "the group '\(setup.plan.job)' takes no member: \(error)")
+            return End(failure: "cannot join group '\(setup.plan.job)': \(error)")
         case .tick:
             lanes.tellStatus()
             guard let time = tendAt, .now >= time else { return nil }
@@ -61,7 +61,7 @@ struct RunningJob {
             lanes.wereDeleted(findings.deleted)
             if let trouble = findings.trouble {
                 log.warn(
-                    "the job's topics cannot be looked after", about: "upkeep",
+                    "topic maintenance failed and will be retried", about: "upkeep",
                     ["cause": "\(trouble)"])
             }
             if let failure = findings.failure { return await end(because: failure) }
@@ -80,20 +80,20 @@ struct RunningJob {
         case .committed(let batch): lanes.committed(batch)
         case .status(let lane):
             if lane.stoppedBy == nil, stopped.remove(lane.lane) != nil {
-                log.info("lane \(lane.lane) goes on")
+                log.info("lane \(lane.lane) resumed")
             }
             told[lane.lane] = lane
             await status.write(lane)
         case .interrupted(let lane, let error):
-            log.warn("lane \(lane) begins anew", ["cause": "\(error)"])
+            log.warn("lane \(lane) is restarting from its checkpoint", ["cause": "\(error)"])
         case .renewed(let lane, let partition):
             log.warn(
-                "lane \(lane) reads \(partition) from its beginning: the topic was deleted and "
-                    + "made again")
+                "lane \(lane) is reading \(partition) from the beginning: the topic was deleted "
+                    + "and recreated")
         case .lost(let lane, let partition, let count):
             log.warn(
-                "lane \(lane) passes over \(count) records of \(partition), which were gone "
-                    + "before they were read")
+                "lane \(lane) skipped \(count) records of \(partition) that were deleted before "
+                    + "the job read them")
         case .truncated(let lane, let truncation):
             log.warn(
                 "lane \(lane) continues after a log truncation; its results include lost records",
@@ -121,7 +121,7 @@ struct RunningJob {
         if case .client(.settings) = why { return End(failure: "\(why)") }
         guard stopped.count < Int(layout.lanes) else { return End(failure: "\(why)") }
         log.error(
-            "lane \(lane) has stopped, and is tried again after pauses; the others go on",
+            "lane \(lane) stopped and will retry with backoff; the other lanes continue",
             code: "job.lane", about: "\(lane): \(why)", ["cause": "\(why)"])
         return nil
     }
@@ -136,7 +136,7 @@ struct RunningJob {
     }
 
     private mutating func followTopics() async throws(ClientError) -> End? {
-        log.warn("the topics that the job reads have changed: its lanes begin anew")
+        log.warn("the job's input topics changed; restarting its lanes")
         await lanes.stop()
         // Finding the layout creates missing topics, which would restart the job from zero.
         if let why = try await setup.lostTopic(of: layout) { return await end(because: why) }

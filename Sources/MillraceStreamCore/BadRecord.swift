@@ -19,8 +19,8 @@ package struct BadRecord: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     package var description: String {
-        guard let place else { return "\(node) refused a result: \(cause)" }
-        return "\(node) refused the record at offset \(place.offset.rawValue) of "
+        guard let place else { return "\(node) failed on a result: \(cause)" }
+        return "\(node) failed on the record at offset \(place.offset.rawValue) of "
             + "\(place.partition): \(cause)"
     }
 

@@ -68,7 +68,7 @@ package struct JobClaim: StatusRecord, Equatable, Sendable {
     }
 
     static func isOfAnotherPlan(_ job: String, _ theirs: String, not own: String) -> String {
-        "the state of job '\(job)' belongs to its plan \(theirs), but this build has plan \(own); "
+        "the state of job '\(job)' belongs to plan \(theirs), but this build has plan \(own); "
             + "run the build that wrote the state, or run this build under a new --name"
     }
 }

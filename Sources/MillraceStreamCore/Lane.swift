@@ -404,7 +404,8 @@ package final class Lane {
             stepState(.assigned([stateLog: .earliest], topicIDs: id), at: now, time, into: &out)
         case (4, .claiming(let offset)):
             guard let offset, offset >= .zero else {
-                return fail(.unreachable("where the state ends is not known"), at: now, into: &out)
+                let why = "the broker did not return the end offset of \(stateLog)"
+                return fail(.unreachable(why), at: now, into: &out)
             }
             phase = .loading(end: offset)
         case (3, .committing):
@@ -437,7 +438,7 @@ package final class Lane {
 
     // MARK: loading
 
-    private var isBehind: String { "the leader of \(stateLog) lacks what is committed" }
+    private var isBehind: String { "the leader of \(stateLog) is missing committed records" }
 
     /// Marks the end of what earlier lives have committed.
     private func claim(at now: Instant, _ time: Timestamp, into out: inout [Effect]) {
@@ -635,7 +636,8 @@ package final class Lane {
     private func lacks(
         _ partition: NamedPartition, at now: Instant, into out: inout [Effect]
     ) {
-        let error = ClientError.unreachable("the leader of \(partition) has less than was read")
+        let error = ClientError.unreachable(
+            "the leader's log of \(partition) ends before the job's position")
         guard attempts >= Self.patience else { return fail(error, at: now, into: &out) }
         stop(.unreadable(partition, error), at: now, into: &out)
     }

@@ -64,11 +64,11 @@ package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
         // What became of several records cannot be put aside.
         case .record(let record) where record.place == nil: "\(record)"
         case .record(let record):
-            "\(record); a build with job.badRecords = .deadLetter puts it aside"
+            "\(record); set job.badRecords = .deadLetter to send it to the errors topic"
         case .unreadable(let partition, .refused(.offsetOutOfRange, _)):
-            "records of \(partition) were deleted before the job had read them; a build with "
-                + "job.lostRecords = .skip passes over them"
-        case .unreadable(let partition, let error): "\(partition) cannot be read: \(error)"
+            "records of \(partition) were deleted before the job read them; set "
+                + "job.lostRecords = .skip to continue without them"
+        case .unreadable(let partition, let error): "cannot read \(partition): \(error)"
         case .truncated(let truncation):
             "\(truncation): the broker lost records that the job has processed; set "
                 + "job.lostRecords = .skip to keep the results and continue from offset "

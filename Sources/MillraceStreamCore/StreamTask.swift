@@ -420,7 +420,7 @@ package final class StreamTask {
                 kind: .position, name: partition.topic, slice: Int64(partition.index))
             do { records.append(state(key.bytes(), try StateCoding.bytes(of: position))) } catch {
                 // Without it the lane would begin anew: nothing of this batch may be committed.
-                failure = BadRecord(node: "the position in \(partition)", cause: "\(error)")
+                failure = BadRecord(node: "the checkpoint of \(partition)", cause: "\(error)")
             }
         }
         touched = []
@@ -457,7 +457,7 @@ package final class StreamTask {
         try forEachChunk(of: fetched) { [self] in
             for record in chunk.all where problem == nil {
                 guard let (key, own) = LaneKey.split(record) else {
-                    problem = "a key that this job did not write"
+                    problem = "found a record key that this job did not write"
                     continue
                 }
                 // A life that only began there says nothing of the others.
@@ -475,7 +475,7 @@ package final class StreamTask {
             throw .settings(JobClaim.isOfAnotherPlan(plan.job, other, not: plan.fingerprint))
         }
         if let problem {
-            throw .malformed("the state in \(fetched.partition) cannot be used: \(problem)")
+            throw .malformed("cannot restore the state from \(fetched.partition): \(problem)")
         }
     }
 

@@ -248,7 +248,7 @@ import Testing
         #expect(
             story.stopped == [
                 .refused(
-                    .unknownTopicOrPartition, "a-0: its topic was deleted and made again")
+                    .unknownTopicOrPartition, "a-0: the topic was deleted and recreated")
             ])
     }
 

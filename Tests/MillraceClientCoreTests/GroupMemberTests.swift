@@ -270,7 +270,10 @@ import Testing
         #expect(
             story.told.contains(
                 .committed(
-                    ticket: 9, .refused(.rebalanceInProgress, "the member has no partitions"))))
+                    ticket: 9,
+                    .refused(
+                        .rebalanceInProgress, "cannot commit while the consumer has no assignment"))
+            ))
         // Whatever the answer says, it joins again.
         try story.answer(.offsetCommit(OffsetCommitResponse()), at: 3012)
         #expect(story.told.last == .revoked && story.last == .joinGroup)

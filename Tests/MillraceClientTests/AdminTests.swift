@@ -81,7 +81,7 @@ import Testing
             let folders = try await admin.describeLogDirs(of: NodeID(1))
             #expect(folders.count == 1)
             await #expect(
-                throws: ClientError.unreachable("broker 7 is not reachable: no address is known")
+                throws: ClientError.unreachable("broker 7 is not reachable: address unknown")
             ) { try await admin.describeLogDirs(of: NodeID(7)) }
         }
     }

@@ -45,7 +45,7 @@ import Testing
         }
         #expect(found.filter { $0.partition == first }.map(\.value) == [[0]])
         #expect(found.filter { $0.partition == second }.map(\.value) == [[0], [1], [2]])
-        #expect(errors.count == 1 && "\(errors)".contains("spoiled-0 from offset 1 on"))
+        #expect(errors.count == 1 && "\(errors)".contains("spoiled-0 at offset 1:"))
         #expect(consumer.positions == [first: Offset(1), second: Offset(3)])
         try await consumer.seek(first, to: .offset(Offset(2)))
         var rest: [ConsumerRecord] = []

@@ -129,7 +129,8 @@ import Testing
         #expect(try await admin.isHanging(open, in: place) == false)
         try await producer.beginTransaction()
         for result in try await producer.send(records("passing", 1..<2)) { _ = try result.get() }
-        await #expect(throws: ClientError.refused(.invalidTxnState, "it does not hang any more")) {
+        let notHanging = "the transaction is no longer hanging"
+        await #expect(throws: ClientError.refused(.invalidTxnState, notHanging)) {
             try await admin.abortTransaction(of: open, in: place)
         }
         try await producer.commitTransaction()

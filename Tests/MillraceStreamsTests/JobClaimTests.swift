@@ -16,7 +16,7 @@ struct JobClaimTests {
 
     @Test func anotherPlanIsRefused() throws {
         let why = try #require(refusal(holding: JobClaim(plan: "bb", stateID: "1")))
-        #expect(why.contains("belongs to its plan bb, and this is plan aa"))
+        #expect(why.contains("belongs to plan bb, but this build has plan aa"))
     }
 
     @Test(arguments: ["aa", "bb"])
@@ -34,7 +34,7 @@ struct JobClaimTests {
             Issue.record("it goes on")
             return
         }
-        #expect(why.contains("has 8 lanes, and job.state was given 16 partitions"))
+        #expect(why.contains("has 8 lanes, but job.state now has 16 partitions"))
         #expect(own.verdict(on: "job", holding: self.own) == .goOn, "an older version did not say")
     }
 

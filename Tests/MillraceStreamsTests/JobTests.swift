@@ -113,7 +113,7 @@ struct JobTests {
             try test.send([#"{"route":7}"#], to: "flights")
         }
         let text = "\(try #require(error))"
-        #expect(text.contains("topic refused the record at offset 0 of flights-0"))
+        #expect(text.contains("topic failed on the record at offset 0 of flights-0"))
         #expect(text.contains("route"))
     }
 
@@ -283,7 +283,7 @@ struct JobTests {
     @Test func thePlanShowsWhatIsKeptAndMoved() throws {
         let plan = try JobTest(TopRoutes()).plan
         #expect(plan.stages.count == 3)
-        #expect("\(plan)".contains("keeps flights.countByKeyAndWindow"))
+        #expect("\(plan)".contains("state flights.countByKeyAndWindow"))
         #expect(plan.inputTopics == ["flights"])
         #expect(plan.outputTopics == ["top-routes"])
     }

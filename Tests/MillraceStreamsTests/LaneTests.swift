@@ -271,8 +271,9 @@ struct LaneTests {
         run.pass(.seconds(2))
         let status = run.lane.status(at: Timestamp(0))
         let cause = try #require(status.stoppedBy)
-        #expect(cause.hasPrefix("topic refused the record at offset 1 of in-0: "))
-        #expect(cause.hasSuffix("; a build with job.badRecords = .deadLetter puts it aside"))
+        #expect(cause.hasPrefix("topic failed on the record at offset 1 of in-0: "))
+        #expect(
+            cause.hasSuffix("; set job.badRecords = .deadLetter to send it to the errors topic"))
         #expect(status.sources.first?.position == 1 && status.lag == 2)
         #expect(try LaneStatus.read(status.json) == status)
         run.step(.revoked)
@@ -326,8 +327,8 @@ struct LaneTests {
         run.pass(.seconds(1))
         #expect(
             run.told == [
-                "stopped: records of in-0 were deleted before the job had read them; a build with "
-                    + "job.lostRecords = .skip passes over them"
+                "stopped: records of in-0 were deleted before the job read them; set "
+                    + "job.lostRecords = .skip to continue without them"
             ])
         #expect(try cluster.values(of: "out") == ["2"])
     }
@@ -361,7 +362,7 @@ struct LaneTests {
         let second = LaneRun(cluster, try numbers())
         second.pass(.seconds(1))
         #expect(second.told.count == 1)
-        #expect(second.told.first?.contains("were deleted before the job had read them") == true)
+        #expect(second.told.first?.contains("were deleted before the job read them") == true)
         #expect(try cluster.values(of: "out").isEmpty)
     }
 
@@ -408,7 +409,7 @@ struct LaneTests {
         run.pass(.seconds(60))
         #expect(
             run.lane.status(at: Timestamp(0)).stoppedBy
-                == "in-0 cannot be read: the leader of in-0 has less than was read")
+                == "cannot read in-0: the leader's log of in-0 ends before the job's position")
     }
 
     @Test(arguments: ["second", nil])
@@ -436,7 +437,7 @@ struct LaneTests {
         cluster.write("a", count: count)
         old.pass(.seconds(2))
         #expect(old.told.count == 1)
-        #expect(old.told.last?.hasSuffix(": its topic was deleted and made again") == true)
+        #expect(old.told.last?.hasSuffix(": the topic was deleted and recreated") == true)
         old.step(.revoked)
         let new = LaneRun(cluster, try counts(), topicIDs: ["in": "\(ids[1])"])
         new.pass(.seconds(1))

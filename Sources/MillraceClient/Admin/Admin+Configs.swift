@@ -46,7 +46,7 @@ extension Admin {
         let answer = try await ask(
             request, .describeConfigs, as: DescribeConfigsResponse.self, of: resource.target)
         guard let result = answer.results.first else {
-            throw .malformed("an answer without the resource")
+            throw .malformed("the DescribeConfigs response omits the resource")
         }
         try Self.check(result.errorCode, result.errorMessage)
         return result.configs

@@ -10,7 +10,7 @@ extension Admin {
         for broker in try await brokers() {
             let answer = try await ask(
                 ListGroupsRequest(), .listGroups, as: ListGroupsResponse.self, of: .node(broker))
-            try Self.check(answer.errorCode, "groups of node \(broker.rawValue)")
+            try Self.check(answer.errorCode, "cannot list the groups of node \(broker.rawValue)")
             groups += answer.groups
         }
         return groups.sorted { $0.groupId < $1.groupId }
@@ -23,7 +23,7 @@ extension Admin {
         var request = DescribeGroupsRequest()
         request.groups = [group]
         let answer: DescribeGroupsResponse = try await coordinated(group, request, .describeGroups)
-        guard let found = answer.groups.first else { throw .malformed("no group in the answer") }
+        guard let found = answer.groups.first else { throw .malformed("no group in the response") }
         // An error since version 6 (KIP-1043), a dead group before.
         if ErrorCode(rawValue: found.errorCode) == .groupIdNotFound { return nil }
         try Self.check(found.errorCode, found.errorMessage)
@@ -59,7 +59,7 @@ extension Admin {
         var request = OffsetFetchRequest()
         request.groups = [entry]
         let answer: OffsetFetchResponse = try await coordinated(group, request, .offsetFetch)
-        guard let found = answer.groups.first else { throw .malformed("no group in the answer") }
+        guard let found = answer.groups.first else { throw .malformed("no group in the response") }
         try Self.check(found.errorCode, nil)
         var offsets: [NamedPartition: CommittedOffset] = [:]
         for topic in found.topics {
@@ -102,7 +102,7 @@ extension Admin {
         while true {
             let found = try await ask(find, .findCoordinator, as: FindCoordinatorResponse.self)
             guard let coordinator = found.coordinators.first else {
-                throw .malformed("no coordinator in the answer")
+                throw .malformed("no coordinator in the response")
             }
             let code = ErrorCode(rawValue: coordinator.errorCode)
             if code == .none {

@@ -30,7 +30,7 @@ extension Admin {
             request, .describeQuorum, within: patience)
         try Self.check(answer.errorCode, answer.errorMessage)
         guard let state = answer.topics.first?.partitions.first else {
-            throw .malformed("an answer without the quorum")
+            throw .malformed("the DescribeQuorum response omits the quorum")
         }
         try Self.check(state.errorCode, state.errorMessage)
         var addresses: [Int32: BrokerAddress] = [:]

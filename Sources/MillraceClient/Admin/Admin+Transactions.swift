@@ -28,9 +28,9 @@ extension Admin {
                 request, .listTransactions, as: ListTransactionsResponse.self, of: .node(broker))
             try Self.check(
                 answer.errorCode,
-                "node \(broker.rawValue) cannot tell all of its transactions yet: try again soon")
+                "node \(broker.rawValue) cannot list all its transactions yet; retry shortly")
             if let state = answer.unknownStateFilters.first {
-                throw .refused(.invalidRequest, "there is no state \(state)")
+                throw .refused(.invalidRequest, "unknown transaction state \(state)")
             }
             found += answer.transactionStates.map { (broker, $0) }
         }
@@ -46,7 +46,7 @@ extension Admin {
         let answer: DescribeTransactionsResponse = try await coordinated(
             id, isTransaction: true, request, .describeTransactions)
         guard let found = answer.transactionStates.first else {
-            throw .malformed("no transaction in the answer")
+            throw .malformed("no transaction in the response")
         }
         if ErrorCode(rawValue: found.errorCode) == .transactionalIdNotFound { return nil }
         try Self.check(found.errorCode, id)
@@ -100,7 +100,7 @@ extension Admin {
         // One that moved may have been asked where it was not yet, and where it was no more.
         guard try Self.coordinatorTerms(try await describeTopics(state)) == terms else {
             throw .refused(
-                .coordinatorNotAvailable, "coordinators of transactions have moved: try again")
+                .coordinatorNotAvailable, "the transaction coordinators changed; retry")
         }
         // Last: a transaction that ended meanwhile is known to no coordinator either.
         return try await producers(of: [partition])[partition]?.get().contains(producer) ?? false
@@ -121,8 +121,8 @@ extension Admin {
                 guard partition.leaderId >= 0 else {
                     throw .refused(
                         .coordinatorNotAvailable,
-                        "\(name) has no leader, and may have the transaction: "
-                            + "millrace cluster health says what is wrong")
+                        "\(name) has no leader and may be part of the transaction; "
+                            + "run 'millrace cluster health' to find the cause")
                 }
                 terms[partition.partitionIndex] = partition.leaderEpoch
             }
@@ -136,7 +136,7 @@ extension Admin {
         of producer: PartitionProducer, in partition: NamedPartition
     ) async throws(ClientError) {
         guard try await isHanging(producer, in: partition) else {
-            throw .refused(.invalidTxnState, "it does not hang any more")
+            throw .refused(.invalidTxnState, "the transaction is no longer hanging")
         }
         let outcomes: [NamedPartition: Result<Void, ClientError>] = try await askLeaders(
             [partition], .writeTxnMarkers
@@ -162,7 +162,9 @@ extension Admin {
                 }
             }
         }
-        guard let outcome = outcomes[partition] else { throw .malformed("no marker in the answer") }
+        guard let outcome = outcomes[partition] else {
+            throw .malformed("the WriteTxnMarkers response omits \(partition)")
+        }
         try outcome.get()
     }
 }

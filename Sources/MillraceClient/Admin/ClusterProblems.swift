@@ -37,9 +37,9 @@ extension ClusterState {
         return [
             ClusterProblem(
                 kind: .noController,
-                what: "there is no active controller: topics cannot be changed, and a partition "
-                    + "whose leader dies gets no other",
-                remedy: "start controllers until more than half of them run")
+                what: "there is no active controller: topics cannot be changed and failed "
+                    + "partition leaders are not replaced",
+                remedy: "start controllers until a majority is running")
         ]
     }
 
@@ -52,15 +52,15 @@ extension ClusterState {
             case (true, nil):
                 return ClusterProblem(
                     kind: .nodeDown,
-                    what: "node \(node) answers at \(address), but the controller has fenced it",
-                    remedy: "wait if it was just started; else its log says why it cannot reach "
-                        + "the controller", nodes: [node])
+                    what: "node \(node) responds at \(address), but the controller has fenced it",
+                    remedy: "wait if it has just started; otherwise check its log for errors "
+                        + "connecting to the controller", nodes: [node])
             case (let isFenced, let error?):
-                let seen = isFenced ? "" : "; the controller has not noticed, or hears it"
+                let seen = isFenced ? "" : "; the controller has not fenced it"
                 return ClusterProblem(
                     kind: .nodeDown, what: "node \(node) is down: \(error)\(seen)",
                     remedy:
-                        "start it, or restart it if it hangs: it fetches by itself what it missed",
+                        "start it, or restart it if it hangs; it catches up automatically",
                     nodes: [node])
             }
         }
@@ -82,11 +82,12 @@ extension ClusterState {
                 return nil
             }
             let wasHeard = voter.lastCaughtUpTimestamp >= 0
-            let since = wasHeard ? "for \(late / 1000) s" : "since node \(state.leaderId) leads"
+            let since =
+                wasHeard ? "for \(late / 1000) s" : "since node \(state.leaderId) became leader"
             return ClusterProblem(
                 kind: .voterLags,
-                what: "controller \(node) has not kept up with the others \(since)",
-                remedy: "start it if it does not run; else look at its log and its disk",
+                what: "controller \(node) has lagged behind the quorum leader \(since)",
+                remedy: "start it if it is stopped; otherwise check its log and its disk",
                 nodes: [node])
         }
     }
@@ -126,12 +127,12 @@ extension ClusterState {
     private static func complaint(_ kind: ClusterProblem.Kind, isOne: Bool) -> String {
         switch kind {
         case .offline:
-            isOne ? "has no leader: it serves nobody" : "have no leader: they serve nobody"
+            isOne ? "has no leader and is offline" : "have no leader and are offline"
         case .belowMinimum:
-            (isOne ? "has" : "have") + " fewer replicas in sync than min.insync.replicas: "
-                + "producers with acks=all are refused"
+            (isOne ? "has" : "have") + " fewer in-sync replicas than min.insync.replicas: "
+                + "writes with acks=all are rejected"
         default:
-            (isOne ? "serves, but has" : "serve, but have") + " fewer replicas in sync than wanted"
+            (isOne ? "is" : "are") + " available but under-replicated"
         }
     }
 
@@ -141,15 +142,15 @@ extension ClusterState {
             + nodes.map { "\($0)" }.joined(separator: ", ")
         if kind == .offline {
             guard nodes.contains(where: down.contains) else {
-                return "bring back the disk that had all their records, or give up its last ones: "
+                return "restore the disk with the complete log, or accept losing records with: "
                     + "millrace partition elect TOPIC --unclean"
             }
-            return "start \(named); only if all that is in sync is gone for good: "
-                + "millrace partition elect TOPIC --unclean, which may lose records"
+            return "start \(named); only if every in-sync replica is permanently lost, run: "
+                + "millrace partition elect TOPIC --unclean (may lose records)"
         }
         let absent = nodes.filter(down.contains)
         return absent.isEmpty
-            ? "\(named) must catch up: wait, and look at the log there if it takes long"
+            ? "wait for \(named) to catch up; check the node log if the lag persists"
             : "start \(absent.count == 1 ? "node" : "nodes") "
                 + absent.map { "\($0)" }.joined(separator: ", ")
     }

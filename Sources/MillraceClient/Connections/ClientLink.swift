@@ -91,7 +91,7 @@ final class ClientLink: ConnectionHandler {
     /// Why nothing can be asked yet; nil once the broker has said what it serves.
     var silence: String? {
         guard !isReady else { return nil }
-        return isOpen ? "it takes connections and does not answer" : "connecting takes too long"
+        return isOpen ? "it accepts connections but does not respond" : "connection timed out"
     }
 
     /// Tells once the broker has said what it serves, or that it will not.
@@ -163,7 +163,7 @@ final class ClientLink: ConnectionHandler {
             try reader.skip(answer.bodyStart)
             versions = ApiVersionTable(try ApiVersionsResponse(from: &reader, version: 0))
         } catch {
-            return close("what answers does not speak Kafka's protocol")
+            return close("the server does not use the Kafka protocol")
         }
         let (requests, bodies) = (waiting, watchers)
         (waiting, watchers) = ([], [])
@@ -175,19 +175,19 @@ final class ClientLink: ConnectionHandler {
         let bytes = UnsafeRawBufferPointer(frame)
         var reader = ByteReader(bytes)
         guard let (correlation, version, request) = inFlight.popFirst() else {
-            return close("an answer that nobody asked for")
+            return close("received a response without a request")
         }
         do throws(CodecError) {
             let header = try ResponseHeader(
                 from: &reader,
                 version: ResponseHeader.headerVersion(api: request.api, version: version))
             guard header.correlationId == correlation else {
-                request.finish(.failure(.malformed("the answer to another request")))
-                return close("an answer out of order")
+                request.finish(.failure(.malformed("the response has the wrong correlation id")))
+                return close("received a response out of order")
             }
         } catch {
             request.finish(.failure(.malformed("\(request.api.name): \(error)")))
-            return close("an answer without a header")
+            return close("received a response with an invalid header")
         }
         request.finish(
             .success(Answer(frame: bytes, bodyStart: reader.position, version: version)))
@@ -209,17 +209,17 @@ final class ClientLink: ConnectionHandler {
 
     private static func text(of reason: CloseReason) -> String {
         switch reason {
-        case .peerClosed: "it closed the connection (does it want TLS, or none?)"
+        case .peerClosed: "it closed the connection (check whether the listener uses TLS)"
         case .socketError(let code): NetError.text(of: code)
         case .closedByUs(let why): why
         case .handshakeFailed(let failure):
             "the TLS handshake failed: \(failure.reason)"
                 + (failure.verifyError.map { " (certificate: \($0))" } ?? "")
         case .connectFailed(let error): error.description
-        case .timedOut: "connecting took too long"
+        case .timedOut: "connection timed out"
         case .tlsError(let why): why
         case .frameSize(let size):
-            "an answer of \(size) bytes: this is no plaintext listener of Kafka's protocol"
+            "invalid response size \(size): this is not a plaintext Kafka listener"
         default: "\(reason)"
         }
     }

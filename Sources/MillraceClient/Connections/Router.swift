@@ -74,7 +74,7 @@ package final class Router {
             guard let address = brokers.addresses[node] else {
                 return finish(
                     request,
-                    .unreachable("broker \(node.rawValue) is not reachable: no address is known"))
+                    .unreachable("broker \(node.rawValue) is not reachable: address unknown"))
             }
             let link = link(to: address)
             request.link = link
@@ -99,7 +99,7 @@ package final class Router {
                 request.finish(.failure(.timedOut(request.api.name)))
             }
             // What is behind it would wait as long.
-            link?.close("no answer to \(request.api.name) in time")
+            link?.close("the \(request.api.name) request timed out")
         }
     }
 

@@ -70,7 +70,9 @@ final class ConsumerDriver {
     func commit(
         _ offsets: [NamedPartition: CommittedOffset], _ body: @escaping (ClientError?) -> Void
     ) {
-        guard member != nil else { return body(.settings("a consumer without a group commits")) }
+        guard member != nil else {
+            return body(.settings("cannot commit offsets: open the consumer with a group"))
+        }
         lastTicket += 1
         commits[lastTicket] = { [inbox] error in
             if error == nil { inbox.committed(offsets.mapValues(\.offset)) }
@@ -174,7 +176,8 @@ final class ConsumerDriver {
             } else if let reset = settings.reset {
                 starts[partition] = reset
             } else {
-                inbox.fail(.settings("nothing is committed for \(partition), and no reset is set"))
+                let why = "\(partition) has no committed offset; set ConsumerSettings.reset"
+                inbox.fail(.settings(why))
             }
         }
         assign(starts, epochs: member?.committedEpochs ?? [:])

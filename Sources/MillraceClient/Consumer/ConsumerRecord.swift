@@ -62,7 +62,7 @@ enum RecordDecoder {
                 decoded.next = fetched.next
             } catch {
                 decoded.error = .malformed(
-                    "\(fetched.partition) from offset \(decoded.next.rawValue) on: \(error)")
+                    "\(fetched.partition) at offset \(decoded.next.rawValue): \(error)")
             }
             return decoded
         }

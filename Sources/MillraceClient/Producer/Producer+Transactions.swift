@@ -44,7 +44,7 @@ extension Producer {
         let polled = consumer.uncommitted
         guard !polled.ends.isEmpty else { return }
         guard let group = polled.membership else {
-            throw .settings("a consumer without a group has no offsets to commit")
+            throw .settings("cannot commit offsets: open the consumer with a group")
         }
         try await run(.sendOffsets(consumer.withEpochs(polled.ends), group))
         sources.withLock { $0.append((consumer, polled.ends)) }

@@ -63,7 +63,7 @@ public final class Producer: Sendable {
         if let name = settings.transactionalID {
             guard !name.isEmpty, settings.isIdempotent, settings.acks == -1 else {
                 throw .settings(
-                    "a transactional id is not empty, and needs idempotence and acks -1")
+                    "transactionalID must not be empty, and requires isIdempotent and acks = -1")
             }
         }
         let buffer = SendBuffer(limit: settings.bufferBytes)

@@ -106,7 +106,7 @@ package struct ConsumerCore {
             partitions[partition] = begin(at: .latest)
             partitions[partition]?.position = .stopped
         case .taken(let bytes):
-            precondition(bytes <= bufferedBytes, "only what was fetched can be taken")
+            precondition(bytes <= bufferedBytes, "more bytes were taken than fetched")
             bufferedBytes -= bytes
         case .answered(let token, let response):
             answered(token, response, at: now, into: &effects)
@@ -185,7 +185,7 @@ package struct ConsumerCore {
             forgetEpochsIfRecreated(name)
             guard !isReplaced(name.topic) else {
                 let error = ClientError.refused(
-                    .unknownTopicOrPartition, "\(name): its topic was deleted and made again")
+                    .unknownTopicOrPartition, "\(name): the topic was deleted and recreated")
                 stop(name, error, into: &effects)
                 continue
             }
@@ -431,7 +431,8 @@ package struct ConsumerCore {
             return stop(name, .malformed("records of \(name): \(error)"), into: &effects)
         }
         guard let next = extent.next, next > from else {
-            let error = ClientError.malformed("\(name) at \(from.rawValue): no whole batch came")
+            let error = ClientError.malformed(
+                "the fetch of \(name) at offset \(from.rawValue) returned no complete batch")
             return stop(name, error, into: &effects)
         }
         if let epoch = extent.epochs.first?.epoch,

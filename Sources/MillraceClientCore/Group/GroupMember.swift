@@ -100,7 +100,7 @@ package struct GroupMember {
         case .tick: break
         }
         proceed(at: now, into: &effects)
-        precondition(phase != .stable || hasPartitions, "a stable member was told its partitions")
+        precondition(phase != .stable || hasPartitions, "a stable member must have an assignment")
     }
 
     /// When `tick` is next needed.
@@ -278,7 +278,7 @@ package struct GroupMember {
         case (.leaving, _):
             phase = .left
             effects.append(.left)
-        default: stop(.malformed("an answer of another kind"), into: &effects)
+        default: stop(.malformed("unexpected response type"), into: &effects)
         }
     }
 
@@ -394,7 +394,7 @@ package struct GroupMember {
         }
         do throws(CodecError) {
             assigned = try GroupFraming.partitions(answer.assignment)
-        } catch { return stop(.malformed("an assignment: \(error)"), into: &effects) }
+        } catch { return stop(.malformed("group assignment: \(error)"), into: &effects) }
         beatAt = now + settings.heartbeatInterval
         phase = .loading
         if assigned.isEmpty { become([:], into: &effects) }
@@ -541,7 +541,8 @@ package struct GroupMember {
         into effects: inout [Effect]
     ) {
         guard phase == .stable, let coordinator else {
-            let error = ClientError.refused(.rebalanceInProgress, "the member has no partitions")
+            let error = ClientError.refused(
+                .rebalanceInProgress, "cannot commit while the consumer has no assignment")
             effects.append(.committed(ticket: ticket, error))
             return
         }

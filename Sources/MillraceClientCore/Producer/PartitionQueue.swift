@@ -61,7 +61,7 @@ struct PendingBatch {
     ) -> [UInt8] {
         own()
         guard let builder = open?.builder.take() else {
-            preconditionFailure("a batch is closed once")
+            preconditionFailure("a batch must be sealed only once")
         }
         open = nil
         let bytes = builder.finish(codec: codec, contexts: contexts, producer: producer)

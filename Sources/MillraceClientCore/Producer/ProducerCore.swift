@@ -90,7 +90,7 @@ package struct ProducerCore {
     package mutating func step(_ event: Event, at now: Instant, into effects: inout [Effect]) {
         switch event {
         case .appended(let records, let tickets, let timestamp):
-            precondition(records.count == tickets.count, "each record has a ticket")
+            precondition(records.count == tickets.count, "each record must have a ticket")
             var start = 0
             while start < records.count {
                 let run = Self.run(in: records, from: start)
@@ -101,7 +101,8 @@ package struct ProducerCore {
             // Neither end waits for records to gather.
             if command == .commit || command == .abort { isFlushing = true }
             if transactions?.take(command, ticket: ticket, at: now, into: &effects) == nil {
-                let error = ClientError.settings("the producer has no transactional id")
+                let error = ClientError.settings(
+                    "the producer has no transactional id; set ProducerSettings.transactionalID")
                 effects.append(.completed(ticket: ticket, error))
             }
         case .answered(let token, let response):
@@ -116,7 +117,7 @@ package struct ProducerCore {
         ask(at: now, into: &effects)
         drain(at: now, into: &effects)
         if isIdle { isFlushing = false }
-        precondition(bufferedBytes >= 0, "what leaves the buffer was in it")
+        precondition(bufferedBytes >= 0, "the buffered byte count must not be negative")
     }
 
     /// When `tick` is next needed.
@@ -224,7 +225,7 @@ package struct ProducerCore {
     }
 
     private static func noPartition(_ topic: String, of count: Int) -> ClientError {
-        .refused(.unknownTopicOrPartition, "\(topic) has \(count) partitions")
+        .refused(.unknownTopicOrPartition, "topic \(topic) has \(count) partitions")
     }
 
     private mutating func partition(
@@ -445,7 +446,7 @@ package struct ProducerCore {
             guard token == idToken else { return }
             let error = ErrorCode(rawValue: answer.errorCode)
             guard error == .none, answer.producerId >= 0 else {
-                return noID(.refused(error, "a producer id"), at: now, into: &effects)
+                return noID(.refused(error, "cannot get a producer id"), at: now, into: &effects)
             }
             idToken = nil
             idAttempts = 0
@@ -484,7 +485,8 @@ package struct ProducerCore {
                 succeed(place, .none, at: now, into: &effects)
                 continue
             }
-            fail(place, .malformed("no answer for \(partition)"), at: now, into: &effects)
+            let error = ClientError.malformed("the Produce response omits \(partition)")
+            fail(place, error, at: now, into: &effects)
         }
     }
 
@@ -590,7 +592,7 @@ package struct ProducerCore {
             unplaced[topic] = nil
             let known = metadata.topics[topic]?.error ?? .none
             let error: ClientError =
-                known == .none ? .timedOut("metadata of \(topic)") : .refused(known, topic)
+                known == .none ? .timedOut("metadata of topic \(topic)") : .refused(known, topic)
             settle(
                 NamedPartition(topic, -1), batch.tickets, batch.byteCount, now - batch.since,
                 .failure(error), into: &effects)

@@ -77,14 +77,14 @@ struct TransactionCore {
         switch phase {
         case .open: nil
         case .broken(let error), .over(let error): error
-        default: .refused(.invalidTxnState, "no transaction is open")
+        default: .refused(.invalidTxnState, "no transaction is open; begin one first")
         }
     }
 
     /// Why records that have not been sent never will be; nil if they are sent.
     var abandonment: ClientError? {
         switch phase {
-        case .aborting: .refused(.transactionAbortable, "the transaction is aborted")
+        case .aborting: .refused(.transactionAbortable, "the transaction was aborted")
         case .broken(let error), .over(let error): error
         default: nil
         }
@@ -138,7 +138,7 @@ struct TransactionCore {
         func answer(_ error: ClientError?) { effects.append(.completed(ticket: ticket, error)) }
         func refuse(_ why: String) { answer(.refused(.invalidTxnState, why)) }
         if case .over(let error) = phase { return answer(error) }
-        guard command == nil else { return refuse("another command is under way") }
+        guard command == nil else { return refuse("another transaction operation is in progress") }
         if kind == unclaimed {
             unclaimed = nil
             return answer(nil)
@@ -151,7 +151,7 @@ struct TransactionCore {
         case (.begin, .ready):
             begin()
             return answer(nil)
-        case (.begin, _): return refuse("a transaction is open")
+        case (.begin, _): return refuse("a transaction is already open; commit or abort it first")
         // It has ended, and the next epoch is still to come.
         case (.abort, .identifying): break
         case (.abort, .open), (.abort, .broken), (.abort, .aborting): abort()
@@ -160,7 +160,7 @@ struct TransactionCore {
         case (.sendOffsets(let offsets, let group), .open):
             guard !offsets.isEmpty else { return answer(nil) }
             self.offsets = Offsets(offsets: offsets, group: group)
-        default: return refuse("no transaction is open")
+        default: return refuse("no transaction is open; begin one first")
         }
         command = (kind, ticket, now + settings.deliveryTimeout)
     }
@@ -189,7 +189,7 @@ struct TransactionCore {
     /// for the same.
     mutating func expire(at now: Instant, into effects: inout [Effect]) {
         guard let command, now >= command.deadline else { return }
-        let error = ClientError.timedOut("the coordinator of '\(transactionalID)'")
+        let error = ClientError.timedOut("the transaction coordinator of '\(transactionalID)'")
         if offsets != nil { return breakOff(error, into: &effects) }
         finish(error, into: &effects)
     }
@@ -391,7 +391,7 @@ struct TransactionCore {
                 needsEpoch = false
             }
             ended(into: &effects)
-        default: end(.malformed("an answer of another kind"), into: &effects)
+        default: end(.malformed("unexpected response type"), into: &effects)
         }
     }
 
@@ -463,14 +463,14 @@ struct TransactionCore {
     private mutating func refused(
         _ code: ErrorCode, _ step: Step, at now: Instant, into effects: inout [Effect]
     ) {
-        let error = ClientError.refused(code, "the transactions of '\(transactionalID)'")
+        let error = ClientError.refused(code, "transactional id '\(transactionalID)'")
         switch code {
         case .notCoordinator, .coordinatorNotAvailable:
             forgetCoordinator(step)
             later(at: now)
         case .invalidProducerEpoch:
             // What coordinators said before there was a name for it (KIP-588).
-            let why = "'\(transactionalID)' has another producer"
+            let why = "a newer producer uses transactional id '\(transactionalID)'"
             end(.refused(.producerFenced, why), into: &effects)
         case .concurrentTransactions:
             // The one before is being ended, which takes a moment.

@@ -22,7 +22,7 @@
         let value = Int(value)
         let entry = tape.entry(value)
         guard entry.kind == .object else {
-            throw tape.mismatch([String: Any].self, "an object is needed", value, in: Int(parent))
+            throw tape.mismatch([String: Any].self, "expected an object", value, in: Int(parent))
         }
         if entry.scale != 0 { tape.markRepeatedNames(in: value) }
         guard value == 0 else {
@@ -38,7 +38,7 @@
 
     @usableFromInline func unkeyedContainer() throws -> any UnkeyedDecodingContainer {
         guard tape.entry(Int(value)).kind == .array else {
-            throw tape.mismatch([Any].self, "an array is needed", Int(value), in: Int(parent))
+            throw tape.mismatch([Any].self, "expected an array", Int(value), in: Int(parent))
         }
         return JSONArray(tape: tape, array: value, next: value + 2)
     }
@@ -164,7 +164,7 @@ struct JSONArray: UnkeyedDecodingContainer {
             throw DecodingError.valueNotFound(
                 T.self,
                 DecodingError.Context(
-                    codingPath: codingPath, debugDescription: "more elements are needed"))
+                    codingPath: codingPath, debugDescription: "expected more elements"))
         }
         let entries = tape.core.pointee.entries
         entries[array + 1].word = JSONEntry.pair(entries[array + 1].low, Int(index))

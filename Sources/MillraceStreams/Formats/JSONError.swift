@@ -12,7 +12,7 @@ public enum JSONError: Error, Sendable, Hashable, CustomStringConvertible {
     /// One line for people.
     public var description: String {
         switch self {
-        case .malformed(let byte, let reason): "no JSON: \(reason) at byte \(byte)"
+        case .malformed(let byte, let reason): "invalid JSON: \(reason) at byte \(byte)"
         case .missing(let path): "\(path) is missing"
         case .unfit("", let reason), .unwritable("", let reason): reason
         case .unfit(let path, let reason), .unwritable(let path, let reason): "\(path): \(reason)"
@@ -100,7 +100,7 @@ extension Bool: JSONScalar {
         switch tape.entry(value).kind {
         case .yes: true
         case .no: false
-        default: throw tape.mismatch(Bool.self, "true or false is needed", value, in: parent)
+        default: throw tape.mismatch(Bool.self, "expected true or false", value, in: parent)
         }
     }
     func write(to output: JSONOutput) { output.bool(self) }
@@ -110,7 +110,7 @@ extension String: JSONScalar {
     static func read(_ tape: JSONTape, _ value: Int, in parent: Int) throws -> String {
         let entry = tape.entry(value)
         guard entry.kind == .string else {
-            throw tape.mismatch(String.self, "a string is needed", value, in: parent)
+            throw tape.mismatch(String.self, "expected a string", value, in: parent)
         }
         return tape.string(entry)
     }
@@ -120,7 +120,7 @@ extension String: JSONScalar {
 extension Double: JSONScalar {
     static func read(_ tape: JSONTape, _ value: Int, in parent: Int) throws -> Double {
         guard let number = tape.double(tape.entry(value)) else {
-            throw tape.mismatch(Double.self, "a number is needed", value, in: parent)
+            throw tape.mismatch(Double.self, "expected a number", value, in: parent)
         }
         return number
     }
@@ -130,7 +130,7 @@ extension Double: JSONScalar {
 extension Float: JSONScalar {
     static func read(_ tape: JSONTape, _ value: Int, in parent: Int) throws -> Float {
         guard let number = tape.float(tape.entry(value)) else {
-            throw tape.mismatch(Float.self, "a number is needed", value, in: parent)
+            throw tape.mismatch(Float.self, "expected a number", value, in: parent)
         }
         return number
     }

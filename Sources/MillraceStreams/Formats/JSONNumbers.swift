@@ -34,7 +34,7 @@ extension JSONTape {
                 dividingBy: powersOfTen[Int(entry.scale)])
             (isNegative, magnitude) = (entry.kind == .negative, rest == 0 ? UInt128(whole) : nil)
         case .long: (isNegative, magnitude) = JSONTape.wholeNumber(bytes(entry))
-        default: throw mismatch(I.self, "a whole number is needed", value, in: parent)
+        default: throw mismatch(I.self, "expected an integer", value, in: parent)
         }
         if let magnitude {
             if !isNegative, let value = I(exactly: magnitude) { return value }
@@ -46,7 +46,7 @@ extension JSONTape {
         }
         let context = DecodingError.Context(
             codingPath: path(to: value, in: parent),
-            debugDescription: "a whole number from \(I.min) to \(I.max) is needed")
+            debugDescription: "expected an integer from \(I.min) to \(I.max)")
         throw DecodingError.dataCorrupted(context)
     }
 

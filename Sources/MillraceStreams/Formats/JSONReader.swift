@@ -66,7 +66,7 @@ public final class JSONReader {
 
     @usableFromInline func fill(from bytes: UnsafeBufferPointer<UInt8>) throws {
         guard bytes.count < Int(Int32.max) - 16 else {
-            throw JSONError.malformed(byte: 0, reason: "a text of more than 2 GiB begins")
+            throw JSONError.malformed(byte: 0, reason: "input larger than 2 GiB")
         }
         if bytes.count + 16 > core.pointee.textCapacity { replaceText(capacity: bytes.count + 16) }
         let text = core.pointee.text

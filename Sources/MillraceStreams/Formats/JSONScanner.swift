@@ -73,7 +73,7 @@ struct JSONScanner {
             while true {
                 if open < 0 {
                     skipBlank(&at)
-                    guard at == end else { throw malformed("something follows the value", at) }
+                    guard at == end else { throw malformed("unexpected data after the value", at) }
                     return
                 }
                 skipBlank(&at)
@@ -140,7 +140,7 @@ struct JSONScanner {
     /// - Returns: the place of what comes first in it. If that is nothing, it is closed already.
     private mutating func openContainer(_ start: Int) throws -> Int {
         guard depth < JSONScanner.maxDepth else {
-            throw malformed("more than \(JSONScanner.maxDepth) containers in each other", start)
+            throw malformed("nesting deeper than \(JSONScanner.maxDepth) levels", start)
         }
         if open >= 0 {
             entries[open].word = names
@@ -231,7 +231,7 @@ struct JSONScanner {
         let whole = digits(&value, &at)
         guard whole > 0 else { throw unexpected("a digit", at) }
         guard whole == 1 || first != UInt8(ascii: "0") else {
-            throw malformed("a number with a leading zero", start)
+            throw malformed("leading zero in a number", start)
         }
         var fraction = 0
         if text[at] == UInt8(ascii: ".") {
@@ -325,8 +325,8 @@ struct JSONScanner {
             if text[at] == UInt8(ascii: "\"") { break }
             guard text[at] == UInt8(ascii: "\\") else {
                 throw at >= end
-                    ? malformed("the text ends in a string", at)
-                    : malformed("a control character in a string", at)
+                    ? malformed("unterminated string", at)
+                    : malformed("control character in a string", at)
             }
             for byte in UTF8.encode(try escape(&at)) ?? UTF8.encodedReplacementCharacter {
                 text[to] = byte
@@ -335,7 +335,7 @@ struct JSONScanner {
         }
         let bytes = UnsafeBufferPointer(start: text + start, count: to - start)
         guard (try? UTF8Span(validating: bytes.span)) != nil else {
-            throw malformed("a string that is no UTF-8", start)
+            throw malformed("invalid UTF-8 in a string", start)
         }
         return (at + 1, to - start)
     }
@@ -352,7 +352,7 @@ struct JSONScanner {
         case UInt8(ascii: "r"): return "\r"
         case UInt8(ascii: "t"): return "\t"
         case UInt8(ascii: "u"): break
-        default: throw malformed("an unknown escape", start)
+        default: throw malformed("invalid escape sequence", start)
         }
         let first = try fourHexDigits(&at)
         if let scalar = Unicode.Scalar(first) { return scalar }
@@ -366,7 +366,7 @@ struct JSONScanner {
                 return scalar
             }
         }
-        throw malformed("half of a surrogate pair", start)
+        throw malformed("unpaired surrogate", start)
     }
 
     private func fourHexDigits(_ at: inout Int) throws -> UInt32 {
@@ -392,6 +392,6 @@ struct JSONScanner {
 
     @inline(never) private func unexpected(_ wanted: String, _ at: Int) -> JSONError {
         malformed(
-            at >= end ? "the text ends where \(wanted) should be" : "\(wanted) is needed", at)
+            at >= end ? "expected \(wanted) but the input ends" : "expected \(wanted)", at)
     }
 }

@@ -154,7 +154,7 @@ extension JSONOutput {
     }
 
     func float<F: BinaryFloatingPoint & LosslessStringConvertible>(_ value: F) throws {
-        guard value.isFinite else { throw unwritable("\(value) is no number of JSON") }
+        guard value.isFinite else { throw unwritable("\(value) is not a valid JSON number") }
         var text = value.description
         text.withUTF8(append)
     }

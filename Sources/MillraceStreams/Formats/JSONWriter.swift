@@ -104,7 +104,7 @@ public final class JSONWriter {
         }
         do {
             guard depth < JSONScanner.maxDepth else {
-                throw unwritable("more than \(JSONScanner.maxDepth) containers in each other")
+                throw unwritable("nesting deeper than \(JSONScanner.maxDepth) levels")
             }
             try value.encode(to: JSONValueEncoder(output: self))
             try finish(Value.self, from: start, parts: parts)
@@ -130,7 +130,7 @@ public final class JSONWriter {
         case .dictionary:
             sort(from: start + 1, group: 1)
             put(UInt8(ascii: "}"))
-        case .confused: throw unwritable("a type that writes two values in one place")
+        case .confused: throw unwritable("the type encodes more than one value at this path")
         }
     }
 

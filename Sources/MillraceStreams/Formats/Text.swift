@@ -27,7 +27,7 @@ public struct Text: ~Escapable {
     @inlinable public subscript(range: Range<Int>) -> Text {
         @_lifetime(copy self) get {
             precondition(
-                range.lowerBound >= 0 && range.upperBound <= count, "the range lies in the text")
+                range.lowerBound >= 0 && range.upperBound <= count, "range is out of bounds")
             return _overrideLifetime(
                 Text(unsafe: base + range.lowerBound, range.count), copying: self)
         }

@@ -22,11 +22,11 @@ public struct Plan: Sendable {
         (badRecords, lostRecords) = (job.badRecords, job.lostRecords)
         if let problem = job.problems.first { throw Invalid(description: problem) }
         guard nodes.contains(where: { $0.role == .source }) else {
-            throw Invalid(description: "the job reads no topic: begin with job.topic(…)")
+            throw Invalid(description: "the job has no source; add job.topic(…)")
         }
         guard nodes.contains(where: { $0.role == .sink }) else {
             throw Invalid(
-                description: "the job's results go nowhere: end with .to(…) or .foreachBatch")
+                description: "the job has no sink; add .to(…) or .foreachBatch")
         }
         var seen: [String: Int] = [:]
         for node in nodes {
@@ -34,8 +34,8 @@ public struct Plan: Sendable {
             if let other = seen.updateValue(node.id, forKey: state) {
                 throw Invalid(
                     description: """
-                        two states are called "\(state)" (\(nodes[other].kind) and \(node.kind)): \
-                        give the newer one a name, \(node.kind)(name: "…")
+                        two states are named "\(state)" (\(nodes[other].kind) and \(node.kind)); \
+                        name the newer one with \(node.kind)(name: "…")
                         """)
             }
         }
@@ -145,7 +145,7 @@ extension Plan: CustomStringConvertible {
     public var description: String {
         var text = "job \(job)\nplan \(fingerprint)\n"
         for (number, stage) in stages.enumerated() {
-            text += number == 0 ? "\nas the records come\n" : "\nby key, stage \(number)\n"
+            text += number == 0 ? "\nsource stage\n" : "\nkeyed stage \(number)\n"
             for id in stage {
                 let node = nodes[id]
                 var line = "  \(id)  \(node.kind)"
@@ -155,7 +155,7 @@ extension Plan: CustomStringConvertible {
                 if !from.isEmpty {
                     line += "  from \(from.map { "\($0)" }.joined(separator: ", "))"
                 }
-                if let state = node.state { line += "  keeps \(state): \(node.types)" }
+                if let state = node.state { line += "  state \(state): \(node.types)" }
                 text += line + "\n"
             }
         }

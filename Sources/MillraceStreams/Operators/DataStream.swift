@@ -190,7 +190,9 @@ extension DataStream where Element == Text {
     /// - Parameter separator: an ASCII character.
     @inlinable
     public func split(separator: Unicode.Scalar) -> DataStream<Text> {
-        if !separator.isASCII { job.refuse("split(separator:) takes an ASCII character") }
+        if !separator.isASCII {
+            job.refuse("split(separator:) requires an ASCII character, not '\(separator)'")
+        }
         let byte = UInt8(truncatingIfNeeded: separator.value)
         return then("split") { wiring, id, output in
             let made = wiring.counter(id)

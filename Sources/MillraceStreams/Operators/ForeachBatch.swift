@@ -147,7 +147,7 @@ public final class HeldBatches<Element: Codable> {
     @inlinable
     func restore(_ number: Int64, _ key: KeyBytes, _ record: RawRecord) throws {
         func integer(_ bytes: UnsafeBufferPointer<UInt8>) throws -> Int64 {
-            guard bytes.count == 8 else { throw StateError.wrongKey("place in a batch") }
+            guard bytes.count == 8 else { throw StateError.wrongKey("batch index") }
             return Int64(bigEndian: UnsafeRawBufferPointer(bytes).loadUnaligned(as: Int64.self))
         }
         let place = try integer(key.bytes)

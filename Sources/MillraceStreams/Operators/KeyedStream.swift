@@ -50,7 +50,7 @@ public enum StateError: Error, Hashable, Sendable, CustomStringConvertible {
     /// One line for people.
     public var description: String {
         switch self {
-        case .wrongKey(let type): "a key in the state is no \(type)"
+        case .wrongKey(let type): "a key in the stored state is not a valid \(type)"
         }
     }
 }

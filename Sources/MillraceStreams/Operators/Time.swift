@@ -53,6 +53,6 @@ struct FutureTime: Error, CustomStringConvertible {
     }
 
     @usableFromInline var description: String {
-        "its time, \(time.rfc3339), is too far ahead of its record's, \(record.rfc3339)"
+        "event time \(time.rfc3339) is too far ahead of the record timestamp \(record.rfc3339)"
     }
 }

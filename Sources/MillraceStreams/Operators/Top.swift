@@ -9,7 +9,7 @@ extension Table {
     ) -> Table<Interval, [KeyValue<Inner, Value>]>
     where Key == Windowed<Inner>, Value: Comparable & Codable & Sendable {
         let window = self.window ?? Window(size: 1, slide: 1)
-        if count < 1 { changes.job.refuse("topK takes at least one") }
+        if count < 1 { changes.job.refuse("topK requires a count of at least 1, not \(count)") }
         // The results of a window have its last moment as their time: they are the only ones in a
         // window of their own that is as long as one slides.
         let lists = changes.map { [KeyValue(key: $0.key.key, value: $0.value)] }

@@ -27,9 +27,11 @@ public struct Window: Hashable, Sendable {
 
     /// Why it cannot be used.
     @usableFromInline package var problem: String? {
-        if slide <= 0 || size <= 0 { return "a window is at least a millisecond long" }
-        if size % slide != 0 { return "a window's size is a multiple of what it slides by" }
-        return size / slide > Slice.partsMax ? "a window has at most \(Slice.partsMax) parts" : nil
+        let given = "(size \(size) ms, slide \(slide) ms)"
+        if slide <= 0 || size <= 0 { return "window size and slide must be at least 1 ms \(given)" }
+        if size % slide != 0 { return "window size must be a multiple of the slide \(given)" }
+        guard size / slide > Slice.partsMax else { return nil }
+        return "window size must be at most \(Slice.partsMax) times the slide \(given)"
     }
 }
 

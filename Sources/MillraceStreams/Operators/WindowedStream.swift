@@ -61,7 +61,7 @@ extension KeyedStream {
 
 extension DataStream {
     /// Not there: a window is of keys.
-    @available(*, unavailable, message: "say first by what to group: .keyBy(…).window(…)")
+    @available(*, unavailable, message: "a window requires a key: use .keyBy(…).window(…)")
     public func window(
         _ window: Window, allowedLateness: Duration = .zero
     ) -> WindowedStream<String, Element> { keyBy { _ in "" }.window(window) }

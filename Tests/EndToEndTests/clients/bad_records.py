@@ -96,7 +96,7 @@ for number in range(LANES):
     send("flights", number, flight, flight)
 wait_for("RoutesByWeek", "all flights are read", have_read_all)
 send("flights", 0, flight, '{"origin": "EWR"', flight)
-bad = "refused the record at offset 3 of flights-0"
+bad = "failed on the record at offset 3 of flights-0"
 wait_for("RoutesByWeek", f"lane 0 says: {bad}", lambda told: bad in (told[0].get("stopped_by") or ""))
 for number in range(1, LANES):
     send("flights", number, *[flight] * 10)
@@ -120,7 +120,7 @@ if alone.returncode != 1 or bad not in alone.stdout:
 
 # The lane looks again by itself. Deleted is not read: this build does not pass over what is gone.
 cluster.admin.delete_records([TopicPartition("flights", 0, 4)])[TopicPartition("flights", 0)].result(30)
-gone = "records of flights-0 were deleted before the job had read them"
+gone = "records of flights-0 were deleted before the job read them"
 wait_for("RoutesByWeek", f"lane 0 says: {gone}", lambda told: gone in (told[0].get("stopped_by") or ""))
 if restarts("RoutesByWeek"):
     raise SystemExit(f"the process was started again\n{job('logs', 'RoutesByWeek').stdout}")

@@ -69,7 +69,7 @@ def says(why):
 
 
 job = run("WordCount")
-wait_for(job, "it is seen to wait", says("waits for the topic lines, which is not there"))
+wait_for(job, "it is seen to wait", says("waiting for input topic lines, which does not exist"))
 for made in cluster.admin.create_topics([NewTopic("lines", 4, 1), NewTopic("flights", 4, 1)]).values():
     made.result(30)
 count(job, 1)
@@ -79,7 +79,7 @@ end_of(job, 0)
 for number in range(4):
     producer.produce("flights", json.dumps({"origin": "EWR", "dest": "SFO", "time": 0}), partition=number)
 producer.flush(60)
-end_of(run("RoutesByWeek"), 1, "belongs to its plan")
+end_of(run("RoutesByWeek"), 1, "belongs to plan")
 job = run("WordCount")
 count(job, 2)
 consumer = Consumer(cluster.librdkafka(group_id="judge", isolation_level="read_committed", auto_offset_reset="earliest"))

@@ -76,7 +76,7 @@ make(3)
 # At once it has more than the old one had: whoever went on from there would count them twice.
 count(3, words=20)
 told, end = "", time.monotonic() + 20
-while "from its beginning: the topic was deleted and made again" not in told:
+while "from the beginning: the topic was deleted and recreated" not in told:
     if time.monotonic() > end:
         raise SystemExit(f"nobody says that the topic is another one:\n{told}")
     time.sleep(0.5)
