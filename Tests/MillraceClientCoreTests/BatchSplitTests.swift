@@ -27,13 +27,13 @@ import Testing
             story.step(.appended(records, tickets: tickets, timestamp: Timestamp(1)), at: 0)
             let token = try #require(story.metadataToken)
             story.step(.answered(token, Answers.metadata("a", leaders: [1])), at: 1)
-            grantID()
+            grantID(at: 2)
         }
 
-        private mutating func grantID() {
+        private mutating func grantID(at ms: Int64) {
             guard let token = story.idToken.take() else { return }
             lastID += 1
-            story.step(.answered(token, Answers.producerID(lastID)), at: 2)
+            story.step(.answered(token, Answers.producerID(lastID)), at: ms)
         }
 
         /// Answers requests until the producer sends no more.
@@ -41,7 +41,7 @@ import Testing
             while answered < story.produced.count {
                 let (token, response) = try handleNext()
                 story.step(.answered(token, response), at: ms)
-                grantID()
+                grantID(at: ms)
             }
         }
 
@@ -145,9 +145,10 @@ import Testing
         #expect("\(failed.map(\.result))".contains("raise the topic's max.message.bytes"))
     }
 
-    /// The batch is written, its response is lost, and the limit is lowered before the retry.
-    @Test func aBatchThatWasAlreadyWrittenIsNotDuplicated() throws {
-        var scenario = Scenario(limit: 100_000)
+    /// The first response is lost, and the retry is rejected as too large.
+    @Test(arguments: [true, false])
+    func aRetriedBatchIsStoredOnce(wasWritten: Bool) throws {
+        var scenario = Scenario(limit: wasWritten ? 100_000 : 1500)
         let sent = records(40)
         try scenario.send(sent)
         let (token, _) = try scenario.handleNext()

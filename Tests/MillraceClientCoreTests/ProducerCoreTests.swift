@@ -172,7 +172,7 @@ import Testing
             #expect(story.deliveries.count == 1)
             try story.tell(leaders: [1], at: at)
         }
-        let error = ClientError.refused(.unknownTopicOrPartition, "a has 1 partitions")
+        let error = ClientError.refused(.unknownTopicOrPartition, "topic a has 1 partitions")
         #expect(story.deliveries.last?.result == .failure(error) && story.core.isIdle)
         // The next record is not told what was known before.
         story.append(2, partition: 1, at: 3000)
@@ -238,7 +238,7 @@ import Testing
         story.step(.failed(try #require(story.metadataToken), .unreachable("nobody")), at: 10)
         #expect(story.core.deadline <= .ms(1000))
         story.step(.tick, at: 1000)
-        #expect(story.deliveries.map(\.result) == [.failure(.timedOut("metadata of a"))])
+        #expect(story.deliveries.map(\.result) == [.failure(.timedOut("metadata of topic a"))])
         #expect(story.core.isIdle)
     }
 

@@ -380,7 +380,7 @@ import Testing
         story.silent = [.endTxn]
         story.step(.transaction(.commit, ticket: 99))
         for _ in 0..<30 { story.serve() }
-        #expect(story.completed[99] == .timedOut("the coordinator of 't'"))
+        #expect(story.completed[99] == .timedOut("the transaction coordinator of 't'"))
         let asked = try #require(story.sent.last { $0.request.api == .endTxn })
         story.silent = []
         story.step(.failed(asked.token, .timedOut("EndTxn")))

@@ -207,9 +207,7 @@ struct PartitionQueue {
                 nextSequence = 0
             }
             stamp.baseSequence = nextSequence
-            nextSequence = Int32(
-                truncatingIfNeeded: (Int64(nextSequence) + Int64(batch.count))
-                    & 0x7FFF_FFFF)
+            nextSequence = Self.sequence(nextSequence, plus: batch.count)
         }
         let bytes = batch.seal(stamp, codec: codec, contexts: contexts)
         prepend(batch)
@@ -219,19 +217,33 @@ struct PartitionQueue {
     /// Splits the first batch, which the broker rejected as too large, and lowers the size of all
     /// later batches.
     ///
-    /// The first part keeps the producer id, epoch and base sequence. If an earlier attempt of the
-    /// whole batch was written after all, the broker therefore rejects the part instead of storing
-    /// its records twice. The other parts get their sequences when they are sent.
+    /// If this was the only attempt, the broker has none of the records, and the parts get their
+    /// sequences when they are sent. An earlier attempt may have been written, so the parts of a
+    /// retried batch keep its producer id and sequences: the broker never stores them twice.
     /// - Returns: false if the batch has only one record.
     mutating func splitRejected(codec: CompressionCodec, contexts: CodecContexts) -> Bool {
-        guard let batch = first, batch.count > 1, let stamp = batch.sealed?.producer else {
+        guard (first?.count ?? 0) > 1, let sealed = first?.sealed, var batch = popFirst() else {
             return false
         }
         bytesMax = min(bytesMax, batch.byteCount / 2)
-        splitFirstIfOversized(contexts: contexts)
-        if stamp.id >= 0 { nextSequence = stamp.baseSequence }
-        _ = seal(stamp, codec: codec, contexts: contexts)
+        var parts = batch.parts(bytesMax: bytesMax, contexts: contexts)
+        if sealed.isNumbered, sealed.attempts > 0 {
+            var stamp = sealed.producer
+            for index in parts.indices {
+                _ = parts[index].seal(stamp, codec: codec, contexts: contexts)
+                parts[index].sealed?.attempts = sealed.attempts
+                stamp.baseSequence = Self.sequence(stamp.baseSequence, plus: parts[index].count)
+            }
+        } else if sealed.isNumbered {
+            nextSequence = sealed.producer.baseSequence
+        }
+        for part in parts.reversed() { prepend(part) }
         return true
+    }
+
+    /// Sequences wrap from `Int32.max` to 0.
+    private static func sequence(_ base: Int32, plus count: Int) -> Int32 {
+        Int32(truncatingIfNeeded: (Int64(base) + Int64(count)) & 0x7FFF_FFFF)
     }
 
     private mutating func splitFirstIfOversized(contexts: CodecContexts) {
