@@ -97,6 +97,16 @@ public final class Producer: Sendable {
         }
     }
 
+    /// Like `enqueue`, but `Delivery.tickets` carries each record's label to the observer.
+    /// - Parameter labels: one per record, with the top bit set, which no ticket of `send` has.
+    package func enqueue(_ records: [ProducerRecord], labels: [UInt64]) async throws(ClientError) {
+        for (part, size) in ProducerRecord.parts(of: records, bytesMax: partBytes) {
+            try await buffer.admit(size)
+            thread.post { $0.append(Self.some(part, of: records), tickets: Array(labels[part])) }
+            buffer.entered()
+        }
+    }
+
     /// Sends records and waits for all of them: each one's place or error, in their order.
     /// - Throws: `.closed`.
     public func send(

@@ -473,7 +473,7 @@ package struct ProducerCore {
                     // A duplicate was written by an earlier attempt: that is what was asked for.
                     succeed(place, Offset(part.baseOffset), at: now, into: &effects)
                 } else if code == .messageTooLarge || code == .recordListTooLarge {
-                    split(place, rejectedWith: code, at: now, into: &effects)
+                    split(place, rejectedWith: code, part.errorMessage, at: now, into: &effects)
                 } else {
                     let error = ClientError.refused(code, part.errorMessage ?? "\(partition)")
                     fail(place, error, at: now, into: &effects)
@@ -532,13 +532,15 @@ package struct ProducerCore {
 
     /// The first batch of a partition is too large: it is resent in parts. A single record fails.
     private mutating func split(
-        _ place: Int, rejectedWith code: ErrorCode, at now: Instant, into effects: inout [Effect]
+        _ place: Int, rejectedWith code: ErrorCode, _ message: String?, at now: Instant,
+        into effects: inout [Effect]
     ) {
         if queues[place].splitRejected(codec: settings.codec, contexts: contexts) { return }
         let size = queues[place].first?.sealed?.bytes.count ?? 0
         let limit = code == .messageTooLarge ? "max.message.bytes" : "segment.bytes"
+        let detail = message ?? "\(size) bytes as a batch"
         let why =
-            "a single record (\(size) bytes as a batch) is too large for \(queues[place].name); "
+            "a single record is too large for \(queues[place].name) (\(detail)); "
             + "raise the topic's \(limit)"
         giveUp(place, .refused(code, why), at: now, into: &effects)
     }
