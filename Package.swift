@@ -147,6 +147,7 @@ let package = Package(
                 "MillraceStreams", "MillraceStreamCore", "MillraceRuntime",
             ]),
         // Tools
+        .plugin(name: "VersionPlugin", capability: .buildTool(), path: "Sources/VersionPlugin"),
         .executableTarget(
             name: "millrace",
             dependencies: [
@@ -157,7 +158,8 @@ let package = Package(
             ],
             path: "Sources/CLI",
             swiftSettings: swiftSettings + [.unsafeFlags(["-static-stdlib"])],
-            linkerSettings: [.unsafeFlags(["-static-stdlib"])]),
+            linkerSettings: [.unsafeFlags(["-static-stdlib"])],
+            plugins: ["VersionPlugin"]),
         // Examples
         .executableTarget(
             name: "WordCount", dependencies: ["Millrace", "MillraceStreams", "MillraceBase"],

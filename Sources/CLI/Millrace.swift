@@ -2,7 +2,7 @@ internal import Glibc
 
 /// The program: its commands, and how one of them is run.
 enum Millrace {
-    static let version = "0.1.0"
+    static let version = "0.2.0"
 
     /// Verbs of every day, and what needs no noun.
     static let topLevel: [Command] = [
@@ -66,7 +66,7 @@ enum Millrace {
             var parser = CommandLineParser(nouns: nouns, topLevel: topLevel)
             switch try parser.parse(words) {
             case .version:
-                Terminal.write("millrace \(version)\n")
+                Terminal.write("millrace \(version) (commit \(buildCommit))\n")
                 return .done
             case .help(let command?, _):
                 Terminal.write(HelpText.of(command))
