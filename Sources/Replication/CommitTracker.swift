@@ -18,8 +18,8 @@ package struct ISRProposal: Hashable, Sendable {
 }
 
 /// Decides how far a partition is committed, and who is in sync. One per leader term; owned by one
-/// shard. Offsets are exclusive log ends. `end` is what counts here: appended, or flushed where the
-/// topic asks for it.
+/// shard. Offsets are exclusive log ends. Followers copy all that the leader has written, while the
+/// leader's own copy counts only up to `storedEnd`, so that all replicas sync in parallel.
 ///
 /// Rules: KIP-101 and KIP-207 (a new leader exposes only what it has proved), KIP-497 (who joins
 /// holds the mark), KIP-841 and KIP-903 (who may join, in which life), KIP-966 (the minimum).
@@ -89,6 +89,8 @@ package struct CommitTracker {
     private let limits: Limits
     package let termStart: Offset
     package private(set) var logEnd: Offset
+    /// The end of the leader's records that do not wait for a sync.
+    private var storedEnd: Offset
     package private(set) var highWatermark: Offset
     package private(set) var partitionEpoch: Int32
     private var inSyncMin: Int
@@ -101,15 +103,15 @@ package struct CommitTracker {
     ///   - highWatermark: what this replica knew as a follower. Never its own end: the tail may be
     ///     on no other replica, and what a consumer has read must survive the next election.
     package init(
-        own: ISRMember, end: Offset, termStart: Offset, highWatermark: Offset, replicas: [NodeID],
-        isr: [NodeID],
+        own: ISRMember, end: Offset, storedEnd: Offset? = nil, termStart: Offset,
+        highWatermark: Offset, replicas: [NodeID], isr: [NodeID],
         partitionEpoch: Int32, inSyncMin: Int, limits: Limits, at now: Instant
     ) {
         precondition(highWatermark <= end, "a replica cannot know more committed than it has")
         precondition(isr.contains(own.node), "a leader is in sync with itself")
         (self.own, self.limits, self.inSyncMin) = (own, limits, inSyncMin)
         (self.termStart, logEnd, self.highWatermark) = (termStart, end, highWatermark)
-        self.partitionEpoch = partitionEpoch
+        (self.storedEnd, self.partitionEpoch) = (storedEnd ?? end, partitionEpoch)
         followers = replicas.filter { $0 != own.node }.map {
             Follower(node: $0, fetchedAt: now, caughtUpAt: now, isInSync: isr.contains($0))
         }
@@ -150,7 +152,8 @@ package struct CommitTracker {
     package mutating func step(_ event: Event, at now: Instant, into effects: inout [Effect]) {
         switch event {
         case .appended(let end):
-            if let mark = appended(end: end) { effects.append(.advanceHighWatermark(to: mark)) }
+            guard let mark = appended(end: end, storedEnd: end) else { return }
+            effects.append(.advanceHighWatermark(to: mark))
             return
         case .fetched(let node, let brokerEpoch, let end):
             fetched(by: node, brokerEpoch: brokerEpoch, end: end, at: now, into: &effects)
@@ -172,9 +175,16 @@ package struct CommitTracker {
 
     /// The leader's own log grew: the step of the hot path.
     /// - Returns: the high watermark if it moved.
-    package mutating func appended(end: Offset) -> Offset? {
+    package mutating func appended(end: Offset, storedEnd: Offset) -> Offset? {
         precondition(end > logEnd, "an append moves the log end forward")
         logEnd = end
+        return stored(upTo: storedEnd)
+    }
+
+    /// The leader's records before `end` no longer wait for a sync.
+    /// - Returns: the high watermark if it moved.
+    package mutating func stored(upTo end: Offset) -> Offset? {
+        storedEnd = max(storedEnd, end)
         return advanced()
     }
 
@@ -304,7 +314,7 @@ package struct CommitTracker {
     /// Who is in the ISR, or may be by now without our knowing, holds the mark; only who surely is
     /// counts for the minimum.
     private mutating func advanced() -> Offset? {
-        var committed = logEnd
+        var committed = storedEnd
         for follower in followers where holdsMark(follower) {
             guard follower.end != .none else { return nil }  // not yet heard in this term
             committed = min(committed, follower.end)

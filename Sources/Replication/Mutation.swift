@@ -44,6 +44,12 @@ package enum Mutation: UInt8, CaseIterable, Sendable {
     case keepProducersOfCut
     /// The replica of a partition that is deleted goes on.
     case keepRemoved
+    /// Records are acknowledged and replicated before the sync that `flush.messages` requires.
+    case acknowledgeUnsynced
+    /// A log that became shorter is trusted because the boot id is unchanged.
+    case trustBootID
+    /// A hole in a compacted log is kept instead of being refilled from the leader.
+    case keepCompactedHoles
 }
 
 /// The rules that are switched off: none, outside a simulation.

@@ -5,9 +5,10 @@ package import Storage
 // What a follower makes of its leader's answers.
 extension Partition {
     /// What to ask the leader for; nil unless this replica follows one and all that it was given is
-    /// written: the leader takes the offset for what this log holds.
+    /// written, and synced if required: the leader takes the offset for what this log holds.
     package var fetchPosition: FetchPosition? {
-        guard case .follower = role, !log.hasAppendsInFlight else { return nil }
+        guard case .follower = role, !log.hasAppendsInFlight, acknowledgeableEnd == log.endOffset
+        else { return nil }
         guard log.holeAtOpening == nil else {
             let (epoch, end) = wholeEnd
             return FetchPosition(offset: end, lastEpoch: epoch, leaderEpoch: leaderEpoch)
@@ -49,6 +50,7 @@ extension Partition {
             }
             try log.restart(at: chosen.baseOffset, now: now)
             highWatermark = min(highWatermark, log.endOffset)
+            savedStartOffset = min(savedStartOffset, log.startOffset)
         }
         let bytes = UnsafeRawBufferPointer(rebasing: records[chosen.range])
         switch try log.stage(replica: bytes, now: now) {
@@ -138,6 +140,7 @@ extension Partition {
         try log.restart(at: start, now: now)
         // What the leader has deleted was committed.
         highWatermark = start
+        savedStartOffset = start  // the truncation below is checkpointed at once
         effects.append(.truncated(to: start, wasFlushed: true, committedEnd: nil))
         return true
     }
@@ -164,6 +167,7 @@ extension Partition {
         try log.truncate(
             to: target, now: now,
             keepsProducers: limits.mutations.contains(.keepProducersOfCut))
+        savedStartOffset = min(savedStartOffset, log.startOffset)
         guard log.endOffset < end else { return }
         let committedEnd = highWatermark > log.endOffset ? highWatermark : nil
         highWatermark = min(highWatermark, log.endOffset)

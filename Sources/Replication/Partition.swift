@@ -28,6 +28,11 @@ package final class Partition {
     }
     private var stableMark: Offset
 
+    /// The log start offset that survives a restart. DeleteRecords waits for it.
+    package internal(set) var savedStartOffset: Offset
+    /// When the pending `flush.ms` timer fires.
+    var flushTimer: Instant?
+
     var queue = AppendQueue()
     var watches = FetchWatches()
 
@@ -70,6 +75,13 @@ package final class Partition {
         rules = log.config.appendRules(partitionName: name)
         highWatermark = max(log.startOffset, min(savedHighWatermark, log.endOffset))
         stableMark = log.lastStable(committed: highWatermark)
+        savedStartOffset = log.startOffset
+    }
+
+    /// The end of the records that count as stored on this replica: written, and synced if
+    /// `flush.messages` requires it.
+    var acknowledgeableEnd: Offset {
+        limits.mutations.contains(.acknowledgeUnsynced) ? log.endOffset : log.acknowledgeableEnd
     }
 
     /// The last stable offset: everything below is committed, and its transactions are decided.
@@ -155,7 +167,8 @@ package final class Partition {
         role = .leader
         tracker = CommitTracker(
             own: ISRMember(node: nodeID, brokerEpoch: brokerEpoch), end: log.endOffset,
-            termStart: log.stagedEndOffset, highWatermark: highWatermark, replicas: new.replicas,
+            storedEnd: acknowledgeableEnd, termStart: log.stagedEndOffset,
+            highWatermark: highWatermark, replicas: new.replicas,
             isr: new.isr.contains(nodeID) ? new.isr : new.isr + [nodeID],
             partitionEpoch: new.partitionEpoch, inSyncMin: new.minimum, limits: limits,
             at: now.instant)
@@ -299,11 +312,12 @@ package final class Partition {
     /// one. Told in the order of staging.
     package func written(_ append: StagedAppend, into effects: inout [PartitionEffect]) {
         log.written(append)
-        queue.written(append, logStart: log.startOffset, into: &effects)
+        let stored = acknowledgeableEnd
+        queue.written(append, storedEnd: stored, logStart: log.startOffset, into: &effects)
         switch role {
         case .leader:
             watches.written(into: &effects)
-            if let mark = tracker?.appended(end: log.endOffset) {
+            if let mark = tracker?.appended(end: log.endOffset, storedEnd: stored) {
                 advance(to: mark, into: &effects)
             }
             acknowledgeRepeats(into: &effects)
@@ -312,8 +326,19 @@ package final class Partition {
         }
     }
 
+    /// Acknowledges and commits the records that a flush, or a change of `flush.messages`, has
+    /// released.
+    func releaseSynced(into effects: inout [PartitionEffect]) {
+        guard isLeader else { return }
+        let stored = acknowledgeableEnd
+        queue.stored(upTo: stored, into: &effects)
+        if let mark = tracker?.stored(upTo: stored) { advance(to: mark, into: &effects) }
+        acknowledgeRepeats(into: &effects)
+    }
+
     private func acknowledgeRepeats(into effects: inout [PartitionEffect]) {
-        queue.acknowledgeRepeats(committed: highWatermark, end: log.endOffset, into: &effects)
+        guard queue.hasRepeats else { return }
+        queue.acknowledgeRepeats(committed: highWatermark, end: acknowledgeableEnd, into: &effects)
     }
 
     /// Everything below `mark` is committed.

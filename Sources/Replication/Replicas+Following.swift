@@ -18,6 +18,7 @@ extension Replicas {
     ) throws(StorageError) {
         defer { tell(slot) }
         try self[slot]?.deleteRecords(before: offset, into: &told)
+        saveStartOffset(slot)
     }
 
     /// Takes records of a partition's leader.
@@ -26,7 +27,10 @@ extension Replicas {
         answering position: FetchPosition, leaderHighWatermark: Offset, leaderLogStart: Offset,
         now: Moment
     ) throws(StorageError) -> ReplicaAppend {
-        defer { tell(slot) }
+        defer {
+            tell(slot)
+            saveStartOffset(slot)
+        }
         return try self[slot]?.append(
             replica: records, answering: position, leaderHighWatermark: leaderHighWatermark,
             leaderLogStart: leaderLogStart, now: now, into: &told) ?? .stale

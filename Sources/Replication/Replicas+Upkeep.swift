@@ -27,15 +27,11 @@ extension Replicas {
         effects.append(.remove(job))
     }
 
-    /// Removed files whose delay has passed go, and topics' `flush.ms` is kept.
+    /// Deletes removed files whose delay has passed, and retries a checkpoint that was skipped.
     package func tendFiles(now: Instant) {
         if let cause = directory.offlineCause { directoryFailed(cause) }
-        for (index, partition) in partitions.enumerated() {
-            guard let log = partition?.log else { continue }
-            let slot = PartitionSlot(index: index)
-            collectRemovals(slot, now)
-            if let deadline = log.flushDeadline, deadline <= now { flush(slot) }
-        }
+        for index in partitions.indices { collectRemovals(PartitionSlot(index: index), now) }
+        if directory.offlineCause == nil { saveStartOffsets() }
     }
 
     /// - Parameter isUrgent: they are on disk before the next event.

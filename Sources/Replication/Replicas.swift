@@ -19,6 +19,9 @@ package final class Replicas {
     private var freeSlots: [PartitionSlot] = []
     /// Folders of deleted partitions, of which a checkpoint on disk may still speak.
     private var removedNames: Set<String> = []
+    /// Directories of deleted topics that were found at the start. Nil once the start is over: the
+    /// checkpoint that was found does not describe a partition that is opened later.
+    private var strayNames: Set<String>? = []
     private static let removedNamesMax = 10_000
     /// One of these names has a new log.
     private var hasReopened = false
@@ -36,6 +39,10 @@ package final class Replicas {
     var passedOver: Set<String> = []
     /// What a partition said during a call; empty between calls.
     var told: [PartitionEffect] = []
+    /// Partitions whose log start offset waits for the next checkpoint.
+    var unsavedStarts: Set<PartitionSlot> = []
+    /// The log start offsets in the checkpoint that is being written.
+    var savingStarts: [(slot: PartitionSlot, partition: Partition, start: Offset)] = []
     private let nodeID: NodeID
     let limits: CommitTracker.Limits
     /// Until when all changes of assignments are known.
@@ -82,7 +89,7 @@ package final class Replicas {
             defer { tell(slot) }
             try self[slot]?.assign(
                 assignment, brokerEpoch: brokerEpoch, now: now, into: &told)
-            if self[slot]?.log.needsFlush(now: now.instant) == true { flush(slot) }
+            if let partition = self[slot] { flushIfDue(partition, slot, now: now.instant) }
             return slot
         } catch {
             note(error)
@@ -102,9 +109,15 @@ package final class Replicas {
             try putAside(stray: name)
             log = try open(name, id, config, now)
         }
-        // A log that is cleaned has gaps of its own: one that ended there where logs are compared
-        // would lose to one that has less.
-        if config.compacts || isAlone { log.keepHole() }
+        try checkLength(of: log, id)
+        if isAlone || config.compacts && limits.mutations.contains(.keepCompactedHoles) {
+            log.keepHole()
+        }
+        if log.rebuiltIndexCount > 0 {
+            self.log.warn(
+                "rebuilt damaged transaction indexes from the log", code: "storage.index",
+                about: name, ["partition": .text(name), "count": LogValue(log.rebuiltIndexCount)])
+        }
         if let hole = log.holeAtOpening {
             // The controller must not take this replica for one that has all.
             try log.noteHole()
@@ -125,6 +138,21 @@ package final class Replicas {
         if removedNames.contains(name) { hasReopened = true }
         unopened.remove(name)
         return put(partition)
+    }
+
+    /// Detects a log that is shorter than before the restart, so that it does not become leader.
+    private func checkLength(of log: PartitionLog, _ id: TopicPartition) throws(StorageError) {
+        guard !limits.mutations.contains(.trustBootID) else { return }
+        let isCheckpointed = strayNames?.contains(log.name) == false
+        let saved = isCheckpointed ? directory.highWatermark(of: log.name) : nil
+        guard let expected = try log.trackEnd(as: id, savedHighWatermark: saved) else { return }
+        self.log.warn(
+            "a log is shorter than before the restart; the missing records are fetched from "
+                + "another replica if one has them", code: "storage.lost",
+            [
+                "partition": .text(log.name), "end": LogValue(log.endOffset.rawValue),
+                "expected": LogValue(expected.rawValue),
+            ])
     }
 
     /// Which lives of other brokers may be in an ISR: neither fenced nor shutting down.
@@ -170,6 +198,10 @@ package final class Replicas {
     ) {
         self[slot]?.configure(config)
         self[slot]?.change(inSyncMin: inSyncMin, now: now, into: &told)
+        if let partition = self[slot] {
+            flushIfDue(partition, slot, now: now.instant)
+            partition.releaseSynced(into: &told)
+        }
         tell(slot)
     }
 
@@ -205,6 +237,7 @@ package final class Replicas {
     ///   - isFirst: the partitions are known for the first time.
     ///   - hasRemoved: some were removed since the last call.
     package func forgetRemoved(isFirst: Bool, hasRemoved: Bool) {
+        if isFirst { strayNames = nil }
         if isFirst || hasReopened || removedNames.count > Self.removedNamesMax {
             writeCheckpoints(isUrgent: true)
             (hasReopened, removedNames) = (false, [])
@@ -240,6 +273,7 @@ package final class Replicas {
     }
 
     private func putAside(stray name: String) throws(StorageError) {
+        strayNames?.insert(name)
         let target = try directory.putAside(name, as: .stray, Uuid.random(using: &folderIDs))
         log.warn(
             "a folder belongs to no topic, and is put aside", code: "storage.stray",
@@ -316,7 +350,7 @@ package final class Replicas {
             fail(fault, of: partition)
         } else {
             partition.written(append, into: &told)
-            if partition.log.needsFlush(now: now) { flush(slot) }
+            flushIfDue(partition, slot, now: now)
         }
         tell(slot)
     }
@@ -330,7 +364,7 @@ package final class Replicas {
 
     // MARK: Faults
 
-    private func fail(_ fault: FileFault, of partition: Partition) {
+    func fail(_ fault: FileFault, of partition: Partition) {
         partition.failed(fault, into: &told)
         directoryFailed(fault)
     }
@@ -350,32 +384,5 @@ package final class Replicas {
     package func note(_ error: StorageError) {
         if case .offline(_, let cause) = error { return directoryFailed(cause) }
         log.error("storage fault", code: "storage.fault", ["cause": .text(error.description)])
-    }
-
-    // MARK: Flushes
-
-    func flush(_ slot: PartitionSlot) {
-        guard let partition = self[slot] else { return }
-        do throws(StorageError) {
-            if let job = try partition.log.beginFlush() { effects.append(.flush(slot, job)) }
-        } catch {
-            note(error)
-        }
-    }
-
-    /// A flush is done, or failed.
-    package func flushed(
-        _ slot: PartitionSlot, _ job: FlushJob, _ fault: FileFault?, now: Instant
-    ) {
-        guard let partition = self[slot] else { return }
-        if let fault {
-            fail(fault, of: partition)
-        } else {
-            let keptHole = partition.log.keepsHole
-            partition.log.flushed(job, now: now)
-            if keptHole { writeCheckpoints() }
-            if partition.log.needsFlush(now: now) { flush(slot) }
-        }
-        tell(slot)
     }
 }

@@ -21,6 +21,10 @@ package enum ReplicasEffect: Sendable {
     case tell(PartitionSlot, PartitionEffect)
     /// Make durable on a disk thread, then tell `Replicas.flushed`.
     case flush(PartitionSlot, FlushJob)
+    /// Call `Replicas.flushTimerFired` at this time.
+    case scheduleFlush(PartitionSlot, at: Instant)
+    /// Write checkpoints on a disk thread, then call `Replicas.startOffsetsSaved`.
+    case saveStartOffsets(LogDirectory, DirectoryCheckpoints)
     /// Clean on the cleaner's thread, then tell `Replicas.cleaned`.
     indirect case clean(PartitionSlot, CleaningJob)
     /// Remove files on a disk thread.

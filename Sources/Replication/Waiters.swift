@@ -23,6 +23,8 @@ struct AppendQueue {
     private var inFlight = Deque<InFlight>()
     /// In order of their ends.
     private var waiting = Deque<Waiting>()
+    /// Appends with acks=1 that wait for the leader's sync, in order of their ends.
+    private var unsynced = Deque<Waiting>()
     /// Repeats of batches that are not committed yet: few, in no order.
     private var repeats: [Waiting] = []
     /// One more is not answered before its time is up: while nothing is committed producers
@@ -35,8 +37,10 @@ struct AppendQueue {
     }
 
     /// An append was written. Told in the order of staging.
+    /// - Parameter storedEnd: records from this offset on wait for a sync.
     mutating func written(
-        _ append: StagedAppend, logStart: Offset, into effects: inout [PartitionEffect]
+        _ append: StagedAppend, storedEnd: Offset, logStart: Offset,
+        into effects: inout [PartitionEffect]
     ) {
         guard let first = inFlight.popFirst() else {
             preconditionFailure("an append is written after it was staged")
@@ -51,10 +55,25 @@ struct AppendQueue {
                 Waiting(
                     end: append.lastOffset + 1, waiter: first.waiter, waitsForAll: true,
                     result: result))
-        } else {
+        } else if append.lastOffset < storedEnd {
             effects.append(.acknowledge(first.waiter, result))
+        } else {
+            unsynced.append(
+                Waiting(
+                    end: append.lastOffset + 1, waiter: first.waiter, waitsForAll: false,
+                    result: result))
         }
     }
+
+    /// Acknowledges the appends with acks=1 that end at or before `end`.
+    mutating func stored(upTo end: Offset, into effects: inout [PartitionEffect]) {
+        while let first = unsynced.first, first.end <= end {
+            effects.append(.acknowledge(first.waiter, first.result))
+            _ = unsynced.popFirst()
+        }
+    }
+
+    var hasRepeats: Bool { !repeats.isEmpty }
 
     /// A batch came again.
     mutating func repeated(
@@ -82,7 +101,6 @@ struct AppendQueue {
     mutating func acknowledgeRepeats(
         committed mark: Offset, end: Offset, into effects: inout [PartitionEffect]
     ) {
-        guard !repeats.isEmpty else { return }
         func isDone(_ append: Waiting) -> Bool { append.end <= (append.waitsForAll ? mark : end) }
         for append in repeats where isDone(append) {
             effects.append(.acknowledge(append.waiter, append.result))
@@ -98,6 +116,7 @@ struct AppendQueue {
             inFlight[index].waiter = .none
         }
         while let append = waiting.popFirst() { effects.append(.abandon(append.waiter, cause)) }
+        while let append = unsynced.popFirst() { effects.append(.abandon(append.waiter, cause)) }
         for append in repeats { effects.append(.abandon(append.waiter, cause)) }
         repeats.removeAll()
     }

@@ -37,11 +37,13 @@ package final class Simulation {
     ///   - trace: is given a line for each thing that happens.
     package init(
         seed: UInt64, nodes: Int? = nil, runsJob: Bool? = nil, hasTransactions: Bool = false,
-        breaking rules: BrokenRules = BrokenRules(), trace: ((String) -> Void)? = nil
+        storageFaults: StorageFaults? = nil, breaking rules: BrokenRules = BrokenRules(),
+        trace: ((String) -> Void)? = nil
     ) throws {
         self.seed = seed
         world = World(seed: seed, nodes: nodes, breaking: rules, trace: trace)
         if hasTransactions { world.plan.workload = .transactions }
+        world.plan.storageFaults = storageFaults
         histories = Histories(world)
         // Chosen without a draw: the other seeds do what they always did.
         if hasTransactions, seed % 8 == 6 { world.plan.faults.lastLonger() }

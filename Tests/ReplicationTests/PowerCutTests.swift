@@ -14,7 +14,9 @@ struct PowerCutTests {
 
     /// Six batches, two in each segment, of which the second is missing: the next segment's name
     /// was on disk before it.
-    private func filesWithHole(_ config: LogConfig) throws -> MemoryFileSystem {
+    private func filesWithHole(
+        _ config: LogConfig, cleansInstead: Bool = false
+    ) throws -> MemoryFileSystem {
         let files = MemoryFileSystem()
         try LogDirectory.format(
             "/data", fileSystem: files,
@@ -38,7 +40,7 @@ struct PowerCutTests {
         }
         #expect(log.segmentCount == 3)
         let first = try files.open("/data/t-0/00000000000000000000.log", .readWrite)
-        try first.truncate(to: Int64(size))
+        if cleansInstead { try clean(log) } else { try first.truncate(to: Int64(size)) }
         files.killProcess()
         return files
     }
@@ -108,11 +110,12 @@ struct PowerCutTests {
         #expect(log.holeAtOpening == nil && log.endOffset == Offset(6))
     }
 
-    /// Its gaps cannot be told from holes.
-    @Test func aCompactedLogStaysAsItIs() throws {
+    /// Gaps that the cleaner left are not holes, even above the checkpointed recovery point.
+    @Test(arguments: [false, true]) func compactedLogIsRefetchedFromAHole(isCleaned: Bool) throws {
         var config = LogConfig()
         (config.segmentBytes, config.compacts) = (200, true)
-        let replicas = try self.replicas(on: filesWithHole(config))
+        let files = try filesWithHole(config, cleansInstead: isCleaned)
+        let replicas = try self.replicas(on: files)
         let slot = try #require(
             replicas.assign(
                 ReplicaAssignment(
@@ -120,8 +123,23 @@ struct PowerCutTests {
                     replicas: [NodeID(1), NodeID(2)], isr: [NodeID(2)], inSyncMin: 1),
                 to: TopicPartition(topic: topic, index: 0), of: "t", config, existing: nil,
                 now: now))
-        #expect(replicas[slot]?.wholeEnd.end == Offset(6))
-        #expect(replicas[slot]?.fetchPosition?.offset == Offset(6))
-        #expect(!replicas.directory.hasLostRecords)
+        #expect(replicas[slot]?.wholeEnd.end == Offset(isCleaned ? 6 : 1))
+        #expect(replicas[slot]?.fetchPosition?.offset == Offset(isCleaned ? 6 : 1))
+        #expect(replicas.directory.hasLostRecords == !isCleaned)
+    }
+
+    /// Empties the first segment: all records have the same key.
+    private func clean(_ log: PartitionLog) throws {
+        let flush = try #require(try log.beginFlush())
+        try flush.perform()
+        log.flushed(flush, now: start)
+        let dirt = try #require(try log.dirt(now: now, settled: log.endOffset))
+        var groups: [CleaningJob.Group] = []
+        let before = log.byteCount
+        _ = try log.beginCleaning(dirt, inSyncAgo: nil, now: now).perform(
+            keyBytesMax: 1 << 20, contexts: CodecContexts(), pace: { _ in true },
+            deliver: { groups.append($0) })
+        for group in groups { try log.replace(with: group, now: now) }
+        #expect(log.segmentCount == 3 && log.byteCount == before / 2)
     }
 }

@@ -115,16 +115,50 @@ import Testing
         try notice(rule, from: Self.noticedFrom[rule] ?? 1, within: 25)
     }
 
+    /// Injected bugs that only storage faults expose.
+    private static let storageRules: [String: StorageFaults] = [
+        "replicas.acknowledgeUnsynced": .powerCuts, "replicas.trustBootID": .lostWrites,
+        "replicas.keepCompactedHoles": .lostWrites,
+    ]
+
+    @Test(arguments: storageRules.keys.sorted())
+    func injectedStorageBugIsDetected(rule: String) throws {
+        try notice(rule, from: Self.noticedFrom[rule] ?? 1, within: 25)
+    }
+
+    @Test(arguments: StorageFaults.allCases, [false, true])
+    func storageFaultsLoseNothing(faults: StorageFaults, hasTransactions: Bool) throws {
+        for seed in 1...2 as ClosedRange<UInt64> {
+            let summary = try Simulation(
+                seed: seed, hasTransactions: hasTransactions, storageFaults: faults
+            ).run(seconds: 60)
+            #expect(summary.violation == nil && summary.read > 10, "\(summary)")
+        }
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakStorageFaults() async throws {
+        try await Soak.rounds("storage faults in virtual time", share: 0.05, from: 1_000) { seed in
+            let summary = try Simulation(
+                seed: UInt64(seed), hasTransactions: seed % 4 >= 2,
+                storageFaults: StorageFaults.allCases[seed % 2]
+            ).run(seconds: 60)
+            #expect(summary.violation == nil, "\(summary)")
+        }
+    }
+
     private func notice(_ rule: String, from first: UInt64 = 1, within seeds: UInt64) throws {
         let rules = try #require(BrokenRules(rule))
         let ofTransactions = [
             "replicas.cleanUndecided", "replicas.dropDeletionsAlone", "node.deliverGivenUp",
-            "node.trustOldMetadata",
+            "node.trustOldMetadata", "replicas.keepCompactedHoles",
         ]
         let hasTransactions = rule.hasPrefix("transactions.") || ofTransactions.contains(rule)
+        let storageFaults = Self.storageRules[rule]
         for seed in first..<first + seeds {
             let summary = try Simulation(
-                seed: seed, hasTransactions: hasTransactions, breaking: rules
+                seed: seed, hasTransactions: hasTransactions, storageFaults: storageFaults,
+                breaking: rules
             ).run(seconds: 60)
             if summary.violation != nil { return }
         }

@@ -58,6 +58,33 @@ struct TransactionTests {
         #expect(try aborted(fixture, from: 5) == [])
     }
 
+    @Test(arguments: ["emptied", "shortened", "removed", "flipped", "unchecked", "intact"], [0, 1])
+    func damagedTransactionIndexIsRebuilt(damage: String, extraSegments: Int) throws {
+        let fixture = try LogFixture()
+        for id in [7, 8] as [Int64] {
+            _ = try fixture.append(bytes: batch(id, 0)).staged()
+            _ = try fixture.end(marker(id)).staged()
+        }
+        fixture.log.config.segmentBytes = 200
+        for _ in 0..<extraSegments { try fixture.append() }
+        #expect(fixture.log.segmentCount == 1 + extraSegments)
+        try fixture.stopClean()
+        let (files, path) = (fixture.files, "/data/t-0/00000000000000000000.txnindex")
+        switch damage {
+        case "emptied": try files.open(path, .readWrite).truncate(to: 0)
+        case "shortened": try files.open(path, .readWrite).truncate(to: 34)
+        case "removed": try files.remove(path)
+        case "flipped": files.flip(bit: 9 * 8, of: path)
+        case "unchecked":
+            try files.remove("/data/t-0/millrace-aborted")
+            try files.open(path, .readWrite).truncate(to: 0)
+        default: break
+        }
+        let again = try fixture.reopened()
+        #expect(try aborted(again) == [[7, 0], [8, 2]])
+        #expect(again.log.rebuiltIndexCount == (damage == "intact" ? 0 : 1))
+    }
+
     @Test func aReplacedCoordinatorAndALateMarkerEndNothing() throws {
         let fixture = try LogFixture()
         _ = try fixture.append(bytes: batch(7, 0, epoch: 1)).staged()

@@ -25,17 +25,21 @@ package final class CheckpointWriter: Sendable {
     /// Notes a shard's part and writes all parts.
     /// - Parameter number: grows with each of the shard's parts; one that is older than what was
     ///   noted is passed over.
+    /// - Returns: whether this part, or a newer one of the shard, is on disk.
+    @discardableResult
     package func write(
         _ checkpoints: DirectoryCheckpoints, _ number: Int, of shard: Int,
         to directory: LogDirectory
-    ) {
+    ) -> Bool {
         do throws(StorageError) {
             // The lock is held while the files are written: they are one set, and two writers
             // would rename each other's temporary files away.
-            try byShard.withLock { byShard throws(StorageError) in
-                if let noted = byShard[shard], noted.number > number { return }
+            return try byShard.withLock { byShard throws(StorageError) in
+                if let noted = byShard[shard], noted.number > number {
+                    return byShard.count == shards && directory.offlineCause == nil
+                }
                 byShard[shard] = Part(checkpoints: checkpoints, number: number)
-                guard byShard.count == shards else { return }
+                guard byShard.count == shards else { return false }
                 let parts = byShard.values.map(\.checkpoints)
                 let all = parts.reduce(into: DirectoryCheckpoints()) { all, part in
                     all.recoveryPoints.merge(part.recoveryPoints) { $1 }
@@ -44,11 +48,13 @@ package final class CheckpointWriter: Sendable {
                     all.cleanedOffsets.merge(part.cleanedOffsets) { $1 }
                 }
                 try directory.writeCheckpoints(all)
+                return true
             }
         } catch {
             log.error(
                 "checkpoints not written", code: "storage.checkpoint",
                 ["cause": .text(error.description)])
+            return false
         }
     }
 }

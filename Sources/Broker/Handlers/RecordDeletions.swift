@@ -3,8 +3,8 @@ internal import MillraceProtocol
 internal import Replication
 internal import Storage
 
-/// Deletes records of a shard's partitions, and answers once no living follower has them: else they
-/// would come back with the next leader.
+/// Deletes records of a shard's partitions. It responds once the leader and all live followers have
+/// the new log start offset on disk: otherwise the records could return after a restart.
 final class RecordDeletions {
     /// One partition of a request.
     private struct Deletion {
@@ -21,6 +21,8 @@ final class RecordDeletions {
         let origin: (shard: Int, operation: UInt64)
         var deletions: [Deletion]
         var timer: TimerID?
+        /// After the timeout, only the leader's own checkpoint is still awaited.
+        var isExpired = false
     }
 
     private var waiting: [UInt64: Operation] = [:]
@@ -74,12 +76,14 @@ final class RecordDeletions {
 
     private func settle(_ id: UInt64, _ shard: Shard) {
         guard var operation = waiting[id] else { return }
-        for index in operation.deletions.indices { look(at: &operation.deletions[index], shard) }
+        for index in operation.deletions.indices {
+            look(at: &operation.deletions[index], isExpired: operation.isExpired, shard)
+        }
         waiting[id] = operation
         if operation.deletions.allSatisfy({ $0.target == nil }) { finish(id, shard) }
     }
 
-    private func look(at deletion: inout Deletion, _ shard: Shard) {
+    private func look(at deletion: inout Deletion, isExpired: Bool, _ shard: Shard) {
         guard let target = deletion.target else { return }
         guard let slot = shard.topics.slot(of: deletion.partition),
             let partition = shard.replicas[slot], partition.isLeader
@@ -88,16 +92,19 @@ final class RecordDeletions {
             return deletion.errorCode = .notLeaderOrFollower
         }
         deletion.lowWatermark = partition.lowWatermark
-        if deletion.lowWatermark >= target { deletion.target = nil }
+        if deletion.lowWatermark < target {
+            if isExpired { (deletion.target, deletion.errorCode) = (nil, .requestTimedOut) }
+        } else if partition.savedStartOffset >= target {
+            deletion.target = nil
+        } else if shard.identity.directory.offlineCause != nil {
+            (deletion.target, deletion.errorCode) = (nil, .kafkaStorageError)
+        }
     }
 
     /// The request's time is up.
     func expire(_ id: UInt64, _ shard: Shard) {
-        for index in waiting[id]?.deletions.indices ?? 0..<0
-        where waiting[id]?.deletions[index].target != nil {
-            waiting[id]?.deletions[index].errorCode = .requestTimedOut
-        }
-        finish(id, shard)
+        waiting[id]?.isExpired = true
+        settle(id, shard)
     }
 
     private func finish(_ id: UInt64, _ shard: Shard) {

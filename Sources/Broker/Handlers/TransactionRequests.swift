@@ -202,6 +202,23 @@ final class TransactionRequests {
     func describe(
         _ request: DescribeTransactionsRequest, _ context: RequestContext, _ shard: Shard
     ) {
+        describe(request, shard) { shard, response in
+            var response = response
+            // A deleted topic keeps no transaction open.
+            for index in response.transactionStates.indices {
+                response.transactionStates[index].topics.removeAll {
+                    shard.topics.index(name: $0.topic) == nil
+                }
+            }
+            let code = response.transactionStates.first { $0.errorCode != 0 }?.errorCode ?? 0
+            shard.answer(response, code, context)
+        }
+    }
+
+    func describe(
+        _ request: DescribeTransactionsRequest, _ shard: Shard,
+        finish: @escaping (Shard, DescribeTransactionsResponse) -> Void
+    ) {
         let ids = request.transactionalIds
         let asked = ids.map { (key: $0, TransactionRequest.describe(id: $0)) }
         requests.ask(asked, shard) { shard, answers in
@@ -215,16 +232,22 @@ final class TransactionRequests {
                 case .failed(let code): state.errorCode = code.rawValue
                 default: state.errorCode = ErrorCode.unknownServerError.rawValue
                 }
-                // A topic that is gone keeps no transaction open.
-                state.topics.removeAll { shard.topics.index(name: $0.topic) == nil }
                 return state
             }
-            let code = response.transactionStates.first { $0.errorCode != 0 }?.errorCode ?? 0
-            shard.answer(response, code, context)
+            finish(shard, response)
         }
     }
 
     func list(_ request: ListTransactionsRequest, _ context: RequestContext, _ shard: Shard) {
+        list(request, shard) { shard, response in
+            shard.answer(response, response.errorCode, context)
+        }
+    }
+
+    func list(
+        _ request: ListTransactionsRequest, _ shard: Shard,
+        finish: @escaping (Shard, ListTransactionsResponse) -> Void
+    ) {
         var response = ListTransactionsResponse()
         var filter = TransactionFilter()
         for name in request.stateFilters {
@@ -241,12 +264,12 @@ final class TransactionRequests {
             pattern = LinearRegex(text)
             if pattern == nil {
                 response.errorCode = ErrorCode.invalidRegularExpression.rawValue
-                return shard.answer(response, response.errorCode, context)
+                return finish(shard, response)
             }
         }
         // States that are all unknown let nothing through.
         guard request.stateFilters.isEmpty || !filter.states.isEmpty else {
-            return shard.answer(response, 0, context)
+            return finish(shard, response)
         }
         requests.askAll(.list(filter), shard) { shard, answers in
             switch TransactionResponse.merged(answers) {
@@ -257,7 +280,7 @@ final class TransactionRequests {
             case .failed(let code): response.errorCode = code.rawValue
             default: response.errorCode = ErrorCode.unknownServerError.rawValue
             }
-            shard.answer(response, response.errorCode, context)
+            finish(shard, response)
         }
     }
 }

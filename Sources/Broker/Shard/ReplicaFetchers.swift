@@ -106,6 +106,25 @@ final class ReplicaFetchers {
         if let leader = leaderOf[slot], leader != writer { ask(leader, shard) }
     }
 
+    /// Resumes a partition that waited for its sync. Other partitions are not held up meanwhile.
+    func flushed(_ slot: PartitionSlot, _ shard: Shard) {
+        guard let node = leaderOf[slot], let id = shard.replicas[slot]?.id,
+            leaders[node]?.changed.contains(id) == true
+        else { return }
+        ask(node, shard)
+    }
+
+    /// Reports log start offsets that are now on disk: a DeleteRecords may be waiting for them.
+    func startOffsetsSaved(_ slots: [PartitionSlot], _ shard: Shard) {
+        var nodes: Set<NodeID> = []
+        for slot in slots {
+            guard let node = leaderOf[slot], let id = shard.replicas[slot]?.id else { continue }
+            leaders[node]?.changed.insert(id)
+            nodes.insert(node)
+        }
+        for node in nodes.sorted() { ask(node, shard) }
+    }
+
     /// The time for a leader has come.
     func tick(_ leader: NodeID, _ shard: Shard) {
         leaders[leader]?.timer = nil
@@ -142,6 +161,12 @@ final class ReplicaFetchers {
         if let next { wake(node, at: next, shard) }
         // All are paused, or there is nothing that the fetch under way lacks.
         guard !request.topics.isEmpty || leader.sessionEpoch > 0 && leader.tickets.isEmpty else {
+            return
+        }
+        // A fetch without partitions would only be replaced when their syncs complete.
+        if request.topics.isEmpty, next == nil, leader.forgotten.isEmpty,
+            leader.changed.count == leader.followings.count
+        {
             return
         }
         forget(leader, in: &request)
@@ -184,14 +209,14 @@ final class ReplicaFetchers {
             leader.changed.remove(id)
             leader.forgotten.remove(id)
             (following.asked, following.askedBy, following.pausedUntil) = (position, ticket, nil)
-            following.toldStart = partition.startOffset
+            following.toldStart = partition.savedStartOffset
             leader.followings[id] = following
             var asked = FetchRequest.Topic.Partition()
             asked.partition = id.index
             asked.currentLeaderEpoch = position.leaderEpoch.rawValue
             asked.fetchOffset = position.offset.rawValue
             asked.lastFetchedEpoch = position.lastEpoch.rawValue
-            asked.logStartOffset = partition.startOffset.rawValue
+            asked.logStartOffset = partition.savedStartOffset.rawValue
             asked.partitionMaxBytes = Int32(clamping: settings.fetchBytesMax)
             if request.topics.last?.topicId != id.topic.uuid {
                 var topic = FetchRequest.Topic()
@@ -361,7 +386,7 @@ final class ReplicaFetchers {
             // records came that are of no use: the leader takes them for taken.
             let toldStart = leaders[node]?.followings[partition.id]?.toldStart
             if records.isEmpty, partition.fetchPosition == asked,
-                partition.startOffset == toldStart
+                partition.savedStartOffset == toldStart
             {
                 leaders[node]?.changed.remove(partition.id)
             }

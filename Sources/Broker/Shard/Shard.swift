@@ -74,6 +74,7 @@ package final class Shard {
     let leadershipProofs = LeadershipProofs()
     let markers = TransactionMarkers()
     let admissions = TransactionAdmissions()
+    private let orphans = OrphanedTransactions()
 
     let metrics: ShardMetrics
     /// Makes a random source of its own for whatever draws: a simulator's come from its seed.
@@ -145,6 +146,10 @@ package final class Shard {
         case .cleaned(let slot, let result): replicas.cleaned(slot, result, now: now)
         case .flushed(let slot, let job, let fault):
             replicas.flushed(slot, job, fault, now: now.instant)
+            if !fetchers.isIdle { fetchers.flushed(slot, self) }
+        case .startOffsetsSaved(let isWritten):
+            fetchers.startOffsetsSaved(replicas.startOffsetsSaved(isWritten: isWritten), self)
+            deletions.settle(self)
         case .answered(let ticket, let frame):
             if !peerCalls.answered(ticket, frame, self) { fetchers.answered(ticket, frame, self) }
         case .lost(let ticket):
@@ -300,7 +305,9 @@ package final class Shard {
         }
         connection.finish(token.sequence, bytes: token.bytes, with: reply) { reply in
             guard reply.failure == nil else { return }
-            metrics.bytesOut.add(reply.bytes.count)
+            var bytes = reply.bytes.count
+            for insertion in reply.insertions { bytes += insertion.slice.byteCount }
+            metrics.bytesOut.add(bytes)
             effects.append(.send(key, reply))
         }
         balance(connection)
@@ -386,6 +393,9 @@ package final class Shard {
             switch effect {
             case .tell(let slot, let effect): tell(effect, slot)
             case .flush(let slot, let job): effects.append(.flush(slot, job))
+            case .scheduleFlush(let slot, let time): upkeep.timers.schedule(.flush(slot), at: time)
+            case .saveStartOffsets(let directory, let checkpoints):
+                effects.append(.saveStartOffsets(directory, checkpoints))
             case .clean(let slot, let job): effects.append(.clean(slot, job))
             case .remove(let job): effects.append(.remove(job))
             case .removeTree(let path, let fileSystem, let delay):
@@ -484,7 +494,10 @@ package final class Shard {
             case .retention: replicas.enforceRetention(now: now)
             case .cleaning: replicas.tendCleaning(now: now)
             case .recoveryPoints, .startOffsets: replicas.writeCheckpoints()
-            case .files: replicas.tendFiles(now: now.instant)
+            case .files:
+                replicas.tendFiles(now: now.instant)
+                orphans.tick(self)
+            case .flush(let slot): replicas.flushTimerFired(slot, now: now.instant)
             case .groups(let partition): groupCoordinators.tick(partition, self)
             case .transactions(let partition): transactions.coordinators.tick(partition, self)
             case .inSync: metrics.followersLag(replicas.tendReplicas(now: now))

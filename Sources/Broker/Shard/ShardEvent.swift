@@ -17,6 +17,8 @@ package enum ShardEvent {
     /// An append was written, or the write failed.
     case written(PartitionSlot, StagedAppend, FileFault?)
     case flushed(PartitionSlot, FlushJob, FileFault?)
+    /// The checkpoints of `.saveStartOffsets` are on disk, or could not be written.
+    case startOffsetsSaved(isWritten: Bool)
     case cleaned(PartitionSlot, CleaningJob.Report)
     /// Another node answered a call. The frame is valid as a client's is.
     case answered(PeerTicket, UnsafeRawBufferPointer)
@@ -53,6 +55,8 @@ package enum ShardEffect {
     /// Write checkpoints on a disk thread.
     /// If it is urgent, at once: the next event must find it on disk.
     case checkpoint(LogDirectory, DirectoryCheckpoints, isUrgent: Bool)
+    /// Write checkpoints on a disk thread, then report `.startOffsetsSaved`.
+    case saveStartOffsets(LogDirectory, DirectoryCheckpoints)
     /// Other limits and certificates hold for connections that come from now on.
     case configureNetwork(DynamicNetwork)
     case configureCleaner(CleanerSettings)

@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import Replication
 internal import Settings
 
 /// What happens on a shard by time alone.
@@ -13,8 +14,10 @@ enum ShardTimer: Equatable {
     case cleaning
     case recoveryPoints
     case startOffsets
-    /// A topic's `flush.ms`, or removed files whose delay has passed.
+    /// Once a second: removed files whose delay has passed, and orphaned transactions.
     case files
+    /// A partition's `flush.ms` has passed.
+    case flush(PartitionSlot)
     /// A coordinator of groups has something to do.
     case groups(partition: Int32)
     /// A coordinator of transactions has something to do.
@@ -65,7 +68,7 @@ struct Upkeep {
         case .files: interval = .seconds(1)
         case .inSync: interval = inSyncInterval
         case .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
-            .deletion:
+            .deletion, .flush:
             return
         }
         timers.schedule(timer, at: now + interval)

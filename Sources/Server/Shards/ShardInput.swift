@@ -26,6 +26,7 @@ enum ShardInput: Sendable {
     case message(ShardMessage)
     case written(Written)
     case flushed(PartitionSlot, FlushJob, FileFault?)
+    case startOffsetsSaved(isWritten: Bool)
     case cleaned(PartitionSlot, CleaningJob.Report)
     /// Accept no more connections, and close those that are open.
     case stopServing

@@ -143,6 +143,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .flushed(let slot, let job, let fault):
             tell(.flushed(slot, job, fault))
             if isStopping { stop() }
+        case .startOffsetsSaved(let isWritten): tell(.startOffsetsSaved(isWritten: isWritten))
         case .cleaned(let slot, let result): tell(.cleaned(slot, result))
         case .serve(let listening): serve(listening)
         case .stopServing:
@@ -221,6 +222,14 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             let (writer, index, number) = (around.checkpoints, index, checkpointNumber)
             around.disks.submit(lane: -1) {
                 writer.write(checkpoints, number, of: index, to: directory)
+            }
+        case .saveStartOffsets(let directory, let checkpoints):
+            checkpointNumber += 1
+            let (writer, index, number) = (around.checkpoints, index, checkpointNumber)
+            let inbox = around.shards[index]
+            around.disks.submit(lane: -1) {
+                let isWritten = writer.write(checkpoints, number, of: index, to: directory)
+                inbox.post(.startOffsetsSaved(isWritten: isWritten))
             }
         case .configureNetwork(let network): around.configureNetwork(network)
         case .configureCleaner(let settings): around.cleaner.configure(settings)

@@ -72,7 +72,7 @@ final class ReplicaHistory {
         let has = partition.endOffset
         if has >= known.end, Self.epoch(before: known.end, partition) == known.epoch { return }
         // Its disk is damaged: it says so before it may lead.
-        if world.nodes.contains(where: { $0.id == node && $0.isDamaged }),
+        if world.nodes.contains(where: { $0.id == node && ($0.isDamaged || $0.wasDetached) }),
             world.metadata.newest?.brokers[node]?.isFenced == true
         {
             return

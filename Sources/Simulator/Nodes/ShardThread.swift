@@ -155,6 +155,14 @@ final class ShardThread {
             disk.run(taking: process.syncTime()) { [unowned self] in
                 process.checkpoints.write(checkpoints, number, of: index, to: directory)
             }
+        case .saveStartOffsets(let directory, let checkpoints):
+            checkpointNumber += 1
+            let (index, number) = (shard.identity.index, checkpointNumber)
+            disk.run(taking: process.syncTime()) { [unowned self] in
+                let isWritten = process.checkpoints.write(
+                    checkpoints, number, of: index, to: directory)
+                post(.startOffsetsSaved(isWritten: isWritten))
+            }
         }
     }
 

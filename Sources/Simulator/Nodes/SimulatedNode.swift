@@ -20,6 +20,8 @@ final class SimulatedNode {
     private(set) var clock: HostClock
     private var bootCount = 1
     private var isOff = false
+    /// Whether its logs may be shorter than the controller believes until it has opened them.
+    private(set) var wasDetached = false
     /// Whether it is to run: a process that ends late is started again.
     private var isWanted = false
     /// What is wrong with the disk, until it is mended.
@@ -67,6 +69,7 @@ final class SimulatedNode {
         do {
             world.logs.forget(id)
             let directory = try LogDirectory.open(Self.data, fileSystem: files, nodeID: id)
+            try directory.trackLogEnds()
             let process = SimulatedProcess(self, directory)
             self.process = process
             try process.start(bootID: "boot-\(id.rawValue)-\(bootCount)")
@@ -104,6 +107,28 @@ final class SimulatedNode {
         world.network.turn(host, on: false)
         isOff = true
         files.crash(using: &world.random)
+    }
+
+    /// The host loses power. The log's segments before `base` lose their unsynced writes, while
+    /// everything else reaches the disk.
+    func crash(leavingHoleIn name: String, before base: Offset) {
+        world.record.note("hole in \(name) of \(id.rawValue) before \(base)")
+        let folder = "\(Self.data)/\(name)/"
+        files.loseUnsyncedWrites { path in
+            path.hasPrefix(folder) && path.hasSuffix(".log")
+                && Int64(path.dropFirst(folder.count).dropLast(4)) ?? .max < base.rawValue
+        }
+        // If an injected fault fails this sync, the crash only loses more.
+        try? files.lock(Self.data + "/.sync")?.syncFileSystem()
+        crash()
+    }
+
+    /// The process dies and its logs lose their unsynced writes, but the boot id stays the same.
+    func detachVolume() {
+        kill()
+        world.record.note("detach \(id.rawValue)")
+        files.loseUnsyncedWrites { $0.hasSuffix(".log") }
+        wasDetached = true
     }
 
     /// The host gets an empty disk instead of its own: the next start finds what a format leaves on

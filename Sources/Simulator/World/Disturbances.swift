@@ -20,6 +20,7 @@ final class Disturbances {
         world.network.ambush = { [unowned self] in ambush($0, from: $1) }
         schedule()
         setClocks()
+        scheduleStorageFault()
     }
 
     /// Now and then a host's wall clock jumps.
@@ -134,7 +135,7 @@ final class Disturbances {
         return true
     }
 
-    private func noteLoss(of node: SimulatedNode) {
+    func noteLoss(of node: SimulatedNode) {
         lost[node.id] = world.metadata.newest?.brokers[node.id]?.epoch ?? -1
     }
 
@@ -167,7 +168,7 @@ final class Disturbances {
 
     /// At most `min.insync.replicas` − 1 replicas of a partition may have lost their host's memory
     /// at a time: beyond that acknowledged records may be gone, by design.
-    private func mayCrash(_ node: SimulatedNode) -> Bool {
+    func mayCrash(_ node: SimulatedNode) -> Bool {
         guard node.process != nil, let image = world.metadata.newest else { return false }
         lost = lost.filter { !isBack($0.key, since: $0.value, image) }
         return lost.count < world.plan.minInSync - 1 + (lost[node.id] == nil ? 0 : 1)

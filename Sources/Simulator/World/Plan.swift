@@ -29,6 +29,7 @@ struct Plan {
     private var groupDelayMs: Int
     var faults: FaultPlan
     var workload = Workload.records
+    var storageFaults: StorageFaults?
 
     static let ms: Int64 = 1_000_000
 
@@ -125,6 +126,7 @@ struct Plan {
                 "group.initial.rebalance.delay.ms=\(groupDelayMs)",
             ]
             + (workload == .records ? [] : Ledger.settings)
+            + (storageFaults == .powerCuts ? ["log.flush.interval.messages=1"] : [])
         guard nodes > 1 else {
             return common + [
                 "listeners=PLAINTEXT://:\(client)",

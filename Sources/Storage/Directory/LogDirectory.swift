@@ -1,4 +1,5 @@
 package import MillraceBase
+internal import MillraceRecords
 internal import Synchronization
 
 /// What `meta.properties` says.
@@ -61,6 +62,7 @@ package final class LogDirectory: Sendable {
     private let isReported = Atomic<Bool>(false)
     private let cleaningCount = Atomic<Int>(0)
     private let hasLoss: Mutex<Bool>
+    private let logEndTable = Mutex<LogEndTable?>(nil)
 
     private init(
         path: String, fileSystem: any FileSystem, identity: DirectoryIdentity,
@@ -117,6 +119,27 @@ package final class LogDirectory: Sendable {
             throw .file(error)
         }
     }
+
+    /// Opens the table of log end offsets. Call it once, before any log is opened.
+    ///
+    /// After an unclean stop, only that table can prove that no write was lost. Without it the
+    /// directory is marked as having lost records.
+    package func trackLogEnds() throws(StorageError) {
+        // The path separates a copied directory from its original.
+        let hash = Array(path.utf8).withUnsafeBytes { crc32c($0) }
+        let name = "millrace-\(identity.directoryID.hex)-\(String(hash, radix: 16))"
+        let memory = fileSystem.bootMemory(named: name)
+        if !wasStoppedCleanly, memory?.pageCount ?? 0 == 0 {
+            try guarded { () throws(FileFault) in
+                // A node writes its checkpoints before it accepts the first record.
+                if try fileSystem.attributes(path + "/" + Self.recoveryFile) != nil { try noteLoss() }
+            }
+        }
+        logEndTable.withLock { $0 = memory.map(LogEndTable.init) }
+    }
+
+    /// Nil before `trackLogEnds`, and on a host without boot memory.
+    var logEnds: LogEndTable? { logEndTable.withLock { $0 } }
 
     private static func load(
         _ path: String, _ fileSystem: any FileSystem, _ identity: DirectoryIdentity,
@@ -336,6 +359,7 @@ package final class LogDirectory: Sendable {
                 path + "/" + Self.cleanMark,
                 with: Array("{\"version\":0,\"brokerEpoch\":\(brokerEpoch)}".utf8))
         }
+        logEnds?.discard()
     }
 
     private func guarded<T>(_ body: () throws(FileFault) -> T) throws(StorageError) -> T {

@@ -91,6 +91,8 @@ package protocol FileSystem: AnyObject, Sendable {
     func space(_ path: String) throws(FileFault) -> DiskSpace
     /// Locks the file at `path`, made if need be; nil if somebody else holds it.
     func lock(_ path: String) throws(FileFault) -> (any FileLock)?
+    /// Opens or creates the host's memory of this name; nil if the host offers none.
+    func bootMemory(named name: String) -> (any BootMemory)?
 }
 
 extension FileSystem {

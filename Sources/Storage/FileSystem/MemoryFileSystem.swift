@@ -44,6 +44,7 @@ package final class MemoryFileSystem: FileSystem {
         var capacity: Int64 = .max
         var operations: [Operation: Int] = [:]
         var clockMs: Int64 = 0
+        var bootMemory: [String: HeapBootMemory] = [:]
     }
 
     private let state = Mutex(State())
@@ -100,6 +101,25 @@ package final class MemoryFileSystem: FileSystem {
                 state.names[path]?.bytes.withLock { Self.tear(&$0, using: &generator) }
             }
             state.locks = []
+            state.bootMemory = [:]
+        }
+    }
+
+    /// Simulates a volume that is detached: the chosen files lose all unsynced writes. Names and
+    /// boot memory stay, and locks are released.
+    package func loseUnsyncedWrites(of isChosen: (_ path: String) -> Bool) {
+        for (path, content) in state.withLock({ $0.names }) where isChosen(path) {
+            content.bytes.withLock { $0 = FileBytes(durable: $0.durable) }
+        }
+        killProcess()
+    }
+
+    package func bootMemory(named name: String) -> (any BootMemory)? {
+        state.withLock { state in
+            if state.bootMemory[name]?.isDiscarded ?? true {
+                state.bootMemory[name] = HeapBootMemory()
+            }
+            return state.bootMemory[name]
         }
     }
 

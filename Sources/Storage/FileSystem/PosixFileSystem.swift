@@ -98,6 +98,8 @@ package final class PosixFileSystem: FileSystem {
         }
     }
 
+    package func bootMemory(named name: String) -> (any BootMemory)? { SharedMemory(name: name) }
+
     package func space(_ path: String) throws(FileFault) -> DiskSpace {
         var status = statvfs()
         guard statvfs(path, &status) == 0 else {

@@ -104,10 +104,14 @@ final class SegmentIndexes {
         try index.store()
     }
 
-    /// Aborted transactions are found out anew.
+    /// Removes the index of aborted transactions before it is rebuilt. An empty file would count as
+    /// damaged at the next start.
     func resetAborted() throws(FileFault) {
-        try aborted?.replace(with: [])
+        let slot = (aborted ?? abortedIndex(storedCount: 0)).slot
+        slot.close()
         aborted = nil
+        guard try slot.folder.fileSystem.attributes(slot.path) != nil else { return }
+        try slot.folder.fileSystem.remove(slot.path)
     }
 
     /// Calls `body` with the aborted transactions whose markers stand at `offset` or later, in the

@@ -198,6 +198,7 @@ extension PartitionLog {
         if let write = done.offsetWrite { done.segment.indexes.offsets.confirm(write) }
         if let write = done.timeWrite { done.segment.indexes.times.confirm(write) }
         endOffset = done.end
+        endEntry?.end = done.end
         if unflushedSince == nil { unflushedSince = done.stagedAt }
     }
 
@@ -240,6 +241,7 @@ extension PartitionLog {
             segments.removeLast()
         } else {
             try former.finish()
+            try saveAbortedChecksums(changed: former.baseOffset)
         }
         try writeSnapshot(at: offset)
         let segment = Segment(folder: folder, baseOffset: offset, now: now)

@@ -125,6 +125,7 @@ extension PartitionLog {
                 folder: folder, baseOffset: base, size: group.size, offsetCount: group.offsetCount,
                 timeCount: group.timeCount, abortedCount: group.abortedCount, now: now.timestamp),
             at: range.lowerBound)
+        try folder.guarded { () throws(FileFault) in try saveAbortedChecksums(changed: base) }
     }
 
     private func renameIfPresent(

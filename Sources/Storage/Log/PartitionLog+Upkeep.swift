@@ -145,6 +145,12 @@ extension PartitionLog {
         return flushDeadline.map { $0 <= now } ?? false
     }
 
+    /// The end of the records that may be acknowledged. Once `flush.messages` records are unsynced,
+    /// all of them wait for the flush.
+    package var acknowledgeableEnd: Offset {
+        endOffset - flushedOffset < config.flushMessages ? endOffset : flushedOffset
+    }
+
     /// When `needsFlush` turns true by time alone; nil if never.
     package var flushDeadline: Instant? {
         guard config.flushMs < .max, let unflushedSince, endOffset > flushedOffset else {
@@ -230,6 +236,9 @@ extension PartitionLog {
         // Before anything goes: it may find damage.
         let position = try position(ofBatchWith: offset, in: segments[index])
         let wasFlushed = mayBeOnDisk(from: offset)
+        // A kill during the truncation must not look like lost records.
+        endEntry?.end = .zero
+        defer { endEntry?.end = endOffset }
         if index + 1 < segments.count {
             try remove(segments: index + 1..<segments.count, now: now.instant)
             // Their names would be back after a power cut, beside what is written in their place.
@@ -318,6 +327,8 @@ extension PartitionLog {
     /// Empties the log and begins at `offset`. As for `truncate`, no append may be in flight.
     package func restart(at offset: Offset, now: Moment) throws(StorageError) {
         precondition(pending.isEmpty, "no append is in flight when a log is cut")
+        endEntry?.end = .zero
+        defer { endEntry?.end = endOffset }
         try remove(segments: 0..<segments.count, now: now.instant)
         if mayBeOnDisk(from: startOffset) { try syncFolder() }
         let segment = Segment(folder: folder, baseOffset: offset, now: now.timestamp)
@@ -361,6 +372,7 @@ extension PartitionLog {
         precondition(pending.isEmpty, "appends are written before a log is closed")
         try folder.guarded { () throws(FileFault) in
             try active.finish()
+            try saveAbortedChecksums(changed: active.baseOffset)
             // Else it would say what is found without it: nothing.
             if endOffset > segments[0].baseOffset || !producerStates.isEmpty {
                 try writeSnapshot(at: endOffset)
@@ -382,6 +394,7 @@ extension PartitionLog {
     /// - Returns: the folder's path, to be removed by `FileSystem.removeTree` on a disk thread.
     package func markForDeletion(_ id: Uuid) throws(StorageError) -> String {
         for segment in segments { segment.close() }
+        if let entry = endEntry.take() { directory.logEnds?.release(entry) }
         folder.name = try folder.directory.putAside(folder.name, as: .delete, id)
         isClosed = true
         return folder.path

@@ -58,6 +58,11 @@ package final class PartitionLog {
     var unsyncedFiles: [String] = []
     var isClosed = false
     var isCleaning = false
+    /// Mirrors `endOffset` outside the volume; see `trackEnd`.
+    var endEntry: LogEndTable.Entry?
+    var abortedChecksums: AbortedIndexChecksums
+    /// The number of damaged transaction indexes that were rebuilt at opening.
+    package let rebuiltIndexCount: Int
     /// The log was cut since the cleaning began that is under way.
     package internal(set) var isCleaningVoid = false
 
@@ -133,6 +138,7 @@ package final class PartitionLog {
         horizonsEnd = min(loaded.end, folder.directory.found.cleanedOffsets[folder.name] ?? .zero)
         cleanedOffset = folder.directory.wasStoppedCleanly ? horizonsEnd : .zero
         bytesCutAtOpening = loaded.bytesCut
+        (abortedChecksums, rebuiltIndexCount) = (loaded.abortedChecksums, loaded.rebuiltIndexCount)
         foundHole = loaded.hole
         mayBeForeign = loaded.isNameless && loaded.end > loaded.start
         isFolderUnsynced = loaded.isNew
@@ -171,6 +177,8 @@ package final class PartitionLog {
     package var directory: LogDirectory { folder.directory }
     /// Bytes of all segments' batches.
     package var byteCount: Int64 { segments.reduce(0) { $0 + $1.size } }
+    /// The base offset of the segment that takes appends.
+    package var activeBaseOffset: Offset { active.baseOffset }
     package var segmentCount: Int { segments.count }
 
     /// Whether something was staged that is not known to be written.
@@ -230,6 +238,9 @@ package final class PartitionLog {
         guard let state = producerStates.states[id] else { return false }
         return state.transactionStart >= 0 && state.epoch == epoch ?? state.epoch
     }
+
+    /// The first offset of the oldest open transaction; nil if none is open.
+    package var oldestOpenTransaction: Offset? { producerStates.transactions.firstOpen }
 
     /// Whether a producer's sequence is known here.
     package func knows(producer id: Int64) -> Bool { producerStates.knows(id) }

@@ -19,6 +19,9 @@ struct LoadedLog {
     /// A power cut took the topic's id, before anything was flushed.
     var isNameless = false
     var unsyncedFiles: [String] = []
+    var abortedChecksums = AbortedIndexChecksums()
+    /// The number of damaged transaction indexes that were rebuilt.
+    var rebuiltIndexCount = 0
 }
 
 /// Opens a partition's folder: the order is that of Kafka's LogLoader.
@@ -30,6 +33,8 @@ struct LogLoader {
     private var snapshots: [Int64] = []
     /// Segments whose indexes must be made anew though they need no recovery.
     private var isDamaged: Set<Int64> = []
+    /// Those of `isDamaged` whose transaction index failed its check.
+    private var hasDamagedAborted: Set<Offset> = []
     private var hasEpochFile = false
     private var epochsInFile = LeaderEpochs()
 
@@ -55,6 +60,7 @@ struct LogLoader {
         try guarded { loader throws(FileFault) in try loader.collectSegments() }
         try loadEpochs()
         if log.segments.isEmpty { try addEmptySegment(at: log.start) }
+        try guarded { loader throws(FileFault) in try loader.checkAbortedIndexes() }
         if folder.directory.wasStoppedCleanly {
             try openClean()
         } else {
@@ -201,6 +207,18 @@ struct LogLoader {
                 abortedCount: Int(aborted / abortedSize), now: now.timestamp))
     }
 
+    private mutating func checkAbortedIndexes() throws(FileFault) {
+        guard !log.isNew else { return }
+        log.abortedChecksums = try AbortedIndexChecksums(in: folder)
+        let ends = log.segments.dropFirst().map { Optional($0.baseOffset) } + [nil]
+        for (segment, end) in zip(log.segments, ends) {
+            let base = segment.baseOffset
+            guard try !log.abortedChecksums.isIntact(base, end: end, in: folder) else { continue }
+            isDamaged.insert(base.rawValue)
+            hasDamagedAborted.insert(base)
+        }
+    }
+
     private mutating func addEmptySegment(at offset: Offset) throws(StorageError) {
         let segment = Segment(folder: folder, baseOffset: offset, now: now.timestamp)
         try folder.guarded { () throws(FileFault) in try segment.create() }
@@ -235,6 +253,9 @@ struct LogLoader {
         try loadProducers(upTo: segment.baseOffset)
         _ = try rebuild(segment, mends: false) { _ in }
         segment.reset(size: segment.size)
+        if hasDamagedAborted.contains(segment.baseOffset), segment.indexes.aborted != nil {
+            log.rebuiltIndexCount += 1
+        }
     }
 
     /// Reads a segment whole: its indexes are made anew, and the producers go on.
@@ -244,6 +265,7 @@ struct LogLoader {
         var producers = log.producers
         defer { log.producers = producers }
         let instant = now.instant
+        log.abortedChecksums.invalidate(segment.baseOffset)
         return try folder.guarded { () throws(FileFault) in
             var aborted: [AbortedTransaction] = []
             let outcome = try SegmentRecovery.run(segment, config: config, mends: mends) {
@@ -272,10 +294,13 @@ struct LogLoader {
         try dropSnapshots { $0 > firstBase.rawValue }
         try loadProducers(upTo: firstBase)
         log.end = firstBase
+        let cleanedEnd = try folder.guarded { () throws(FileFault) in
+            first + 1 < log.segments.count ? try CleanedRange.end(in: folder) : .zero
+        }
         for index in first..<log.segments.count {
             if index > first {
                 let base = log.segments[index].baseOffset
-                noteHole(before: base, recoveryPoint: recoveryPoint)
+                noteHole(before: base, recoveryPoint: max(recoveryPoint, cleanedEnd))
                 try writeSnapshot(at: base)
             }
             guard try recoverSegment(log.segments[index]) else {

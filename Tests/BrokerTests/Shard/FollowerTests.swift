@@ -86,6 +86,29 @@ struct FollowerTests {
         #expect(try harness.fetched() == ["a", "b"])
     }
 
+    @Test func reportsItsEndOffsetOnlyAfterTheSync() throws {
+        let harness = try harness()
+        harness.holdsSyncs = true
+        let id = harness.makeTopic("t", ["flush.messages": "1"], leader: 2, replicas: [1, 2])
+        try answer(try call(harness).ticket, harness, [(id, partition(["a", "b"], mark: 0))])
+        #expect(harness.calls.isEmpty)
+        harness.finishSyncs()
+        #expect(try call(harness).1.topics.first?.partitions.first?.fetchOffset == 2)
+    }
+
+    @Test func reportsItsStartOffsetOnlyAfterTheCheckpoint() throws {
+        let harness = try harness()
+        harness.holdsSyncs = true
+        let id = harness.makeTopic("t", leader: 2, replicas: [1, 2])
+        try answer(try call(harness).ticket, harness, [(id, partition(["a", "b"], mark: 0))])
+        var deleted = partition(["c"], at: 2, mark: 2)
+        deleted.logStartOffset = 2
+        try answer(try call(harness).ticket, harness, [(id, deleted)])
+        #expect(try call(harness).1.topics.first?.partitions.first?.logStartOffset == 0)
+        harness.finishSyncs()
+        #expect(try call(harness).1.topics.first?.partitions.first?.logStartOffset == 2)
+    }
+
     /// A transaction's first batch was refused here, and came to the next leader.
     @Test func whatAnotherLeaderGotIsNotMissedLater() throws {
         let harness = try harness()

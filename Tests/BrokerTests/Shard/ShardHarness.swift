@@ -33,6 +33,9 @@ final class ShardHarness {
     var holdsWrites = false
     /// Whether what other shards have read is kept back until `finishFetches`.
     var holdsFetched = false
+    /// Whether syncs wait for `finishSyncs`.
+    var holdsSyncs = false
+    private(set) var heldSyncs: [(shard: Int, perform: () -> ShardEvent)] = []
     private var held: [(shard: Int, event: ShardEvent)] = []
     private var heldFetched: [(shard: Int, event: ShardEvent)] = []
     /// Whether disk threads come to no checkpoints before the node is killed.
@@ -126,7 +129,13 @@ final class ShardHarness {
                 slots.insert(slot)
                 let event = ShardEvent.written(slot, append, write(append, bytes))
                 if holdsWrites { held.append((shard, event)) } else { written.append(event) }
-            case .flush(let slot, let job): written.append(.flushed(slot, job, sync(job)))
+            case .flush(let slot, let job):
+                afterSync(shard, &written) { .flushed(slot, job, self.sync(job)) }
+            case .saveStartOffsets(let directory, let checkpoints):
+                afterSync(shard, &written) {
+                    #expect(throws: Never.self) { try directory.writeCheckpoints(checkpoints) }
+                    return .startOffsetsSaved(isWritten: true)
+                }
             case .checkpoint(_, _, isUrgent: false) where losesCheckpoints: break
             case .checkpoint(let directory, let checkpoints, _):
                 #expect(throws: Never.self) { try directory.writeCheckpoints(checkpoints) }
@@ -159,6 +168,19 @@ final class ShardHarness {
         tell(0, .closed(connection))
         connection.generation += 1
         tell(0, .opened(connection, ConnectionInfo(listener: "PLAINTEXT", clientHost: "/test")))
+    }
+
+    private func afterSync(
+        _ shard: Int, _ events: inout [ShardEvent], _ perform: @escaping () -> ShardEvent
+    ) {
+        if holdsSyncs { heldSyncs.append((shard, perform)) } else { events.append(perform()) }
+    }
+
+    /// Completes the pending syncs. Those that they start are held again.
+    func finishSyncs() {
+        let syncs = heldSyncs
+        heldSyncs = []
+        for (shard, perform) in syncs { tell(shard, perform()) }
     }
 
     /// The disk has caught up.

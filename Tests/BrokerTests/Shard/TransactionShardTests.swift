@@ -2,6 +2,8 @@ import Broker
 import MillraceBase
 import MillraceProtocol
 import MillraceRecords
+import Replication
+import Storage
 import Testing
 
 /// Transactions through whole shards: requests, coordinators of several partitions, their logs.
@@ -72,6 +74,36 @@ import Testing
         return answer.body.transactionStates.map { state in
             state.errorCode == 0 ? state.transactionState : "\(state.errorCode)"
         }
+    }
+
+    /// - Parameter fate: what happens to the coordinator's state.
+    @Test(arguments: ["lost", "kept", "unavailable"], [1, 3])
+    func onlyAnOrphanedTransactionIsAborted(fate: String, shards: Int) throws {
+        let harness = try harness(shards: shards)
+        var request = InitProducerIdRequest()
+        (request.transactionalId, request.transactionTimeoutMs) = ("x", 600_000)
+        try harness.send(request, .initProducerId, version: 5)
+        giveIDs(harness)
+        let producer: InitProducerIdResponse = try harness.answer(.initProducerId, version: 5).body
+        #expect(try add(harness, "x", producer, [0]) == [0])
+        try harness.sendProduce(
+            "t", ["a"], producer: BatchProducer(id: producer.producerId, epoch: 0, baseSequence: 0),
+            transaction: "x")
+        if fate != "kept" {
+            harness.deleteTopic(harness.makeTopic("__transaction_state", partitions: 4))
+            harness.makeTopic(
+                "__transaction_state", partitions: 4, incarnation: 8,
+                leader: fate == "unavailable" ? -1 : 1)
+        }
+        let partitions = harness.shards.flatMap(\.replicas.all)
+        let partition = try #require(partitions.first { $0.name == "t-0" })
+        for _ in 0..<3 { harness.pass(.seconds(10)) }
+        #expect(partition.endOffset == Offset(1), "the metadata is not known to be current")
+        for shard in harness.shards.indices {
+            harness.tell(shard, .message(.metadataKnown(until: harness.now.instant)))
+        }
+        harness.pass(.seconds(10))
+        #expect(partition.lastStableOffset == Offset(fate == "lost" ? 2 : 0))
     }
 
     @Test(arguments: [1, 3]) func idsOfAllPartitionsAnswerOneConnection(shards: Int) throws {

@@ -1,0 +1,77 @@
+internal import Broker
+internal import MillraceBase
+internal import Replication
+internal import Storage
+
+/// Faults of storage that a run adds to those that its seed has planned.
+package enum StorageFaults: String, CaseIterable, Sendable {
+    /// A volume loses unsynced writes while the host keeps its boot id, or a power cut leaves a
+    /// hole between two segments.
+    case lostWrites = "lost-writes"
+    /// Every record is synced before it is acknowledged, and all hosts lose power together.
+    case powerCuts = "power-cuts"
+}
+
+extension Disturbances {
+    /// Schedules the next storage fault, if the run has any.
+    func scheduleStorageFault() {
+        guard let faults = world.plan.storageFaults else { return }
+        let most: Int64 = faults == .powerCuts ? 15_000 : 4_000
+        after(ms: 500...most) { [unowned self] in
+            let node = world.random.pick(world.nodes)
+            if faults == .powerCuts {
+                cutAllPower()
+            } else if world.plan.workload == .transactions, Bool.random(using: &world.random) {
+                leaveHole(on: node, attempts: 2_000)
+            } else {
+                detachVolume(of: node)
+            }
+            scheduleStorageFault()
+        }
+    }
+
+    private func after(ms range: ClosedRange<Int64>, _ body: @escaping () -> Void) {
+        world.timeline.after(Plan.ms * Int64.random(in: range, using: &world.random)) {
+            [weak self] in
+            if self?.isOver == false { body() }
+        }
+    }
+
+    private func cutAllPower() {
+        for node in world.nodes where node.process != nil {
+            node.crash()
+            after(ms: 1...500) { node.boot() }
+        }
+    }
+
+    /// Stops a peer first, so that the node stays eligible to lead while it is down.
+    private func detachVolume(of node: SimulatedNode) {
+        let peer = world.random.pick(world.nodes)
+        if peer !== node { kill(peer, for: 2_000 * Plan.ms) }
+        after(ms: 1...1_000) { [unowned self] in
+            guard mayCrash(node) else { return }
+            noteLoss(of: node)
+            node.detachVolume()
+            after(ms: 1...500) { node.boot() }
+        }
+    }
+
+    /// Waits until a compacted log has rolled a segment that is not synced yet. Then the power
+    /// fails, and only the newer segment reaches the disk.
+    private func leaveHole(on node: SimulatedNode, attempts: Int) {
+        let logs = (node.process?.shards ?? []).flatMap(\.shard.replicas.all).map(\.log)
+        let rolled = logs.first {
+            $0.config.compacts && $0.flushedOffset < $0.activeBaseOffset
+                && $0.activeBaseOffset < $0.endOffset
+        }
+        guard let rolled else {
+            guard attempts > 0 else { return }
+            return after(ms: 1...1) { [unowned self] in leaveHole(on: node, attempts: attempts - 1)
+            }
+        }
+        guard mayCrash(node) else { return }
+        noteLoss(of: node)
+        node.crash(leavingHoleIn: rolled.name, before: rolled.activeBaseOffset)
+        after(ms: 1...500) { node.boot() }
+    }
+}
