@@ -88,17 +88,11 @@ def broken(node):
         client.send("ill", value).get(timeout=20)
     call = {"write": "pwrite", "sync": "fdatasync"}[kind]
     node.set(f"{call} /data/ill-0 fail {errno.EIO}")
-    for _ in range(20):
-        try:
-            client.send("ill", b"refused").get(timeout=20)
-            # Only a sync fails after its record was acknowledged: its bytes were written.
-            assert kind == "sync", "a record whose write failed is acknowledged"
-            kept.append(b"refused")
-            time.sleep(0.1)
-        except KafkaStorageError:
-            break
-    else:
-        raise AssertionError("the directory that failed goes on")
+    try:
+        client.send("ill", b"refused").get(timeout=20)
+        raise AssertionError(f"a record was acknowledged although its {kind} failed")
+    except KafkaStorageError:
+        pass
     node.set()
     for topic in ("ill", "well"):
         try:
