@@ -71,7 +71,8 @@ static void pass(const uint8_t *bytes, int64_t size, int writes) {
         const uint8_t *batch = bytes + at, *record = batch + HEADER;
         uint64_t base = be64toh(*(uint64_t *)batch);
         int32_t length = be32toh(*(uint32_t *)(batch + 8)) + 12, count = be32toh(*(uint32_t *)(batch + 57)), kept = 0;
-        if (crc(batch + SUMMED, length - SUMMED) != be32toh(*(uint32_t *)(batch + 17))) fprintf(stderr, "bad sum\n"), exit(1);
+        if (crc(batch + SUMMED, length - SUMMED) != be32toh(*(uint32_t *)(batch + 17)))
+            fprintf(stderr, "batch CRC mismatch\n"), exit(1);
         if (writes && held + length > CHUNK) flush();
         uint8_t *copied = out + held;
         if (writes) copy(batch, HEADER);

@@ -211,13 +211,16 @@ static void tell(void) {
 }
 
 int main(int count, char **arguments) {
-  if (count != 3) { fprintf(stderr, "probe HOST:PORT[,HOST:PORT...] TOPIC\n"); return 64; }
+  if (count != 3) { fprintf(stderr, "usage: probe HOST:PORT[,HOST:PORT...] TOPIC\n"); return 64; }
   topic = arguments[2];
   for (char *at = strtok(arguments[1], ","); at && nodeCount < NODES; at = strtok(NULL, ",")) {
     char *colon = strrchr(at, ':'); node *n = &nodes[nodeCount++];
-    if (!colon) { fprintf(stderr, "no port in %s\n", at); return 64; }
+    if (!colon) { fprintf(stderr, "missing port in %s\n", at); return 64; }
     *colon = 0; n->id = n->fd = -1; n->address.sin_family = AF_INET; n->address.sin_port = htons(atoi(colon + 1));
-    if (inet_pton(AF_INET, at, &n->address.sin_addr) != 1) { fprintf(stderr, "%s is no IPv4 address\n", at); return 64; }
+    if (inet_pton(AF_INET, at, &n->address.sin_addr) != 1) {
+      fprintf(stderr, "%s is not a valid IPv4 address\n", at);
+      return 64;
+    }
   }
   makeBatch();
   double askedAt = 0;

@@ -75,7 +75,7 @@ int main(int count, char **words) {
         else if (!strcmp(name, "--flush")) flush = atol(value);
         else if (!strcmp(name, "--mb")) mb = atol(value);
         else if (!strcmp(name, "--server-pid")) pid = value;
-        else return fprintf(stderr, "txn: no option %s\n", name), 2;
+        else return fprintf(stderr, "txn: unknown option %s\n", name), 2;
     }
     int isPaced = every || plain || keys;
     rd_kafka_conf_t *conf = rd_kafka_conf_new();

@@ -40,10 +40,10 @@ extension RecordsError {
         case .corrupt(let text), .refused(let text), .invalid(let text, _): text
         case .timestampsOutOfRange: "One or more records have been rejected due to their timestamps"
         case .tooLarge(let bytes, let limit):
-            "The batch has \(bytes) bytes, the topic takes \(limit) (max.message.bytes)"
-        case .unknownCodec(let number): "Codec \(number) does not exist"
-        case .undecodable(let codec): "The records cannot be read as \(codec.name)"
-        case .inflatesBeyond(let limit): "The records are over \(limit) bytes once decompressed"
+            "The batch is \(bytes) bytes, which exceeds the topic's max.message.bytes of \(limit)"
+        case .unknownCodec(let number): "Unknown compression codec \(number)"
+        case .undecodable(let codec): "The records cannot be decompressed as \(codec.name)"
+        case .inflatesBeyond(let limit): "The decompressed records exceed \(limit) bytes"
         }
     }
 }

@@ -46,7 +46,7 @@ extension Partition {
         if chosen.baseOffset < log.endOffset {
             // The leader's log begins within a batch, and ours, which is empty, with it.
             guard log.startOffset == log.endOffset else {
-                return .damaged("a batch begins before this log's end and ends after it")
+                return .damaged("a fetched batch overlaps the local log end offset")
             }
             try log.restart(at: chosen.baseOffset, now: now)
             highWatermark = min(highWatermark, log.endOffset)
@@ -89,7 +89,7 @@ extension Partition {
                 guard let (header, bytes) = try iterator.next() else { break }
                 guard header.baseOffset >= .zero, header.lastOffsetDelta >= 0,
                     header.leaderEpoch <= leaderEpoch
-                else { throw .corrupt("offsets below 0, or an epoch later than the leader's") }
+                else { throw .corrupt("negative offset, or an epoch newer than the leader's") }
                 guard header.nextOffset > end else { continue }
                 try header.checkCRC(bytes)
                 if let first = found?.range.lowerBound {

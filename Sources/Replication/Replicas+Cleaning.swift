@@ -63,7 +63,7 @@ extension Replicas {
                 return
             }
             log.debug(
-                "a log was cleaned",
+                "log compacted",
                 [
                     "partition": .text(name), "bytes_before": LogValue(outcome.bytesBefore),
                     "bytes_after": LogValue(outcome.bytesAfter),
@@ -76,7 +76,7 @@ extension Replicas {
             guard !wasCut else { return }
             if case .malformed = error { uncleanable.insert(name) }
             log.error(
-                "a log cannot be cleaned, and grows: it stays as it is", code: "storage.clean",
+                "log compaction failed; the log will keep growing", code: "storage.clean",
                 about: name, ["partition": .text(name), "cause": .text(error.description)])
         }
     }

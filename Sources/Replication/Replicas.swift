@@ -122,13 +122,13 @@ package final class Replicas {
             // The controller must not take this replica for one that has all.
             try log.noteHole()
             self.log.warn(
-                "a log lacks records between two of its files; if another replica leads, it sends "
-                    + "them again", code: "storage.hole",
+                "records are missing between two log segments; they will be fetched again if "
+                    + "another replica is the leader", code: "storage.hole",
                 ["partition": .text(name), "offset": LogValue(hole.rawValue)])
         }
         if log.bytesCutAtOpening > 0 {
             self.log.warn(
-                "torn tail cut", code: "storage.cut",
+                "truncated an incomplete write at the end of the log", code: "storage.cut",
                 ["partition": .text(name), "bytes": LogValue(log.bytesCutAtOpening)])
         }
         let partition = Partition(
@@ -276,7 +276,7 @@ package final class Replicas {
         strayNames?.insert(name)
         let target = try directory.putAside(name, as: .stray, Uuid.random(using: &folderIDs))
         log.warn(
-            "a folder belongs to no topic, and is put aside", code: "storage.stray",
+            "renamed a stray partition directory that belongs to no topic", code: "storage.stray",
             ["folder": .text(name), "name": .text(target)])
     }
 
@@ -374,7 +374,7 @@ package final class Replicas {
         directory.takeOffline(fault)
         guard directory.claimOfflineReport() else { return }
         log.error(
-            "log directory offline: mend its cause, then restart the node",
+            "log directory is offline; fix the cause, then restart the node",
             code: "storage.offline",
             ["directory": .text(directory.path), "cause": .text(fault.description)])
         effects.append(.directoryFailed(directory.identity.directoryID))
@@ -383,6 +383,6 @@ package final class Replicas {
     /// Logs a fault of storage; takes the directory offline if that is the cause.
     package func note(_ error: StorageError) {
         if case .offline(_, let cause) = error { return directoryFailed(cause) }
-        log.error("storage fault", code: "storage.fault", ["cause": .text(error.description)])
+        log.error("storage error", code: "storage.fault", ["cause": .text(error.description)])
     }
 }

@@ -122,7 +122,7 @@ struct SchemaParser {
             fields.append(field)
         }
         if next < lines.count, lines[next].indent > indent {
-            throw fail(lines[next].number, "deeper than any struct")
+            throw fail(lines[next].number, "unexpected indentation: no enclosing struct")
         }
         return fields
     }
@@ -140,19 +140,19 @@ struct SchemaParser {
             switch word {
             case "nullable":
                 guard let range = rest.popFirst().flatMap({ VersionRange($0) }) else {
-                    throw fail(line.number, "nullable needs versions")
+                    throw fail(line.number, "nullable requires a version range")
                 }
                 field.nullable = range
             case "tag":
                 guard let tag = rest.popFirst().flatMap({ Int($0) }),
                     let range = rest.popFirst().flatMap({ VersionRange($0) })
-                else { throw fail(line.number, "tag needs a number and versions") }
+                else { throw fail(line.number, "tag requires a number and a version range") }
                 (field.tag, field.tagVersions) = (tag, range)
             case "default": field.defaultText = rest.popFirst().map(String.init)
             case "ignorable": field.isIgnorable = true
             case "inflexible": field.isInflexible = true
             case "key": break  // the map key of an array: arrays stay arrays here
-            default: throw fail(line.number, "unknown word \(word)")
+            default: throw fail(line.number, "unknown field attribute \(word)")
             }
         }
         return field

@@ -128,7 +128,7 @@ package final class Simulation {
 
 extension Simulation.Summary: CustomStringConvertible {
     package var description: String {
-        let result = violation.map { "\($0)" } ?? "clean"
+        let result = violation.map { "\($0)" } ?? "passed"
         return "seed \(seed): \(nodes) nodes, \(seconds) s, \(acknowledged) acknowledged, "
             + "\(read) read, \(commits) commits, \(frames) frames, \(events) events, "
             + "hash \(String(hash, radix: 16)): \(result)"

@@ -55,13 +55,13 @@ package enum StorageError: Error, Hashable, Sendable, CustomStringConvertible {
         case .notFormatted(let directory):
             "log directory \(directory) is not formatted: run `millrace storage format`"
         case .alreadyFormatted(let directory):
-            "log directory \(directory) is formatted already"
+            "log directory \(directory) is already formatted"
         case .unsupportedVersion(let directory, let version):
             "log directory \(directory) has meta.properties version \(version), "
-                + "this program knows 1: use the program that wrote it"
+                + "but only version 1 is supported; use the release that wrote it"
         case .foreign(let directory, let property, let found, let expected):
-            "log directory \(directory) has \(property)=\(found), expected \(expected): mend the "
-                + "setting, or give this node a directory of its own"
+            "log directory \(directory) has \(property)=\(found), expected \(expected); correct "
+                + "the setting or give this node its own directory"
         case .malformed(let path, let reason): "\(path): \(reason)"
         }
     }

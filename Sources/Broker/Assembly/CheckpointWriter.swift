@@ -52,7 +52,7 @@ package final class CheckpointWriter: Sendable {
             }
         } catch {
             log.error(
-                "checkpoints not written", code: "storage.checkpoint",
+                "failed to write checkpoint files", code: "storage.checkpoint",
                 ["cause": .text(error.description)])
             return false
         }

@@ -151,7 +151,7 @@ final class CoordinatorRunner<Machine: ShardCoordinator> {
             case .loaded: catchUp(partition, shard)
             case .failed(let problem):
                 shard.log.error(
-                    "coordinator cannot be loaded, and serves nobody: restart this node",
+                    "coordinator failed to load and is unavailable; restart this node",
                     code: "coordinator.load",
                     [
                         "topic": .text(Machine.topic), "partition": LogValue(partition),

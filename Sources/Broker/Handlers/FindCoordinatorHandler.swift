@@ -38,7 +38,7 @@ enum FindCoordinatorHandler {
         }
         if found.errorCode == ErrorCode.invalidRequest.rawValue {
             found.errorMessage =
-                "The key does not name a coordinator of a kind that exists, or is malformed"
+                "The coordinator key type is unknown or the key is malformed"
         } else if found.errorCode != 0 {
             found.errorMessage = "The coordinator is not available."
         }

@@ -39,7 +39,7 @@ final class ProduceRequests {
                     guard let bytes = records(partition, in: context.frame) else {
                         complete(
                             id, item,
-                            .refused(.invalidRecord, "a record set holds one batch, this one none"),
+                            .refused(.invalidRecord, "the record set must contain one batch"),
                             shard)
                         continue
                     }
@@ -160,8 +160,8 @@ final class ProduceRequests {
         } catch {
             if case .timestampsOutOfRange = error {
                 shard.log.warn(
-                    "records are refused for their time: set the clock of this host, or of the "
-                        + "client's, if it is wrong", code: "records.time", about: "",
+                    "rejected records with out-of-range timestamps; check the clocks of this "
+                        + "host and the client", code: "records.time", about: "",
                     ["partition": .text(partition.name)])
             }
             return outcome(of: error, startOffset: partition.startOffset)
@@ -342,7 +342,7 @@ final class ProduceRequests {
         shard.staySilent(operation.token)
         // With acks=0 there is no answer that could bear an error: the connection is closed.
         if operation.hasFailed {
-            shard.close(operation.token.connection, "a Produce without acknowledgement failed")
+            shard.close(operation.token.connection, "a Produce request with acks=0 failed")
         }
     }
 }

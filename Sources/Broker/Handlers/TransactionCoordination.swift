@@ -125,8 +125,8 @@ enum MarkerDelivery {
                 case .transactionCoordinatorFenced:
                     refused.remove(partition)
                     shard.log.warn(
-                        "a partition refuses a transaction's marker: it had one of a later "
-                            + "coordinator", code: "transaction.fenced",
+                        "transaction marker rejected: the partition has a marker from a newer "
+                            + "coordinator epoch", code: "transaction.fenced",
                         [
                             "transactional_id": .text(markers.transactionalID),
                             "partition": .text("\(topic.name)-\(place.partitionIndex)"),

@@ -56,7 +56,7 @@ final class PeerCalls {
             return try PeerCall.read(Answer.self, from: frame, api: api, version: version)
         } catch {
             shard.log.warn(
-                "another broker's answer cannot be read", code: "peer.answer",
+                "cannot decode a response from another broker", code: "peer.answer",
                 [
                     "node": LogValue(node.rawValue), "api": .text(api.name),
                     "cause": .text("\(error)"),

@@ -293,7 +293,7 @@ final class ReplicaFetchers {
             take(response, to: ticket, frame, from: node, leader, shard)
         } catch {
             shard.log.warn(
-                "a leader's answer cannot be read", code: "replica.answer",
+                "cannot decode a fetch response from the leader", code: "replica.answer",
                 ["leader": LogValue(node.rawValue), "cause": .text("\(error)")])
             restart(leader)
             leader.askAt = shard.now.instant + Self.lostDelayMax
@@ -393,7 +393,7 @@ final class ReplicaFetchers {
         case .stale: break
         case .damaged(let reason):
             shard.log.error(
-                "records of a leader are damaged: they are asked for again",
+                "received corrupt records from the leader; retrying the fetch",
                 code: "replica.damaged",
                 [
                     "partition": .text(partition.name), "leader": LogValue(node.rawValue),

@@ -101,7 +101,7 @@ package struct Reply: Sendable {
             try writer.writeResponse(
                 body, api: token.api, version: token.version, correlationID: token.correlationID)
         } catch {
-            failure = "\(token.api.name) \(token.version) cannot be written: \(error)"
+            failure = "cannot encode the \(token.api.name) v\(token.version) response: \(error)"
             bytes = []
             return
         }

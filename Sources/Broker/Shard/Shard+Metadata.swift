@@ -190,13 +190,13 @@ extension Shard {
             let network = try DynamicNetwork(view.config, identity.settings.listeners)
             if let problem = network.problem {
                 log.error(
-                    "a changed setting of the network is passed over", code: "net.settings",
+                    "ignored an invalid dynamic network setting", code: "net.settings",
                     ["cause": .text(problem.description)])
             }
             effects.append(.configureNetwork(network))
         } catch {
             log.error(
-                "changed settings of the network are not taken up, the earlier ones stay",
+                "cannot apply the changed network settings; keeping the previous settings",
                 code: "net.settings", ["cause": .text(error.description)])
         }
     }

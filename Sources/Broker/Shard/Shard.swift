@@ -196,7 +196,7 @@ package final class Shard {
         do throws(CodecError) {
             try dispatch(frame, connection)
         } catch {
-            close(key, "a request cannot be read: \(error)")
+            close(key, "cannot decode the request: \(error)")
         }
     }
 
@@ -208,13 +208,13 @@ package final class Shard {
         reader.memoryLeft = identity.settings.decodedBytesMax
         let header = try RequestHeader.read(from: &reader)
         guard let handler = HandlerTable.handler(key: header.requestApiKey) else {
-            return close(key, "API \(header.requestApiKey) is not served")
+            return close(key, "API \(header.requestApiKey) is not supported")
         }
         var version = header.requestApiVersion
         let isServed = handler.versions.contains(version)
         if !isServed {
             guard handler.api == .apiVersions else {
-                return close(key, "\(handler.api.name) \(version) is not served")
+                return close(key, "\(handler.api.name) version \(version) is not supported")
             }
             version = 0  // KIP-511: the answer to a version that is too new has version 0
         }
@@ -427,8 +427,8 @@ package final class Shard {
             if wasFlushed { needsCheckpoint = true }
             guard let committedEnd, let partition = replicas[slot] else { return }
             log.error(
-                "committed records were removed, which the new leader lacks: it was elected "
-                    + "uncleanly", code: "replica.lost", about: partition.name,
+                "truncated committed records that the new leader does not have after an unclean "
+                    + "election", code: "replica.lost", about: partition.name,
                 [
                     "partition": .text(partition.name), "end": LogValue(end.rawValue),
                     "committed": LogValue(committedEnd.rawValue),

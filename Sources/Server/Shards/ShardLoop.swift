@@ -73,7 +73,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
                 try loop.listen(on: entry.socket, settings: entry.settings, handler: self)
             } catch {
                 around.log.error(
-                    "cannot accept", code: "net.listen",
+                    "cannot accept connections", code: "net.listen",
                     ["listener": .text(entry.socket.name), "cause": .text(error.description)])
             }
         }
@@ -106,7 +106,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .handshakeFailed, .frameSize: break
         case .memoryExhausted:
             around.log.warn(
-                "connection closed: the memory for requests is used up", code: "net.memory",
+                "connection closed: request memory is exhausted", code: "net.memory",
                 ["peer": peer])
         default:
             around.log.debug(
@@ -148,7 +148,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .serve(let listening): serve(listening)
         case .stopServing:
             loop.stopListening()
-            loop.forEachConnection { $0.closeAfterFlush("the node stops") }
+            loop.forEachConnection { $0.closeAfterFlush("the node is shutting down") }
         case .stop:
             isStopping = true
             stop()
@@ -270,7 +270,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
 
     private func send(_ slice: LogSlice, on connection: Connection) {
         guard let descriptor = slice.file.descriptor else {
-            return connection.close("the log has no descriptor to send from")
+            return connection.close("the log segment has no open file descriptor")
         }
         connection.send(
             file: descriptor, offset: slice.position, count: slice.byteCount, retaining: slice.file)
@@ -326,7 +326,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         let log = around.log
         around.disks.submit(lane: -1) {
             if let fault = Self.fault({ () throws(FileFault) in try job.perform() }) {
-                log.warn("files not removed", ["cause": .text(fault.description)])
+                log.warn("failed to delete files", ["cause": .text(fault.description)])
             }
         }
     }
@@ -339,7 +339,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
                     try reference.fileSystem.removeTree(path)
                 }
                 if let fault {
-                    log.warn("folder not removed", ["cause": .text(fault.description)])
+                    log.warn("failed to delete a directory", ["cause": .text(fault.description)])
                 }
             }
         }

@@ -33,16 +33,16 @@ final class GroupHistory {
         var progress = partitions[partition] ?? Progress()
         if offset < least {
             world.violated(
-                "committed offsets stay", "\(name), \(partition): \(offset) after \(least)")
+                "committed offsets are durable", "\(name), \(partition): \(offset) after \(least)")
         }
         if offset > progress.read {
             world.violated(
                 "a group reads every record",
-                "\(name), \(partition): from \(offset) on, where \(progress.read) is next")
+                "\(name), \(partition): resumed at \(offset), expected at most \(progress.read)")
         }
         if progress.owner.generation == generation, progress.owner.member != member {
             world.violated(
-                "a partition has one member in a generation",
+                "a partition has one owner per generation",
                 "\(name), \(partition), \(generation): \(progress.owner.member) and \(member)")
         }
         // It was told late: others have gone on since.
@@ -85,7 +85,7 @@ final class GroupHistory {
             )
             if read < end {
                 world.violated(
-                    "groups reach all that is acknowledged",
+                    "groups read every acknowledged record",
                     "\(name), \(partition): \(read) of \(end)")
             }
         }

@@ -91,7 +91,7 @@ final class Histories {
         guard let count = histories[partition]?.marks.count else { return }
         told(end: Int64(offset) + 1, of: partition)
         guard offset < count + 1_000_000 else {
-            return world.violated("offsets are dense", "\(partition): \(offset) after \(count)")
+            return world.violated("offsets have no gaps", "\(partition): \(offset) after \(count)")
         }
         if offset >= count {
             histories[partition]?.marks += Array(repeating: nil, count: offset + 1 - count)
@@ -101,7 +101,7 @@ final class Histories {
             return
         }
         world.violated(
-            "an offset has one record for ever",
-            "\(partition) at \(offset): \(known) became \(mark), as it was \(how)")
+            "the record at an offset never changes",
+            "\(partition) at \(offset): \(how) \(mark), expected \(known)")
     }
 }

@@ -43,7 +43,7 @@ struct ISRQuestion {
                     continue
                 }
                 world.violated(
-                    "an ISR changes from the state that was asked about",
+                    "AlterPartition applies only to the requested partition epoch",
                     "\(topic.topicId)-\(partition.partitionIndex): \(question.partitionEpoch) "
                         + "became \(partition.partitionEpoch)")
             }

@@ -74,7 +74,7 @@ final class LogHistory {
                 let keys = Set(words.keys).union(others.keys).filter { words[$0] != others[$0] }
                 guard let key = keys.min(by: { $0.lexicographicallyPrecedes($1) }) else { continue }
                 world.violated(
-                    "a cleaned log has the last word on every key",
+                    "a compacted log keeps the latest value of every key",
                     "\(one.name), \(String(decoding: key, as: UTF8.self)): "
                         + "\(String(describing: words[key])) on \(first), "
                         + "\(String(describing: others[key])) on \(node)")
@@ -128,7 +128,7 @@ final class LogHistory {
             {
                 world.violated(
                     "logs are equal below the high watermark",
-                    "\(partition.name) at \(first): \(known) is \(print) on \(node): "
+                    "\(partition.name) at \(first): \(print) on \(node), expected \(known): "
                         + world.replicas.description(of: partition.name))
             }
             next = after

@@ -58,8 +58,8 @@ final class MetadataHistory {
             last.end > ends[node] ?? .zero
         else { return }
         world.violated(
-            "who says what it knows does",
-            "\(node) as of \(time): not what was published at \(last.time)")
+            "metadata reported as current is current",
+            "\(node) as of \(time): missing the metadata published at \(last.time)")
     }
 
     /// A replica forgets deletions, as all were in sync so long ago: who was not may never hear of
@@ -68,8 +68,8 @@ final class MetadataHistory {
         let time = world.timeline.now - ago.nanosecondsClamped
         guard let since = incomplete[id], since < time - Self.newsMax else { return }
         world.violated(
-            "deletions stay until all replicas have them",
-            "\(id) on \(node): as of \(time), but one is away since \(since)")
+            "tombstones are retained until all replicas have them",
+            "\(id) on \(node): as of \(time), but a replica has been out of sync since \(since)")
     }
 
     /// Who follows a leader of the quorum that was replaced, and has not noticed yet, hears of the
@@ -94,7 +94,7 @@ final class MetadataHistory {
                 for (index, partition) in topic.partitions.enumerated()
                 where partition.leader == node || partition.isr.contains(node) {
                     world.violated(
-                        "a registration ends what an earlier life led",
+                        "a new broker epoch starts with no leadership or ISR membership",
                         "\(topic.name)-\(index): \(partition), broker epoch \(broker.epoch)")
                 }
             }
@@ -118,7 +118,7 @@ final class MetadataHistory {
                     continue
                 }
                 world.violated(
-                    "who is fenced or leaves is in no ISR", "\(topic.name)-\(index): \(node)")
+                    "a fenced or stopping broker is in no ISR", "\(topic.name)-\(index): \(node)")
             }
         }
     }
@@ -132,7 +132,7 @@ final class MetadataHistory {
             if known == partition { return }
             world.violated(
                 "committed metadata never changes",
-                "\(name), partition epoch \(state.epoch): \(known) is \(partition) on \(node)")
+                "\(name), partition epoch \(state.epoch): \(known) became \(partition) on \(node)")
         }
         states[state] = partition
         if let last = states[State(partition: id, epoch: partition.partitionEpoch - 1)] {
@@ -144,7 +144,7 @@ final class MetadataHistory {
             known != partition.leader
         {
             world.violated(
-                "an epoch has one leader",
+                "a leader epoch has one leader",
                 "\(name), epoch \(term.epoch): \(known) and \(partition.leader)")
         }
     }
@@ -157,7 +157,7 @@ final class MetadataHistory {
         // see.
         let candidates = last.isr + last.eligibleLeaders
         if !candidates.isEmpty, partition.leader != .none, !candidates.contains(partition.leader) {
-            world.violated("who leads was in sync or eligible", "\(name): \(partition), \(last)")
+            world.violated("a leader was in sync or eligible", "\(name): \(partition), \(last)")
         }
         var same = last
         same.partitionEpoch = partition.partitionEpoch
@@ -172,7 +172,7 @@ final class MetadataHistory {
         let known = refusals[id].flatMap { $0.lives == lives ? $0.count : nil } ?? 0
         refusals[id] = (known + 1, lives)
         if known + 1 > Self.refusalsMax {
-            world.violated("the controller is not asked in vain", "\(name): \(partition)")
+            world.violated("rejected ISR changes are not retried forever", "\(name): \(partition)")
         }
     }
 
@@ -181,7 +181,7 @@ final class MetadataHistory {
 
     /// When nothing is wrong any more, all replicas are in sync.
     func checkHealth() {
-        if let missing { world.violated("all replicas come back", missing) }
+        if let missing { world.violated("all replicas rejoin the ISR", missing) }
     }
 
     /// A partition that lacks one of its replicas, or its leader.

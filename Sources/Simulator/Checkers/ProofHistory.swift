@@ -55,7 +55,7 @@ final class ProofHistory {
         // With more than this registration it may be another's doing.
         guard !lost.isEmpty, image.end.rawValue - last.end.rawValue == changes + 1 else { return }
         world.violated(
-            "who comes back with everything may lead as before",
+            "a broker that restarts without data loss stays eligible to lead",
             "\(broker.id) is not eligible for \(lost)")
     }
 }

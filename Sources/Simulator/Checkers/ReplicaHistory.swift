@@ -51,7 +51,7 @@ final class ReplicaHistory {
                 known.stateAt = image.end
             }
             if known.state == nil, !shard.isGiven(partition.id) {
-                world.violated("what is removed serves nobody", "\(partition.name) on \(node)")
+                world.violated("a removed replica is not served", "\(partition.name) on \(node)")
             }
             if partition.isLeader { checkLives(partition, known) }
         }
@@ -79,7 +79,7 @@ final class ReplicaHistory {
         }
         let standing = isInSync ? "in sync" : "eligible"
         world.violated(
-            "who may lead has all that is committed",
+            "every leader candidate has all committed records",
             "\(partition.name): \(node), \(standing), ends at \(has) of \(known.end)")
     }
 
@@ -97,7 +97,7 @@ final class ReplicaHistory {
             known.lives[index].epoch = epoch
             guard epoch < last else { return }
             world.violated(
-                "an earlier life does not count",
+                "a stale broker epoch is ignored",
                 "\(partition.name): \(node), \(epoch) after \(last)")
         }
     }
@@ -110,7 +110,8 @@ final class ReplicaHistory {
             if lines.isEmpty, let state = known(partition.id).state { lines.append("\(state)") }
             lines.append(
                 "\(node.rawValue): \(partition.role), \(partition.leaderEpoch.rawValue), ends at "
-                    + "\(partition.endOffset.rawValue), \(partition.highWatermark.rawValue) known, "
+                    + "\(partition.endOffset.rawValue), high watermark "
+                    + "\(partition.highWatermark.rawValue), "
                     + "in sync: \(partition.inSync.map(\.rawValue))")
         }
         return lines.joined(separator: "; ")

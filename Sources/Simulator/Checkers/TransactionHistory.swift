@@ -61,7 +61,7 @@ final class TransactionHistory {
     /// - Parameter wasReplaced: when it asked for that.
     func ended(_ number: Int, isCommitted: Bool, wasReplaced: Bool) {
         if isCommitted, wasReplaced {
-            world.violated("who was replaced commits nothing", "transaction \(number)")
+            world.violated("a fenced producer cannot commit", "transaction \(number)")
         }
         if isCommitted { commits += 1 }
         settle(number, isCommitted)
@@ -70,12 +70,13 @@ final class TransactionHistory {
     private func settle(_ number: Int, _ isCommitted: Bool) {
         if let known = transactions[number].isCommitted, known != isCommitted {
             world.violated(
-                "a transaction ends once", "\(number) was committed: \(known), then \(isCommitted)")
+                "a transaction has one outcome",
+                "\(number) was committed: \(known), then \(isCommitted)")
         }
         transactions[number].isCommitted = isCommitted
         guard !isCommitted, let reader = seen.keys.sorted().first(where: { isSeen(number, by: $0) })
         else { return }
-        world.violated("what is aborted is not read", "transaction \(number) by \(reader)")
+        world.violated("aborted records are not read", "transaction \(number) by \(reader)")
     }
 
     private func isSeen(_ number: Int, by reader: Int) -> Bool { seen[reader]?[number] != nil }
@@ -95,7 +96,7 @@ final class TransactionHistory {
         guard isPossible else {
             return world.violated(
                 "offsets are committed with their transaction",
-                "producer \(producer): \(offset), where \(last ?? -1) was committed last")
+                "producer \(producer): found \(offset), last committed \(last ?? -1)")
         }
         for number in own
         where transactions[number].isCommitted == nil && Int64(number) >= offset {
@@ -110,18 +111,18 @@ final class TransactionHistory {
         reads += 1
         guard check(number, "\(partition)") else { return }
         if seen[reader, default: [:]][number, default: []].insert(partition).inserted { return }
-        world.violated("each record is there once", "\(partition): transaction \(number)")
+        world.violated("each record appears exactly once", "\(partition): transaction \(number)")
     }
 
     private func check(_ number: Int, _ place: String) -> Bool {
         guard transactions.indices.contains(number) else {
-            world.violated("records are as they were", "\(place): transaction \(number)")
+            world.violated("records are not corrupted", "\(place): transaction \(number)")
             return false
         }
         if transactions[number].isCommitted == false {
-            world.violated("what is aborted is not read", "\(place): transaction \(number)")
+            world.violated("aborted records are not read", "\(place): transaction \(number)")
         } else if !transactions[number].mayCommit {
-            world.violated("what is open is not read", "\(place): transaction \(number)")
+            world.violated("uncommitted records are not read", "\(place): transaction \(number)")
         }
         return true
     }
@@ -153,8 +154,8 @@ final class TransactionHistory {
             }
             guard !isRight else { continue }
             world.violated(
-                "a cleaned log has the last word on every key",
-                "\(partition), \(key): \(kept ?? -1), where \(word) was committed last")
+                "a compacted log keeps the latest value of every key",
+                "\(partition), \(key): found \(kept ?? -1), last committed \(word)")
         }
     }
 
@@ -166,9 +167,9 @@ final class TransactionHistory {
                 let isWhole = places == transaction.partitions
                 if isWhole || places.isEmpty && transaction.isCommitted != true { continue }
                 world.violated(
-                    "a transaction is there whole or not at all",
+                    "transactions are atomic",
                     "\(number), committed: \(String(describing: transaction.isCommitted)): reader "
-                        + "\(reader) has it from \(places.sorted()) of "
+                        + "\(reader) read it from \(places.sorted()), expected "
                         + "\(transaction.partitions.sorted())")
             }
         }

@@ -44,7 +44,7 @@ final class CommittedReader {
             offsets[partition] = take(answer, frame, partition, from: offset) {
                 [unowned self] _, value in
                 guard let value else {
-                    return world.violated("records are as they were", "\(partition)")
+                    return world.violated("records are not corrupted", "\(partition)")
                 }
                 ledger.history.read(value, in: partition, by: number)
             }
@@ -136,7 +136,7 @@ final class CommittedReader {
             }
         } catch {
             // A damaged disk: whoever reads waits for a better one.
-            world.record.detail("\(partition) from \(offset) on: \(error)")
+            world.record.detail("cannot read \(partition) from offset \(offset): \(error)")
         }
         return next
     }

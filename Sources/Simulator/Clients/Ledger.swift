@@ -140,12 +140,12 @@ final class Ledger {
         for number in 0..<Self.producersCount {
             let own = producers.filter { $0.number == number }
             if own.last?.isIdle != true {
-                world.violated("each transaction ends", "of producer \(number) one does not")
+                world.violated("every transaction completes", "producer \(number) is not idle")
             }
             // Many may have fenced each other until then: the last needs a while for itself.
             let isLate = own.last.map { $0.beganAt > closedAt - 2000 * Plan.ms } ?? false
             if !isLate, !own.contains(where: { $0.committedAt >= calmSince ?? 0 }) {
-                world.violated("producers can commit", "\(number) does not")
+                world.violated("producers can commit", "producer \(number) has no recent commit")
             }
         }
         history.judge(readers: Self.readersCount)

@@ -133,15 +133,15 @@ final class Load {
         for producer in producers {
             if let partition = producer.waiting.first {
                 world.violated(
-                    "all that is produced is acknowledged",
-                    "\(partition) is not: " + world.replicas.description(of: "\(partition)"))
+                    "every produced record is acknowledged",
+                    "pending in \(partition): " + world.replicas.description(of: "\(partition)"))
             }
         }
         for partition in histories.partitions {
             let end = histories.acknowledgedEnd(of: partition)
             for reader in readers where reader.offset(in: partition) < end {
                 world.violated(
-                    "readers reach all that is acknowledged",
+                    "consumers read every acknowledged record",
                     "\(partition): \(reader.offset(in: partition)) of \(end): "
                         + world.replicas.description(of: "\(partition)"))
             }
@@ -153,7 +153,7 @@ final class Load {
         voters?.judge()
         job?.judge(histories)
         if let late = committers.first(where: { $0.committedAt < calm }) {
-            world.violated("groups can commit", "\(late.group) did last at \(late.committedAt)")
+            world.violated("groups can commit", "\(late.group): last commit at \(late.committedAt)")
         }
     }
 }

@@ -135,7 +135,7 @@ final class SimulatedAdmin {
         (topic.topic, topic.partitions) = (partition.topic, [partition.index])
         var request = ElectLeadersRequest()
         (request.electionType, request.topicPartitions, request.timeoutMs) = (1, [topic], 3000)
-        world.record.note("elect a leader of \(partition), whatever it has")
+        world.record.note("request an unclean leader election for \(partition)")
         ask(request, .electLeaders, 2, as: ElectLeadersResponse.self)
     }
 

@@ -56,7 +56,7 @@ final class SimulatedCommitter {
         links.ask(node, request, .findCoordinator, version: 4, as: FindCoordinatorResponse.self) {
             [unowned self] answer, _ in
             guard let found = answer?.coordinators.first, found.errorCode == 0 else {
-                return lost("find", answer?.coordinators.first?.errorCode)
+                return lost("FindCoordinator", answer?.coordinators.first?.errorCode)
             }
             coordinator = Int(found.nodeId) - 1
             done()
@@ -78,7 +78,7 @@ final class SimulatedCommitter {
             let code = answer?.topics.first?.partitions.first?.errorCode
             guard code == 0 else {
                 if code == nil { unanswered.insert(offset) }
-                return lost("commit", code)
+                return lost("OffsetCommit", code)
             }
             (committed, commits) = (offset, commits + 1)
             committedAt = world.timeline.now
@@ -98,12 +98,12 @@ final class SimulatedCommitter {
             [unowned self] answer, _ in
             guard let found = answer?.groups.first, found.errorCode == 0,
                 let partition = found.topics.first?.partitions.first, partition.errorCode == 0
-            else { return lost("look", answer?.groups.first?.errorCode) }
+            else { return lost("OffsetFetch", answer?.groups.first?.errorCode) }
             let offset = partition.committedOffset
             if !(least...most).contains(offset), !unanswered.contains(offset) {
                 world.violated(
-                    "committed offsets stay",
-                    "\(group): \(offset), where \(least)...\(most) was committed")
+                    "committed offsets are durable",
+                    "\(group): fetched \(offset), expected \(least)...\(most)")
             }
             done()
         }

@@ -30,7 +30,7 @@ final class SimulatedImpostor {
             as: BrokerRegistrationResponse.self
         ) { [unowned self] answer, _ in
             guard let answer, answer.errorCode == 0 else { return }
-            world.violated("a living broker keeps its id", "\(node.id), \(answer.brokerEpoch)")
+            world.violated("a live broker keeps its ID", "\(node.id), \(answer.brokerEpoch)")
         }
     }
 }

@@ -59,13 +59,13 @@ final class SimulatedMember {
             isGone = true
             // Another process has its name, or had it: a late request of that one came last.
             if case .refused(.fencedInstanceId, _) = error { return }
-            world.violated("a member stays one", "\(group.name), \(number): \(error)")
+            world.violated("group members do not fail", "\(group.name), \(number): \(error)")
         }
     }
 
     private func begin(_ offsets: [NamedPartition: Offset?], _ generation: Int32) {
         self.generation = generation
-        world.record.detail("\(group.name), \(number): \(offsets) in \(generation)")
+        world.record.detail("\(group.name), \(number): \(offsets) in generation \(generation)")
         for (partition, offset) in offsets.sorted(by: { $0.key < $1.key }) {
             let start = offset?.rawValue ?? 0
             positions[partition] = start
@@ -80,7 +80,7 @@ final class SimulatedMember {
         links.ask(request, of: target) { [unowned self] answer in
             if case .offsetCommit(let request) = request { note(request, answer) }
             if let answer { return step(.answered(token, answer)) }
-            step(.failed(token, .unreachable("no answer")))
+            step(.failed(token, .unreachable("no response")))
         }
     }
 

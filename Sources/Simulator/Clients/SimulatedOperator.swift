@@ -47,7 +47,7 @@ final class SimulatedOperator {
 
     func judge() {
         if let node = voters.first(where: { !seated.contains($0.host) }) {
-            world.violated("who is added votes", "\(node.id) does not")
+            world.violated("an added voter joins the quorum", "\(node.id) is not a voter")
         }
     }
 

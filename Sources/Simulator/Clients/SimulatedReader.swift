@@ -43,7 +43,7 @@ final class SimulatedReader {
             else {
                 if answer?.responses.first?.partitions.first != nil {
                     world.violated(
-                        "what was read once can be read on",
+                        "a consumer's position stays in range",
                         "\(partition) at \(offset(in: partition)) is out of range")
                 }
                 return guide.refresh()
@@ -71,7 +71,8 @@ final class SimulatedReader {
             }
             if found.offset < least {
                 world.violated(
-                    "the end never goes back", "\(partition): \(found.offset) after \(least)")
+                    "the latest offset never decreases",
+                    "\(partition): \(found.offset) after \(least)")
             }
             histories.told(end: found.offset, of: partition)
         }
@@ -94,8 +95,8 @@ final class SimulatedReader {
             // Whoever reads finds it out, and waits for a better disk.
             if world.nodes[node].isDamaged { return }
             world.violated(
-                "what is read can be read",
-                "\(partition) from \(offset(in: partition)) on: \(error): "
+                "fetched records can be decoded",
+                "\(partition) from offset \(offset(in: partition)): \(error): "
                     + world.replicas.description(of: "\(partition)"))
         }
     }
@@ -103,7 +104,7 @@ final class SimulatedReader {
     private func take(_ mark: Mark?, at offset: Int64, _ partition: PartitionID) {
         guard var position = positions[partition], offset >= position.offset else { return }
         guard let mark else {
-            return world.violated("records are as they were", "\(partition) at \(offset)")
+            return world.violated("records are not corrupted", "\(partition) at \(offset)")
         }
         guard offset == position.offset else {
             return world.violated(
@@ -112,8 +113,8 @@ final class SimulatedReader {
         let next = position.next[mark.producer] ?? 0
         guard mark.count == next else {
             return world.violated(
-                "a producer's records are there once and in order",
-                "\(partition) at \(offset): \(mark), where \(mark.producer):\(next) is next")
+                "a producer's records appear exactly once and in order",
+                "\(partition) at \(offset): found \(mark), expected \(mark.producer):\(next)")
         }
         position.next[mark.producer] = next + 1
         position.offset += 1

@@ -74,7 +74,7 @@ final class SimulatedNode {
             self.process = process
             try process.start(bootID: "boot-\(id.rawValue)-\(bootCount)")
         } catch {
-            world.violated("a node starts with the files that it finds", "\(id): \(error)")
+            world.violated("a node starts from its existing files", "\(id): \(error)")
         }
     }
 

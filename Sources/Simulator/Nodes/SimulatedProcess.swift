@@ -146,7 +146,7 @@ final class SimulatedProcess {
             do throws(StorageError) {
                 try directory.close(brokerEpoch: brokerEpoch)
             } catch {
-                world.record.note("no clean stop: \(error)")
+                world.record.note("clean shutdown failed: \(error)")
             }
         }
         node.exited()

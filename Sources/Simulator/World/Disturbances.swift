@@ -101,7 +101,7 @@ final class Disturbances {
             }
         case .cutOneWay:
             let (end, isDeaf) = (now + length(), Bool.random(using: &world.random))
-            world.record.note("cut \(isDeaf ? "to" : "from") \(node.id)")
+            world.record.note("drop traffic \(isDeaf ? "to" : "from") \(node.id)")
             for peer in world.nodes where peer !== node && world.random.next() % 3 > 0 {
                 let (from, to) = isDeaf ? (peer, node) : (node, peer)
                 world.network.cut(from: from.host, to: to.host, until: end)
@@ -110,7 +110,7 @@ final class Disturbances {
         case .split:
             let end = now + length()
             let isLeft = world.nodes.map { _ in Bool.random(using: &world.random) }
-            world.record.note("split \(isLeft)")
+            world.record.note("partition the network \(isLeft)")
             for from in world.nodes.indices {
                 for to in world.nodes.indices where isLeft[from] != isLeft[to] {
                     world.network.cut(from: from, to: to, until: end)
@@ -161,7 +161,7 @@ final class Disturbances {
     }
 
     func cut(_ node: SimulatedNode, _ peer: SimulatedNode, until end: Int64) {
-        world.record.note("cut \(node.id) and \(peer.id)")
+        world.record.note("drop traffic between \(node.id) and \(peer.id)")
         world.network.cut(from: node.host, to: peer.host, until: end)
         world.network.cut(from: peer.host, to: node.host, until: end)
     }

@@ -62,7 +62,7 @@ final class Record {
             if text.contains("quorum.contradiction") {
                 world.violated("committed metadata never changes", text)
             } else if text.contains("votes as this node") {
-                world.violated("a node is never taken for its own copy", text)
+                world.violated("a node is never reported as its own duplicate", text)
             }
         }
     }

@@ -6,7 +6,7 @@ internal import MillraceProtocol
 package struct Violation: Error, CustomStringConvertible {
     package var rule: String
     package var details: String
-    package var description: String { "broken: \(rule): \(details)" }
+    package var description: String { "invariant violated: \(rule): \(details)" }
 }
 
 /// All that a run consists of: time, the network, hosts with their nodes. One thread, one seed.
@@ -43,7 +43,7 @@ final class World {
     func violated(_ rule: String, _ details: String) {
         guard violation == nil else { return }
         violation = Violation(rule: rule, details: details)
-        record.note("broken: \(rule): \(details)")
+        record.note("invariant violated: \(rule): \(details)")
     }
 
     func add(_ node: SimulatedNode) { nodes.append(node) }

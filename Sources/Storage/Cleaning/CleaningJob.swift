@@ -212,8 +212,8 @@ package struct CleaningJob: Sendable {
     }
 
     private static let tooManyKeys =
-        "the batch has more keys than a cleaner's share of log.cleaner.dedupe.buffer.size holds: "
-        + "raise that, and start the node again"
+        "the batch has more keys than fit in one cleaner thread's share of "
+        + "log.cleaner.dedupe.buffer.size; increase the setting and restart the node"
 
     /// - Returns: whether the table had room for all keys of the batch.
     private func note(
@@ -270,14 +270,14 @@ package struct CleaningJob: Sendable {
             switch step {
             case .end: return true
             case .bad(let position, let reason):
-                throw .malformed(path: path, reason: "at \(position): \(reason)")
+                throw .malformed(path: path, reason: "at byte \(position): \(reason)")
             case .batch(let header, let position):
                 let isDouble = header.baseOffset == last?.baseOffset && header.crc == last?.crc
                 guard isDouble || header.baseOffset >= last?.nextOffset ?? source.baseOffset,
                     header.nextOffset <= end
                 else {
                     throw .malformed(
-                        path: path, reason: "at \(position): the batch's offset does not fit there")
+                        path: path, reason: "at byte \(position): batch offset is out of sequence")
                 }
                 last = header
                 guard pace(header.byteCount) else { return nil }
@@ -288,7 +288,7 @@ package struct CleaningJob: Sendable {
                     guard try goesOn.get() else { return false }
                 } catch {
                     throw .malformed(
-                        path: path, reason: "at \(position): \(BatchScanner.reason(error))")
+                        path: path, reason: "at byte \(position): \(BatchScanner.reason(error))")
                 }
             }
         }

@@ -63,7 +63,7 @@ struct TransactionFilter {
         case false:
             guard let ended = aborted.removeValue(forKey: header.producerID) else {
                 guard open.remove(header.producerID) == nil else {
-                    throw .corrupt("no index names the transaction that ends here, aborted")
+                    throw .corrupt("abort marker has no entry in the transaction index")
                 }
                 return true
             }

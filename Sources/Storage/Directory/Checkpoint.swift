@@ -19,7 +19,7 @@ package enum Checkpoint {
         for line in try decodeLines(bytes, path: path) {
             let fields = line.split(separator: " ", omittingEmptySubsequences: false)
             guard fields.count == 3, let index = Int32(fields[1]), let offset = Int64(fields[2])
-            else { throw .malformed(path: path, reason: "no entry of a checkpoint: \(line)") }
+            else { throw .malformed(path: path, reason: "invalid checkpoint entry: \(line)") }
             offsets["\(fields[0])-\(index)"] = Offset(offset)
         }
         return offsets
@@ -38,7 +38,7 @@ package enum Checkpoint {
         for line in try decodeLines(bytes, path: path) {
             let fields = line.split(separator: " ", omittingEmptySubsequences: false)
             guard fields.count == 2, let epoch = Int32(fields[0]), let start = Int64(fields[1])
-            else { throw .malformed(path: path, reason: "no entry of leader epochs: \(line)") }
+            else { throw .malformed(path: path, reason: "invalid leader epoch entry: \(line)") }
             epochs.append(EpochStart(epoch: LeaderEpoch(epoch), start: Offset(start)))
         }
         return epochs
@@ -52,15 +52,15 @@ package enum Checkpoint {
         _ bytes: [UInt8], path: String
     ) throws(StorageError) -> [Substring] {
         guard let text = String(validating: bytes, as: UTF8.self) else {
-            throw .malformed(path: path, reason: "not a text")
+            throw .malformed(path: path, reason: "the file is not valid UTF-8")
         }
         let lines = text.split(separator: "\n", omittingEmptySubsequences: true)
         guard !lines.isEmpty else { return [] }
         guard lines[0] == "0" else {
-            throw .malformed(path: path, reason: "version \(lines[0]) is not 0")
+            throw .malformed(path: path, reason: "unsupported version \(lines[0]); expected 0")
         }
         guard lines.count >= 2, let count = Int(lines[1]), count == lines.count - 2 else {
-            throw .malformed(path: path, reason: "the count of entries does not fit the entries")
+            throw .malformed(path: path, reason: "the entry count does not match the entries")
         }
         return Array(lines[2...])
     }

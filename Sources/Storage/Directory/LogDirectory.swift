@@ -230,16 +230,16 @@ package final class LogDirectory: Sendable {
         do throws(FileFault) { bytes = try fileSystem.contents(file) } catch { throw .file(error) }
         guard let bytes else { return nil }
         guard let values = PropertiesFile.parse(bytes) else {
-            throw .malformed(path: file, reason: "a line is no name=value")
+            throw .malformed(path: file, reason: "a line is not in name=value format")
         }
         guard values["version"] == "1" else {
             throw .unsupportedVersion(directory: path, version: values["version"] ?? "none")
         }
         guard let cluster = values["cluster.id"], let node = values["node.id"].flatMap(Int32.init)
-        else { throw .malformed(path: file, reason: "cluster.id or node.id is missing") }
+        else { throw .malformed(path: file, reason: "missing or invalid cluster.id or node.id") }
         // Directory ids came with Kafka 3.7; a directory without one is taken up as it is.
         let id = values["directory.id"].map { Uuid($0) } ?? .zero
-        guard let id else { throw .malformed(path: file, reason: "directory.id is no id") }
+        guard let id else { throw .malformed(path: file, reason: "directory.id is not a valid ID") }
         return DirectoryIdentity(clusterID: cluster, nodeID: NodeID(node), directoryID: id)
     }
 

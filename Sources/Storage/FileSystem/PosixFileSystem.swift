@@ -68,12 +68,12 @@ package final class PosixFileSystem: FileSystem {
         switch errno {
         case EEXIST:
             if try attributes(path)?.isDirectory == true { return }
-            throw FileFault(operation: "make directory", path: path, code: EEXIST)
+            throw FileFault(operation: "create directory", path: path, code: EEXIST)
         case ENOENT where parentDirectory(path) != path:
             try createDirectory(parentDirectory(path))
             guard mkdir(path, 0o755) == 0 || errno == EEXIST else { fallthrough }
         default:
-            throw FileFault(operation: "make directory", path: path, code: errno)
+            throw FileFault(operation: "create directory", path: path, code: errno)
         }
     }
 
@@ -103,7 +103,7 @@ package final class PosixFileSystem: FileSystem {
     package func space(_ path: String) throws(FileFault) -> DiskSpace {
         var status = statvfs()
         guard statvfs(path, &status) == 0 else {
-            throw FileFault(operation: "measure", path: path, code: errno)
+            throw FileFault(operation: "get the free space of", path: path, code: errno)
         }
         let block = UInt64(status.f_frsize)
         return DiskSpace(

@@ -75,7 +75,7 @@ extension PartitionLog {
                 headers.append((header, ControlMarker(header, bytes)))
             }
         } catch {
-            throw .malformed(path: folder.path, reason: "a replica's batch: \(error)")
+            throw .malformed(path: folder.path, reason: "invalid replicated batch: \(error)")
         }
         guard let first = headers.first?.header, let last = headers.last?.header else {
             return .refused(.unexpectedOffset(end: stagedEndOffset))
@@ -108,7 +108,7 @@ extension PartitionLog {
         do throws(RecordsError) {
             return try header.get()
         } catch {
-            throw .malformed(path: folder.path, reason: "a batch of this node: \(error)")
+            throw .malformed(path: folder.path, reason: "invalid internal batch: \(error)")
         }
     }
 

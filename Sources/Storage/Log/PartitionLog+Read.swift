@@ -128,7 +128,7 @@ extension PartitionLog {
                 switch try scanner.nextHeader() {
                 case .batch(let header, let position):
                     if let expected = expecting, header.lastOffset != expected {
-                        return .damaged(position: position, reason: "not what the index says")
+                        return .damaged(position: position, reason: "batch and index do not match")
                     }
                     expecting = nil
                     if header.lastOffset >= offset {
@@ -238,7 +238,7 @@ extension PartitionLog {
             let found = bytes.withUnsafeBytes { batch in
                 Result { () throws(RecordsError) -> TimestampedOffset? in
                     guard batch.count == header.byteCount else {
-                        throw .corrupt("the file ends before the batch does")
+                        throw .corrupt("incomplete batch at the end of the file")
                     }
                     return try RecordPayload.withRecords(
                         of: header, in: batch, contexts: contexts,
@@ -259,7 +259,7 @@ extension PartitionLog {
             return try found.get()
         } catch {
             throw .malformed(
-                path: segment.log.path, reason: "the batch at byte \(position): \(error)")
+                path: segment.log.path, reason: "invalid batch at byte \(position): \(error)")
         }
     }
 

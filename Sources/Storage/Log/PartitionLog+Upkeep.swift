@@ -257,7 +257,7 @@ extension PartitionLog {
             return try TailScan.end(of: segment)
         }
         guard let end else {
-            throw .malformed(path: segment.log.path, reason: "no batches where it was cut")
+            throw .malformed(path: segment.log.path, reason: "no valid end offset after truncation")
         }
         (endOffset, stagedEndOffset) = (end, end)
         flushedOffset = min(flushedOffset, end)
@@ -319,7 +319,7 @@ extension PartitionLog {
         if case .bad(let position, let reason) = step {
             throw .malformed(
                 path: segment.log.path,
-                reason: "at byte \(position): \(reason): the log is not cut there")
+                reason: "at byte \(position): \(reason); the log was not truncated")
         }
         return slice.position
     }

@@ -88,7 +88,7 @@ struct SegmentRecovery {
     private func judge(
         _ header: RecordBatchHeader, at position: Int64
     ) throws(FileFault) -> Verdict {
-        guard header.lastOffsetDelta >= 0 else { return .defect("the batch ends before it begins") }
+        guard header.lastOffsetDelta >= 0 else { return .defect("negative last offset delta") }
         let expected = outcome.nextOffset
         if mends, header.baseOffset != expected,
             try nextBase(after: header, at: position) == expected
@@ -105,10 +105,10 @@ struct SegmentRecovery {
         if header.baseOffset < expected, mends || header.baseOffset < segment.baseOffset {
             let isDouble =
                 header.baseOffset == previous?.baseOffset && header.crc == previous?.crc
-            guard isDouble else { return .defect("the batch's offsets go back") }
+            guard isDouble else { return .defect("batch offsets are out of order") }
         }
         guard header.lastOffset - segment.baseOffset <= Int64(Int32.max) else {
-            return .defect("the batch's offsets do not fit the segment")
+            return .defect("batch offsets exceed the segment's offset range")
         }
         return .sound(header)
     }

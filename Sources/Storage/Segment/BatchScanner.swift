@@ -56,7 +56,7 @@ package struct BatchScanner: ~Copyable {
         next = position
         try load(header.byteCount)
         guard memoryStart + Int64(memoryCount) >= position + Int64(header.byteCount) else {
-            return .bad(position: position, reason: "the file ends before the batch does")
+            return .bad(position: position, reason: "incomplete batch at the end of the file")
         }
         do throws(RecordsError) {
             try header.checkCRC(window())
