@@ -15,43 +15,29 @@ struct RecordFormat {
     ]
     private var parts: [Part] = []
 
-    /// Reads `%` fields and `\n \t \r \\ \xHH`.
+    /// Parses `%` fields and backslash escapes.
     init(_ text: String) throws(CLIError) {
         var rest = text[...]
         while let character = rest.popFirst() {
             if character == "%" {
-                guard let field = rest.popFirst() else { throw .usage("-f ends in a %") }
+                guard let field = rest.popFirst() else {
+                    throw .usage("-f ends with %; use %% for a percent sign")
+                }
                 if field == "%" {
                     parts.append(.bytes([0x25]))
                 } else if Self.fields.contains(field) {
                     parts.append(.field(field))
                 } else {
                     throw .usage(
-                        "-f has no %\(field): %t topic, %p partition, %o offset, %k key, %v value, "
-                            + "%h headers, %T time in ms, %S bytes of the value, %K of the key")
+                        "-f: unknown field %\(field); use %t topic, %p partition, %o offset, %k "
+                            + "key, %v value, %h headers, %T timestamp in ms, %S value size or %K "
+                            + "key size")
                 }
             } else if character == "\\" {
-                parts.append(.bytes(try Self.escaped(&rest)))
+                parts.append(.bytes([try Escapes.next(&rest, flag: "-f")]))
             } else {
                 parts.append(.bytes(Array(String(character).utf8)))
             }
-        }
-    }
-
-    private static func escaped(_ rest: inout Substring) throws(CLIError) -> [UInt8] {
-        switch rest.popFirst() {
-        case "n": return [0x0A]
-        case "t": return [0x09]
-        case "r": return [0x0D]
-        case "\\": return [0x5C]
-        case "x":
-            let digits = rest.prefix(2)
-            guard digits.count == 2, let byte = UInt8(digits, radix: 16) else {
-                throw .usage("-f: \\x needs two hexadecimal digits")
-            }
-            rest.removeFirst(2)
-            return [byte]
-        default: throw .usage("-f: after \\ stands n, t, r, \\ or xHH")
         }
     }
 

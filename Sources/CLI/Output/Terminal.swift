@@ -58,6 +58,10 @@ enum Terminal {
         note("\(name) \(text.replacing("\n", with: " "))")
     }
 
+    static func warning(_ text: String) {
+        note("millrace: warning: \(text.replacing("\n", with: " "))")
+    }
+
     /// Asks before something is destroyed. Without a terminal the answer is no.
     static func confirm(_ question: String) -> Bool {
         guard inputIsTerminal, errorIsTerminal else { return false }
@@ -80,7 +84,7 @@ enum Terminal {
                 usleep(1000)
             } else if errno != EINTR {
                 guard descriptor == STDOUT_FILENO else { return }
-                error("cannot write the results: \(NetError.text(of: errno))")
+                error("cannot write to standard output: \(NetError.text(of: errno))")
                 _exit(1)
             }
         }
@@ -96,6 +100,6 @@ extension Invocation {
     /// Asks before something destructive, unless `--yes` is there.
     func confirm(_ question: String) throws(CLIError) {
         guard !has("yes"), !Terminal.confirm(question) else { return }
-        throw .usage("\(question) Not done: say --yes")
+        throw .usage("\(question) Not confirmed; pass --yes to proceed")
     }
 }

@@ -1,0 +1,125 @@
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceRecords
+
+/// `millrace produce`: sends records from files or standard input.
+enum ProduceCommand {
+    static let command = Command(
+        path: ["produce"], summary: "Send records from standard input or files",
+        details: """
+            By default, each line of text is one record. LF and CRLF end a line. A byte order mark
+            is removed, and UTF-16 with a byte order mark is converted to UTF-8. With -D or
+            --whole-files, bytes are sent unchanged. -D and -K accept the escapes \\n, \\r, \\t,
+            \\0, \\\\, \\xHH and octal \\NNN.
+
+            All files are checked before the first record is sent. A record that is too large, or
+            has no key on a compacted topic, is reported with its file and line; the other records
+            are still sent, and the exit code is 1. Blank lines are skipped on a compacted topic.
+
+              echo 'k1:hello' | millrace produce clicks -K : --header source=shell
+              millrace produce clicks access.log --compression zstd
+            """,
+        arguments: [
+            Argument("topic", "Topic name"),
+            Argument(
+                "file", optional: true, variadic: true,
+                "Input files; - is standard input (default: standard input)"),
+        ],
+        flags: [
+            Flag(
+                "key-delimiter", short: "K", .text("TEXT"),
+                "Split each record into key and value at the first TEXT"),
+            Flag("message-key", short: "k", .text("KEY"), "Use this key for all records"),
+            Flag(
+                "header", short: "H", .text("KEY=VALUE"), repeated: true,
+                "Add this header to all records"),
+            Flag(
+                "partition", short: "p", .integer(0...Int(Int32.max)),
+                "Send all records to this partition"),
+            Flag(
+                "compression", short: "z", .choice(["none", "gzip", "snappy", "lz4", "zstd"]),
+                "Compress batches with this codec (default: none)"),
+            Flag(
+                "delimiter", short: "D", .text("TEXT"),
+                "Split the input at TEXT instead of reading text lines"),
+            Flag("whole-files", "Send each file as one record"),
+            Flag("null", short: "Z", "Send empty keys and values as null (tombstones)"),
+            Flag(
+                "acks", .choice(["all", "1", "0"]),
+                "Wait for all in-sync replicas, the leader only, or no broker (default: all)"),
+            Flag("count", short: "c", .integer(1...Int.max), "Stop after N records"),
+        ], isClient: true, run: run)
+
+    /// An allowance for the batch header, which `max.message.bytes` includes.
+    private static let batchHeaderBytes = 128
+
+    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let options = try ProduceOptions(invocation)
+        let sources = try ProduceSource.checked(Array(invocation.arguments.dropFirst()))
+        let topic = options.topic
+        let admin = try invocation.connect()
+        try checkTopic(topic, partition: invocation.integer("partition"), admin)
+        let configs = configs(of: topic, admin)
+        invocation.disconnect()
+        var settings = producerSettings(invocation)
+        if let limit = configs["max.message.bytes"].flatMap({ Int($0) }) {
+            settings.batchBytes = max(1, min(settings.batchBytes, limit - batchHeaderBytes))
+        }
+        let count = try ProduceRun(
+            options, isCompacted: configs["cleanup.policy"]?.contains("compact") ?? false,
+            client: try invocation.clientSettings(), settings: settings
+        ).send(sources)
+        invocation.report(
+            "sent \(counted(count, "record")) to \(topic)",
+            json: .object([("topic", .text(topic)), ("records", JSONValue(count))]))
+        return .done
+    }
+
+    private static func producerSettings(_ invocation: Invocation) -> ProducerSettings {
+        var settings = ProducerSettings()
+        settings.codec = invocation.text("compression").flatMap(CompressionCodec.init) ?? .none
+        settings.deliveryTimeout = invocation.timeout
+        settings.batchBytes = 256 << 10
+        switch invocation.text("acks") {
+        case "0": (settings.acks, settings.isIdempotent) = (0, false)
+        case "1": (settings.acks, settings.isIdempotent) = (1, false)
+        default: break
+        }
+        return settings
+    }
+
+    /// The topic's settings, or none if the broker does not return them. Producing does not
+    /// require permission to describe settings, and the broker enforces them in any case.
+    private static func configs(of topic: String, _ admin: Admin) -> [String: String] {
+        let found = try? blocking { () async throws(ClientError) in
+            try await admin.describeConfigs(of: .topic(topic))
+        }
+        return (found ?? []).reduce(into: [:]) { $0[$1.name] = $1.value }
+    }
+
+    /// Fails early if the cluster is unreachable or lacks the topic or partition. A broker that
+    /// auto-creates topics creates it now.
+    private static func checkTopic(
+        _ name: String, partition: Int?, _ admin: Admin
+    ) throws(CLIError) {
+        let found = try blocking { () async throws(ClientError) in
+            var found = try await admin.describeTopics([name], creating: true)
+            // An auto-created topic is briefly unknown.
+            for _ in 0..<10 {
+                let code = ErrorCode(rawValue: found.first?.errorCode ?? 0)
+                guard code.isRetriable else { break }
+                try? await Task.sleep(for: .milliseconds(100))
+                found = try await admin.describeTopics([name], creating: true)
+            }
+            return found
+        }
+        guard let topic = found.first else { return }
+        let error = ErrorCode(rawValue: topic.errorCode)
+        // A new topic may have no leaders yet; the producer waits for them.
+        if error != .leaderNotAvailable { try check(topic.errorCode, "topic \(name)") }
+        let count = topic.partitions.count
+        guard let partition, count > 0, partition >= count else { return }
+        throw .usage("topic \(name) has no partition \(partition); use 0 to \(count - 1)")
+    }
+}

@@ -1,0 +1,165 @@
+internal import Glibc
+internal import MillraceClientCore
+internal import MillraceNet
+
+/// How the input of `millrace produce` is divided into records.
+enum RecordFraming: Equatable {
+    /// Text lines that end in LF or CRLF.
+    case lines
+    /// Unchanged bytes between delimiters.
+    case delimited([UInt8])
+    /// One record per input.
+    case wholeFiles
+
+    /// Identifies a record for a message. `number` starts at 1 in each input.
+    func location(_ number: Int, in name: String) -> String {
+        switch self {
+        case .lines: "\(name), line \(number)"
+        case .delimited: "\(name), record \(number)"
+        case .wholeFiles: name
+        }
+    }
+}
+
+/// Reads the records of one input.
+struct RecordReader {
+    /// The producer's buffer, less an allowance for headers and framing.
+    private static let recordBytesMax = ProducerSettings().bufferBytes - (64 << 10)
+    private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+    private static let carriageReturn: UInt8 = 0x0D
+
+    private let descriptor: Int32
+    private let name: String
+    private let framing: RecordFraming
+    private let delimiter: [UInt8]
+    private var decoder: TextDecoder?
+    private var checksEncoding: Bool
+    private var chunk = [UInt8](repeating: 0, count: 256 << 10)
+    private var buffer: [UInt8] = []
+    /// Where the next record starts in `buffer`, and where the search for its end resumes.
+    private var start = 0
+    private var searched = 0
+    private var isAtEnd = false
+    private var count = 0
+
+    /// - Parameter expectsNulBytes: disables the check for UTF-16 without a byte order mark.
+    init(_ descriptor: Int32, name: String, framing: RecordFraming, expectsNulBytes: Bool) {
+        (self.descriptor, self.name, self.framing) = (descriptor, name, framing)
+        switch framing {
+        case .lines: (delimiter, decoder) = ([0x0A], TextDecoder())
+        case .delimited(let bytes): delimiter = bytes
+        case .wholeFiles: delimiter = []
+        }
+        checksEncoding = framing == .lines && !expectsNulBytes
+    }
+
+    /// The next record, or nil at the end of the input.
+    /// - Parameter beforeWaiting: called when the next read would block.
+    mutating func next(
+        beforeWaiting: () throws(CLIError) -> Void
+    ) throws(CLIError) -> ArraySlice<UInt8>? {
+        while true {
+            let end = findDelimiter()
+            guard (end ?? buffer.count) - start <= Self.recordBytesMax else {
+                throw failure(
+                    "the record exceeds the limit of \(Self.recordBytesMax) bytes"
+                        + (framing == .wholeFiles ? "" : "; check --delimiter"))
+            }
+            if let end {
+                let record = buffer[start..<end]
+                start = end + delimiter.count
+                searched = start
+                return try finish(record, isTerminated: true)
+            }
+            if let problem = decoder?.problem { throw failure(problem) }
+            if isAtEnd { return try remainder() }
+            if framing != .wholeFiles, !hasInput { try beforeWaiting() }
+            try fill()
+        }
+    }
+
+    /// The bytes after the last delimiter, if they form a record.
+    private mutating func remainder() throws(CLIError) -> ArraySlice<UInt8>? {
+        let record = buffer[start...]
+        (start, searched) = (buffer.count, buffer.count)
+        guard framing != .wholeFiles else {
+            return count == 0 ? try finish(record, isTerminated: false) : nil
+        }
+        let isOnlyMark = framing == .lines && record.elementsEqual(Self.byteOrderMark)
+        guard !record.isEmpty, !isOnlyMark else { return nil }
+        if framing == .lines, count == 0, record.dropLast().contains(Self.carriageReturn) {
+            Terminal.warning(
+                "\(name) contains CR but no LF and is sent as one record; use -D '\\r' to split it")
+        }
+        return try finish(record, isTerminated: false)
+    }
+
+    private mutating func finish(
+        _ record: ArraySlice<UInt8>, isTerminated: Bool
+    ) throws(CLIError) -> ArraySlice<UInt8> {
+        var record = record
+        if framing == .lines {
+            // Concatenated files have byte order marks after the first line too.
+            if record.starts(with: Self.byteOrderMark) { record = record.dropFirst(3) }
+            if isTerminated, record.last == Self.carriageReturn { record = record.dropLast() }
+        }
+        if checksEncoding, record.count >= 2 {
+            checksEncoding = false
+            guard !TextDecoder.looksLikeUTF16(record.prefix(256)) else {
+                throw failure(
+                    "the input looks like UTF-16 without a byte order mark; convert it to UTF-8 "
+                        + "with iconv, or use -D '\\n' to send the bytes unchanged")
+            }
+        }
+        count += 1
+        return record
+    }
+
+    private mutating func findDelimiter() -> Int? {
+        guard let first = delimiter.first else { return nil }
+        let limit = buffer.count - delimiter.count + 1
+        while searched < limit {
+            let from = searched
+            let found = buffer.withUnsafeBytes { bytes -> Int? in
+                guard let base = bytes.baseAddress,
+                    let match = memchr(base + from, Int32(first), limit - from)
+                else { return nil }
+                return UnsafeRawPointer(match) - base
+            }
+            guard let found else {
+                searched = limit
+                break
+            }
+            if delimiter.count == 1 || buffer[found...].starts(with: delimiter) { return found }
+            searched = found + 1
+        }
+        return nil
+    }
+
+    private var hasInput: Bool {
+        var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        return poll(&entry, 1, 0) > 0
+    }
+
+    private mutating func fill() throws(CLIError) {
+        buffer.removeFirst(start)
+        (start, searched) = (0, searched - start)
+        let capacity = chunk.count
+        let length = read(descriptor, &chunk, capacity)
+        guard length >= 0 else {
+            if errno == EINTR { return }
+            throw failure("read failed: \(NetError.text(of: errno))")
+        }
+        isAtEnd = length == 0
+        if decoder == nil {
+            buffer += chunk[..<length]
+        } else {
+            decoder?.decode(chunk[..<length], into: &buffer)
+        }
+    }
+
+    /// An error in the record that is being read.
+    private func failure(_ cause: String) -> CLIError {
+        CLIError("\(framing.location(count + 1, in: name)): \(cause)")
+    }
+}
