@@ -17,37 +17,47 @@ enum Millrace {
 
     static let nouns: [Noun] = [
         Noun(
-            name: "bench", summary: "Load on a cluster, and what it took",
+            name: "bench", summary: "Measure the throughput and latency of a cluster",
             commands: BenchCommand.all),
-        Noun(name: "topic", summary: "Topics of a cluster", commands: TopicCommand.all),
         Noun(
-            name: "partition", summary: "Partitions of topics", commands: PartitionCommand.all),
+            name: "topic",
+            summary:
+                "Create, inspect, alter and delete topics", commands: TopicCommand.all),
         Noun(
-            name: "log", summary: "What stands in the files of a partition",
+            name: "partition", summary: "Manage partition leaders", commands: PartitionCommand.all),
+        Noun(
+            name: "log", summary: "Inspect the log files of a partition",
             commands: LogCommand.all),
-        Noun(name: "group", summary: "Groups of consumers", commands: GroupCommand.all),
         Noun(
-            name: "transaction", summary: "Transactions of producers",
+            name: "group",
+            summary:
+                "Inspect and manage consumer groups", commands: GroupCommand.all),
+        Noun(
+            name: "transaction", summary: "Inspect and abort transactions",
             commands: TransactionCommand.all),
         Noun(
-            name: "job", summary: "Streaming jobs, and the workers that run them",
+            name: "job", summary: "Create, submit and monitor streaming jobs",
             commands: [JobNewCommand.command] + JobPoolCommand.all + [JobProgressCommand.command]),
         Noun(
-            name: "config", summary: "Settings of topics, brokers and groups",
+            name: "config", summary: "Show and change topic, broker and group settings",
             commands: ConfigCommand.all),
         Noun(
-            name: "cluster", summary: "The cluster and its nodes", commands: ClusterCommand.all),
+            name: "cluster",
+            summary:
+                "Set up a cluster and check its health", commands: ClusterCommand.all),
         Noun(
-            name: "quorum", summary: "The controllers, who keep the cluster's metadata",
+            name: "quorum", summary: "Inspect and change the controller quorum",
             commands: QuorumCommand.all + QuorumVotersCommand.all),
         Noun(
-            name: "local", summary: "A cluster for development on this machine",
+            name: "local", summary: "Run a development cluster on this machine",
             commands: LocalCommand.all),
         Noun(
-            name: "storage", summary: "The data directories of a node",
+            name: "storage", summary: "Format and inspect the data directories of a node",
             commands: StorageCommands.all),
         Noun(
-            name: "cert", summary: "Development certificates for TLS", commands: CertCommand.all),
+            name: "cert",
+            summary:
+                "Create and inspect development TLS certificates", commands: CertCommand.all),
     ]
 
     /// Runs the command line of this process and ends the process.

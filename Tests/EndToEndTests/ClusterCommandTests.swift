@@ -29,7 +29,7 @@ struct ClusterCommandTests {
         #expect(again.status == 1)
         #expect(again.errors.hasPrefix("millrace: topic t1: TOPIC_ALREADY_EXISTS"))
         let there = try await millrace("topic", "create", "t1", "--if-not-exists")
-        #expect(there.status == 0 && there.errors == "topic t1: exists already\n")
+        #expect(there.status == 0 && there.errors == "topic t1: already exists\n")
         let described = try await millrace("topic", "describe", "t1")
         #expect(
             described.output == """
@@ -100,7 +100,9 @@ struct ClusterCommandTests {
         #expect(unset.status == 64)
         let asked = try await millrace("group", "reset-offsets", "mine", "--to", "17")
         #expect(asked.status == 64)
-        #expect(asked.errors == "millrace: Move 1 offset of group mine? Not done: say --yes\n")
+        #expect(
+            asked.errors == "millrace: Reset 1 offset of group mine? "
+                + "Not confirmed; pass --yes to proceed\n")
         let beyond = try await millrace(
             "group", "reset-offsets", "mine", "--to", "latest", "-t", "g:0,9", "--yes")
         #expect(beyond.status == 1 && beyond.output.isEmpty, "\(beyond)")
@@ -139,7 +141,7 @@ struct ClusterCommandTests {
             environment: [
                 "m": Program.millrace.path, "b": node.plaintext, "d": node.folder.path,
             ])
-        let note = "group over has no partition for this member: others read them"
+        let note = "group over assigned all partitions to other members"
         let lines = Set(result.output.split(separator: "\n").map(String.init))
         #expect(lines == [note, "130"], "what was read is committed: \(result)")
     }
@@ -160,11 +162,11 @@ struct ClusterCommandTests {
         ] {
             let text = "@2026-01-31\(time)"
             let result = try await millrace("consume", "timed", "--offset", text, "-e")
-            #expect(result.status == 64 && result.errors.contains("is no time"), "\(text)")
+            #expect(result.status == 64 && result.errors.contains("is not a valid time"), "\(text)")
         }
         for date in ["@2026-02-29", "@2026-13-01", "@2026-00-01", "@1969-12-31", "@26-01-01"] {
             let result = try await millrace("consume", "timed", "--offset", date, "-e")
-            #expect(result.status == 64 && result.errors.contains("is no time"), "\(date)")
+            #expect(result.status == 64 && result.errors.contains("is not a valid time"), "\(date)")
         }
     }
 
@@ -238,7 +240,7 @@ struct ClusterCommandTests {
         #expect(absent.status == 1)
         #expect(
             absent.errors
-                == "millrace: there is no group nobody: millrace group list shows all\n")
+                == "millrace: group nobody not found; see millrace group list\n")
         let deleted = try await millrace("group", "delete", "nobody", "--yes")
         #expect(deleted.status == 1)
         #expect(deleted.errors == "millrace: group nobody: GROUP_ID_NOT_FOUND\n")
@@ -257,7 +259,7 @@ struct ClusterCommandTests {
             #expect(absent.status == 1)
             #expect(
                 absent.errors
-                    == "millrace: there is no broker 7: millrace cluster describe shows all\n")
+                    == "millrace: broker 7 not found; see millrace cluster describe\n")
         }
         #expect(try await millrace("config", "describe", "broker", "one").status == 64)
         #expect(try await millrace("config", "describe", "brokre", "1").status == 64)
@@ -278,13 +280,14 @@ struct ClusterCommandTests {
         #expect(untrusted.status == 3)
         #expect(untrusted.errors.contains("TLS handshake failed"))
         #expect(
-            untrusted.errors.hasSuffix("; is --ca the authority that signed its certificate?\n"),
+            untrusted.errors.hasSuffix(
+                "; check that --ca names the CA that signed the server's certificate\n"),
             "\(untrusted.errors)")
         let toPlaintext = try await Program.run(
             Program.millrace, ["cluster", "describe", "-b", node.plaintext, "--ca", node.ca])
         #expect(toPlaintext.status == 3)
         #expect(
-            toPlaintext.errors.hasSuffix("; is it a plaintext listener?\n"),
+            toPlaintext.errors.hasSuffix("; check that the listener uses TLS\n"),
             "\(toPlaintext.errors)")
     }
 
@@ -316,12 +319,13 @@ struct ClusterCommandTests {
         #expect(empty.status == 1 && empty.output.isEmpty)
         #expect(
             empty.errors
-                == "millrace: \(folder.path) is no partition's folder: it holds no .log file\n")
+                == "millrace: \(folder.path) is not a partition directory: "
+                + "it contains no .log file\n")
         let notes = try await millraceAlone("log", "dump", file.path)
         #expect(notes.status == 1 && notes.output.isEmpty)
         #expect(
-            notes.errors == "millrace: \(file.path) is no partition's folder, no .log file and no "
-                + "checkpoint of offsets\n")
+            notes.errors == "millrace: \(file.path) is not a partition directory, .log file or "
+                + "offset checkpoint\n")
     }
 
     private func millraceAlone(_ arguments: String...) async throws -> ProgramResult {

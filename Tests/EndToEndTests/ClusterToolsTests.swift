@@ -105,13 +105,13 @@ struct ClusterToolsTests {
         #expect(try await cluster.local("start", "1").status == 0)
         try await cluster.heal()
         let due = try await cluster.millrace("partition", "elect", "t", "--dry-run")
-        let mine = "would elect a leader of partition t-\(try led(by: 1, topic))\n"
+        let mine = "would elect a leader for partition t-\(try led(by: 1, topic))\n"
         #expect(due.errors.contains(mine), "\(due) after \(topic)")
         #expect(try await cluster.millrace("partition", "elect").status == 0)
         let none = try await cluster.millrace("partition", "elect", "t", "--dry-run")
         #expect(none.status == 0 && none.errors.isEmpty, "\(none)")
         let unclean = try await cluster.millrace("partition", "elect", "--unclean")
-        #expect(unclean.status == 64 && unclean.errors.contains("loses records"), "\(unclean)")
+        #expect(unclean.status == 64 && unclean.errors.contains("can lose records"), "\(unclean)")
     }
 
     /// Sums over the nodes that live, and whether the controller tells of elections.

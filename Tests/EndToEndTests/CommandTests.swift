@@ -46,8 +46,8 @@ struct CommandTests {
         let command = try await millrace("topci", "list")
         #expect(command.status == 64)
         #expect(
-            command.errors == "millrace: no command \"topci\": did you mean \"topic\"? "
-                + "(millrace --help lists them)\n")
+            command.errors == "millrace: unknown command \"topci\": did you mean \"topic\"? "
+                + "(see millrace --help)\n")
         let flag = try await millrace("topic", "create", "a", "--partition", "3")
         #expect(flag.status == 64)
         #expect(flag.errors.contains("did you mean --partitions?"))
@@ -56,7 +56,7 @@ struct CommandTests {
         #expect(verb.errors.contains("did you mean \"list\"?"))
         let choice = try await millrace("topic", "list", "-o", "jsno")
         #expect(choice.status == 64)
-        #expect(choice.errors.contains("is none of text, wide, json"))
+        #expect(choice.errors.contains("is not one of text, wide, json"))
     }
 
     @Test func whatIsMissingOrTooMuchIsAnErrorOfUsage() async throws {
@@ -76,18 +76,18 @@ struct CommandTests {
         let kind = try await millrace("config", "describe", "topci", "a")
         #expect(kind.status == 64)
         #expect(
-            kind.errors == "millrace: \"topci\" is none of topic, broker, group: "
+            kind.errors == "millrace: \"topci\" is not one of topic, broker, group: "
                 + "did you mean \"topic\"?\n")
         let file = try await millrace("server", "my.properties")
         #expect(file.status == 64)
         #expect(
-            file.errors == "millrace: \"my.properties\" is one argument too many: "
+            file.errors == "millrace: unexpected argument \"my.properties\": "
                 + "did you mean --config my.properties?\n")
         let help = try await millrace("topic", "help")
         #expect(help.status == 0 && help.errors.isEmpty)
         #expect(try await millrace("help", "topic").output == help.output)
         let nodes = try await millrace("local", "up", "--help")
-        #expect(nodes.output.contains("How many nodes (default 1)"))
+        #expect(nodes.output.contains("Start N nodes (default: 1)"))
     }
 
     @Test func aClusterThatNobodyServesIsExitCodeThree() async throws {
@@ -121,8 +121,8 @@ struct CommandTests {
                 "-b", "127.0.0.1:\(port)", "group", "list", "--timeout", "1s")
             #expect(silent.status == 3)
             #expect(
-                silent.errors == "millrace: 127.0.0.1:\(port) is not reachable: it takes "
-                    + "connections and does not answer; is -b right?\n")
+                silent.errors == "millrace: 127.0.0.1:\(port) is not reachable: it accepts "
+                    + "connections but does not respond; check --bootstrap-server\n")
             let noTLS = try await millrace(
                 "-b", "127.0.0.1:\(port)", "group", "list", "--timeout", "1s", "--tls")
             #expect(noTLS.status == 3)
@@ -137,7 +137,7 @@ struct CommandTests {
         // Which is tried last is chance.
         #expect(result.errors.contains(/^millrace: 127\.0\.0\.1:[12] is not reachable:/))
         let wrong = try await millrace("-b", "127.0.0.1:x", "topic", "list")
-        #expect(wrong.status == 64 && wrong.errors.contains("'127.0.0.1:x' is no host:port"))
+        #expect(wrong.status == 64 && wrong.errors.contains("invalid bootstrap server '127.0.0.1:x'"))
     }
 
     @Test func manualPagesAreWithoutFaultAndTellOfEveryVerb() async throws {
@@ -164,7 +164,8 @@ struct CommandTests {
         let line = "\(Program.millrace.path) --help"
         let full = try await Program.run(bash, ["-c", "\(line) >/dev/full"])
         #expect(full.status == 1)
-        #expect(full.errors == "millrace: cannot write the results: No space left on device\n")
+        #expect(
+            full.errors == "millrace: cannot write to standard output: No space left on device\n")
         let gone = try await Program.run(bash, ["-c", "\(line) | true"])
         #expect(gone.status == 0 && gone.errors.isEmpty, "a reader that went away is no fault")
     }
@@ -233,7 +234,7 @@ struct CommandTests {
         let path = folder.path
         let nameless = try await millrace("cert", "ca", "--dir", "\(path)/x", "--name", "")
         #expect(nameless.status == 64)
-        #expect(nameless.errors == "millrace: --name \"\" is no common name\n")
+        #expect(nameless.errors == "millrace: --name must not be empty\n")
         #expect(!FileManager.default.fileExists(atPath: "\(path)/x"))
         #expect(try await millrace("cert", "ca", "--dir", path).status == 0)
         let key = try Data(contentsOf: folder.appending(path: "ca.key"))
@@ -241,18 +242,19 @@ struct CommandTests {
             let own = try await millrace("cert", kind, "ca", "--dir", path)
             #expect(own.status == 64)
             #expect(
-                own.errors == "millrace: \"ca\" names the authority's files: say another name\n")
+                own.errors == "millrace: \"ca\" is reserved for the CA's files; "
+                    + "choose another name\n")
         }
         #expect(try Data(contentsOf: folder.appending(path: "ca.key")) == key)
         for host in ["", "a b"] {
             let wrong = try await millrace("cert", "node", "n", "--dir", path, "--host", host)
             #expect(wrong.status == 64)
             #expect(
-                wrong.errors == "millrace: --host \"\(host)\" is neither a host name nor an "
+                wrong.errors == "millrace: --host \"\(host)\" is not a valid host name or IP "
                     + "address\n")
         }
         let none = try await millrace("cert", "show", "\(path)/ca.key")
         #expect(none.status == 1 && none.output.isEmpty)
-        #expect(none.errors == "millrace: \(path)/ca.key holds no certificate\n")
+        #expect(none.errors == "millrace: \(path)/ca.key contains no PEM certificate\n")
     }
 }

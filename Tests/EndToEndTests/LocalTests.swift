@@ -77,7 +77,7 @@ struct LocalTests {
     private func deaths(_ folder: URL) async throws {
         try #require(try await local("up", folder).status == 0)
         let again = try await local("start", folder)
-        #expect(again.status == 0 && again.errors == "node 1 is running already\n", "\(again)")
+        #expect(again.status == 0 && again.errors == "node 1 is already running\n", "\(again)")
 
         kill(try processID(folder), SIGKILL)
         try await wait { try await !local("status", folder).output.contains(" serving ") }
@@ -85,7 +85,7 @@ struct LocalTests {
         #expect(died.status == 2 && died.output.contains(" died "), "\(died)")
         let stop = try await local("stop", folder)
         #expect(stop.status == 1 && stop.output.contains(" stopped "), "\(stop)")
-        #expect(stop.errors.hasPrefix("millrace: node 1 had died before: its log is "))
+        #expect(stop.errors.hasPrefix("millrace: node 1 had already exited unexpectedly: see "))
         #expect(try await local("stop", folder).status == 0, "it is stopped, and was told of")
 
         try #require(try await local("start", folder).status == 0)
@@ -118,7 +118,8 @@ struct LocalTests {
         #expect(removed.status == 0, "\(removed)")
         #expect(
             removed.errors.hasPrefix(
-                "Stopped and removed.\nmillrace: node 1 had died before: its log ended with \""),
+                "Stopped and removed.\nmillrace: node 1 had already exited unexpectedly: "
+                    + "its last log line was \""),
             "\(removed)")
         #expect(!FileManager.default.fileExists(atPath: folder.path))
     }
@@ -146,14 +147,14 @@ struct LocalTests {
             let result = try await local(verb, folder)
             #expect(result.status == 1 && result.output.isEmpty, "\(verb)")
             #expect(
-                result.errors == "millrace: \(folder.path) holds no local cluster: "
-                    + "millrace local up --dir \(folder.path) makes one\n")
+                result.errors == "millrace: \(folder.path) contains no local cluster: "
+                    + "create one with millrace local up --dir \(folder.path)\n")
         }
         let up = try await local("up", folder)
         #expect(up.status == 1, "\(up)")
         #expect(
-            up.errors == "millrace: \(folder.path) is not empty (notes.txt): give an empty or new "
-                + "directory\n")
+            up.errors == "millrace: \(folder.path) is not empty (it contains notes.txt): "
+                + "use an empty or new directory\n")
     }
 
     @Test func aSettingThatIsRefusedLeavesTheDirectoryEmpty() async throws {

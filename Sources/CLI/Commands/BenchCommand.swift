@@ -7,17 +7,19 @@ internal import Synchronization
 /// `millrace bench`: load on a cluster, and what it took.
 enum BenchCommand {
     private static func count(_ number: Int) -> Flag {
-        Flag("records", .integer(1...Int.max), "How many (default \(number))")
+        Flag("records", .integer(1...Int.max), "Send N records (default: \(number))")
     }
     private static let shared = [
-        Flag("size", .integer(1...10_000_000), "Bytes of a value (default 100)"),
+        Flag("size", .integer(1...10_000_000), "Send values of N bytes (default: 100)"),
         Flag(
             "compression", short: "z", .choice(["none", "gzip", "snappy", "lz4", "zstd"]),
-            "Codec of the batches"),
-        Flag("partitions", .integer(1...10_000), "Of the topic, if it is made (default 1)"),
+            "Compress batches with this codec (default: none)"),
+        Flag(
+            "partitions", .integer(1...10_000),
+            "Create a missing topic with N partitions (default: 1)"),
     ]
     private static let topicName = Argument(
-        "topic", optional: true, "Topic (default: millrace-bench)")
+        "topic", optional: true, "Topic name (default: millrace-bench)")
 
     /// Records that are handed to the producer at once.
     private static let handedOver = 1000
@@ -25,18 +27,23 @@ enum BenchCommand {
 
     static let all: [Command] = [
         Command(
-            path: ["bench", "produce"], summary: "Send records as fast as possible",
+            path: ["bench", "produce"], summary: "Measure produce throughput and batch latency",
             arguments: [topicName], flags: [count(100_000)] + shared, isClient: true, run: produce),
         Command(
-            path: ["bench", "consume"], summary: "Read a topic from its start",
+            path: ["bench", "consume"],
+            summary:
+                "Measure consume throughput from the earliest offset",
             arguments: [topicName],
-            flags: [Flag("records", .integer(1...Int.max), "How many at most (default: all)")],
+            flags: [
+                Flag(
+                    "records", .integer(1...Int.max), "Read at most N records (default: all)")
+            ],
             isClient: true, run: consume),
         Command(
-            path: ["bench", "e2e"], summary: "Measure the time from sending to receiving",
+            path: ["bench", "e2e"], summary: "Measure end-to-end latency",
             arguments: [topicName],
             flags: [count(10_000)] + shared + [
-                Flag("rate", .integer(1...1_000_000), "Records a second (default 1000)")
+                Flag("rate", .integer(1...1_000_000), "Send N records per second (default: 1000)")
             ],
             isClient: true, run: endToEnd),
     ]
@@ -142,7 +149,9 @@ enum BenchCommand {
             }
             count += records.count
             if !records.isEmpty { last = .now }
-            guard .now - last < timeout else { throw .timedOut("the records after \(count)") }
+            guard .now - last < timeout else {
+                throw .timedOut("records after the first \(count)")
+            }
             progress.update(count)
         }
         return (count, bytes)
@@ -276,7 +285,7 @@ private struct EndToEndRun: Sendable {
             received += records.count
             if !records.isEmpty { last = .now }
             guard .now - last < timeout else {
-                throw .timedOut("\(count - received) records did not come back")
+                throw .timedOut("\(count - received) sent records to arrive")
             }
         }
         return latencies

@@ -4,37 +4,39 @@ internal import MillraceNet
 enum CertCommand {
     static let all: [Command] = [
         Command(
-            path: ["cert", "ca"], summary: "Make a development certificate authority",
+            path: ["cert", "ca"], summary: "Create a development certificate authority (CA)",
             details:
-                "Writes ca.crt and ca.key (0600). An authority that is there is never replaced.",
+                "Writes ca.crt and ca.key (mode 0600). Never overwrites an existing CA.",
             flags: [
-                directory("Where ca.crt and ca.key are written"),
-                Flag("name", .text("NAME"), "Common name (default: Millrace development CA)"),
+                directory("Write ca.crt and ca.key to this directory"),
+                Flag(
+                    "name", .text("NAME"),
+                    "Set the common name (default: Millrace development CA)"),
                 days(3650),
             ], run: makeAuthority),
         Command(
             path: ["cert", "node"], summary: "Issue a certificate for a node",
-            details: "Writes NAME.crt (whole chain) and NAME.key (0600), signed by DIR/ca.crt.",
-            arguments: [Argument("name", "Name of the node, which names the files too")],
+            details: "Writes NAME.crt (full chain) and NAME.key (mode 0600), signed by the CA.",
+            arguments: [Argument("name", "Node name, also used for the file names")],
             flags: [
-                directory("Where ca.crt and ca.key are, and the files are written"),
+                directory("Read the CA from this directory and write the new files to it"),
                 Flag(
                     "host", .text("NAME|ADDRESS"), repeated: true,
-                    "Name or address of a listener (default: localhost, 127.0.0.1, ::1)"),
+                    "Include this host name or IP address (default: localhost, 127.0.0.1, ::1)"),
                 days(825), notBefore,
             ], run: issueNode),
         Command(
             path: ["cert", "client"], summary: "Issue a certificate for a client",
-            details: "Writes NAME.crt and NAME.key (0600). The subject is CN=NAME.",
-            arguments: [Argument("name", "Common name of the client, which names the files too")],
+            details: "Writes NAME.crt and NAME.key (mode 0600). The subject is CN=NAME.",
+            arguments: [Argument("name", "Client common name, also used for the file names")],
             flags: [
-                directory("Where ca.crt and ca.key are, and the files are written"),
-                Flag("submits", "NAME may submit jobs to the cluster's workers (code signing)"),
+                directory("Read the CA from this directory and write the new files to it"),
+                Flag("submits", "Allow the certificate to sign jobs for millrace job submit"),
                 days(825), notBefore,
             ], run: issueClient),
         Command(
-            path: ["cert", "show"], summary: "Show the certificates of a file",
-            arguments: [Argument("file", "Certificates in PEM")], run: show),
+            path: ["cert", "show"], summary: "Show the certificates in a file",
+            arguments: [Argument("file", "PEM certificate file")], run: show),
     ]
 
     private static func directory(_ doc: String) -> Flag {
@@ -44,16 +46,16 @@ enum CertCommand {
     /// For tests: a certificate that has expired, or is not valid yet.
     private static let notBefore = Flag(
         "not-before", .integer(-36500...36500),
-        "Days from now when it begins to be valid, -N for the past (default: a day ago)")
+        "Start the validity period N days from now; negative is in the past (default: -1)")
 
     private static func days(_ standard: Int) -> Flag {
-        Flag("days", .integer(1...36500), "How long it is valid (default \(standard))")
+        Flag("days", .integer(1...36500), "Set the validity period in days (default: \(standard))")
     }
 
     private static func makeAuthority(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let directory = invocation.text("dir") ?? "."
         guard invocation.text("name") != "" else {
-            throw .usage("--name \"\" is no common name")
+            throw .usage("--name must not be empty")
         }
         try LocalCommand.makeDirectory(directory)
         try tls { () throws(NetError) in
@@ -73,7 +75,7 @@ enum CertCommand {
     private static func issueNode(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let hosts = invocation.all("host")
         if let wrong = hosts.first(where: { !CertificateAuthority.isHost($0) }) {
-            throw .usage("--host \"\(wrong)\" is neither a host name nor an address")
+            throw .usage("--host \"\(wrong)\" is not a valid host name or IP address")
         }
         return try issue(
             invocation, names: hosts.isEmpty ? ["localhost", "127.0.0.1", "::1"] : hosts,
@@ -90,10 +92,11 @@ enum CertCommand {
         let directory = invocation.text("dir") ?? "."
         let name = invocation.argument(0) ?? ""
         guard !name.isEmpty, !name.contains("/"), !name.hasPrefix(".") else {
-            throw .usage("\"\(name)\" cannot be the name of a file")
+            throw .usage(
+                "invalid name \"\(name)\": it must not be empty, contain / or start with a dot")
         }
         guard "\(name).crt" != CertificateAuthority.certificateFile else {
-            throw .usage("\"\(name)\" names the authority's files: say another name")
+            throw .usage("\"\(name)\" is reserved for the CA's files; choose another name")
         }
         try tls { () throws(NetError) in
             let authority = try CertificateAuthority(directory: directory)
@@ -116,7 +119,7 @@ enum CertCommand {
         let path = invocation.argument(0) ?? ""
         var found: [CertificateDescription] = []
         try tls { () throws(NetError) in found = try CertificateDescription.read(path: path) }
-        guard !found.isEmpty else { throw CLIError("\(path) holds no certificate") }
+        guard !found.isEmpty else { throw CLIError("\(path) contains no PEM certificate") }
         invocation.show(
             Listing(
                 columns: [

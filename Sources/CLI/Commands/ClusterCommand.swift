@@ -6,13 +6,15 @@ internal import MillraceProtocol
 enum ClusterCommand {
     static let all: [Command] = [
         Command(
-            path: ["cluster", "describe"], summary: "Show the cluster's id and its nodes",
+            path: ["cluster", "describe"], summary: "Show the cluster ID and the nodes",
             isClient: true, run: describe),
         Command(
-            path: ["cluster", "health"], summary: "Say what is wrong, and what to do",
+            path: ["cluster", "health"],
+            summary:
+                "Check the cluster and suggest a fix for each problem",
             details: """
-                Looks at nodes, controllers and partitions. The exit code is 2 if something is
-                wrong. With -o wide all partitions are named.
+                Checks nodes, controllers and partitions. The exit code is 2 if there is a problem.
+                Use -o wide to list every affected partition.
                 """, isClient: true, run: health),
         ClusterInitCommand.command,
     ]
@@ -30,7 +32,7 @@ enum ClusterCommand {
             } catch { return (cluster, nil) }
         }
         if invocation.output != .json {
-            let none = quorum == nil ? ", without an active controller" : ""
+            let none = quorum == nil ? ", no active controller" : ""
             Terminal.note("cluster \(found.clusterId)\(none)")
         }
         let nodes = nodes(found, quorum)

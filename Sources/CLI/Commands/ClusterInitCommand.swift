@@ -3,31 +3,36 @@ internal import Server
 /// `millrace cluster init`: what the hosts of a new cluster need.
 enum ClusterInitCommand {
     static let command = Command(
-        path: ["cluster", "init"], summary: "Make settings and certificates for new hosts",
+        path: ["cluster", "init"], summary: "Generate settings and certificates for a new cluster",
         details: """
-            Leaves a folder for each host in DIR, with its server.properties, certificate and
-            install.sh, and a README.txt that says what to do with them. The first three hosts, or
-            five, are controllers too. Clients use EXTERNAL where it is given. Workers run jobs
-            (millrace job submit), those that are signed with the key that is made with them.
+            Writes one directory per host to DIR, with server.properties, a certificate and
+            install.sh. DIR/README.txt has the installation steps. The first three hosts are
+            also controllers (five if there are at least five hosts). Clients connect to the
+            EXTERNAL address if there is one. Workers run only jobs that are signed with the
+            generated submitter key (see millrace job submit).
+
+            The cluster does not authenticate clients: it is open to anyone who can reach it.
+            Restrict access to its ports with a firewall or a private network.
 
               millrace cluster init --out c --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
             """,
         flags: [
             Flag(
                 "host", .text("NAME=INTERNAL[,EXTERNAL]"), repeated: true, required: true,
-                "A host, and the addresses that it is reached at"),
+                "Add a node with its internal and optional client-facing address"),
             Flag(
                 "worker", .text("NAME=ADDRESS"), repeated: true,
-                "A host that runs jobs, apart from the nodes"),
-            Flag("out", .directory, required: true, "A new or empty directory"),
+                "Add a worker host, which runs jobs"),
+            Flag("out", .directory, required: true, "Write to this new or empty directory"),
             Flag(
                 "rack", .text("NAME=RACK"), repeated: true,
-                "The rack of a host (default: each has its own)"),
+                "Assign a host to a rack (default: one rack per host)"),
             Flag(
                 "port", .integer(1...65533),
-                "Clients' port; the next two are for the nodes (default 9092)"),
+                "Use port N for clients, N+1 for brokers and N+2 for controllers (default: 9092)"),
             Flag(
-                "data-dir", .text("DIR"), "Where the hosts keep data (default /var/lib/millrace)"),
+                "data-dir", .text("DIR"),
+                "Store data in this directory on each host (default: /var/lib/millrace)"),
         ], run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -37,7 +42,8 @@ enum ClusterInitCommand {
         for (name, value) in try invocation.pairs("host") {
             let places = value.split(separator: ",", omittingEmptySubsequences: false)
             guard let inside = places.first, places.count <= 2 else {
-                throw .usage("--host \(name)=\(value) wants one address or two")
+                throw .usage(
+                    "--host \(name)=\(value) has too many addresses; use NAME=INTERNAL[,EXTERNAL]")
             }
             hosts.append(
                 ClusterFolders.Host(
@@ -45,7 +51,8 @@ enum ClusterInitCommand {
                     inside: String(inside), outside: String(places.last ?? inside)))
         }
         if let unknown = racks.first(where: { rack in !hosts.contains { $0.name == rack.key } }) {
-            throw .usage("--rack \(unknown.key)=\(unknown.value): there is no such host")
+            throw .usage(
+                "--rack \(unknown.key)=\(unknown.value) does not match the name of any --host")
         }
         let directory = try LocalCommand.command { () throws(CommandError) in
             try ClusterFolders(
@@ -56,8 +63,11 @@ enum ClusterInitCommand {
             ).write(to: invocation.text("out") ?? "")
         }
         invocation.report(
-            "Made \(directory): its README.txt says what is next.",
+            "Created \(directory). See its README.txt for the next steps.",
             json: .object([("directory", .text(directory))]))
+        Terminal.warning(
+            "the cluster does not authenticate clients: it is open to anyone who can reach it; "
+                + "restrict access to its ports with a firewall or a private network")
         return .done
     }
 }

@@ -1,10 +1,10 @@
 /// `millrace completion`: a shell's script.
 enum CompletionCommand {
     static let command = Command(
-        path: ["completion"], summary: "Print the completion script of a shell",
+        path: ["completion"], summary: "Print a shell completion script",
         details: """
             bash:  source <(millrace completion bash)
-            zsh:   millrace completion zsh > DIR/_millrace, DIR in $fpath
+            zsh:   millrace completion zsh > DIR/_millrace    (DIR must be in $fpath)
             fish:  millrace completion fish > ~/.config/fish/completions/millrace.fish
             """,
         arguments: [
@@ -15,9 +15,9 @@ enum CompletionCommand {
         let shell = invocation.argument(0) ?? ""
         guard CompletionScript.shells.contains(shell) else {
             throw .usage(
-                "no completion for \"\(shell)\""
+                "unsupported shell \"\(shell)\""
                     + NearestName.hint(shell, in: CompletionScript.shells)
-                    + " (there are bash, zsh, fish)")
+                    + " (available: bash, zsh, fish)")
         }
         Terminal.write(
             CompletionScript.text(shell: shell, nouns: Millrace.nouns, topLevel: Millrace.topLevel))

@@ -8,23 +8,27 @@ enum ConfigCommand {
     private static let kinds = ["topic", "broker", "group"]
     private static let entity = [
         Argument("kind", choices: kinds, "topic, broker or group"),
-        Argument("name", "Name or id; for brokers \"default\" is all of them"),
+        Argument("name", "Topic name, group ID or broker ID; \"default\" selects all brokers"),
     ]
 
     static let all: [Command] = [
         Command(
             path: ["config", "describe"], summary: "Show settings",
-            details: "Without --all only those that are not at their default.",
-            arguments: entity, flags: [Flag("all", "Defaults too")], isClient: true, run: describe),
+            details: "Shows only settings that override a default, unless --all is given.",
+            arguments: entity,
+            flags: [
+                Flag(
+                    "all", "Include default values")
+            ], isClient: true, run: describe),
         Command(
-            path: ["config", "set"], summary: "Set settings",
+            path: ["config", "set"], summary: "Change settings",
             details: "  millrace config set topic clicks retention.ms=86400000",
             arguments: entity + [
                 Argument("setting", variadic: true, "KEY=VALUE")
             ], flags: [TopicCommand.dryRun], isClient: true, run: set),
         Command(
-            path: ["config", "unset"], summary: "Put settings back to their default",
-            arguments: entity + [Argument("key", variadic: true, "Names of settings")],
+            path: ["config", "unset"], summary: "Reset settings to their defaults",
+            arguments: entity + [Argument("key", variadic: true, "Setting names")],
             flags: [TopicCommand.dryRun], isClient: true, run: unset),
     ]
 
@@ -37,12 +41,12 @@ enum ConfigCommand {
         case "broker":
             if name == "default" || name.isEmpty { return .broker(nil) }
             guard let id = Int32(name), id >= 0 else {
-                throw .usage("\"\(name)\" is no id of a broker")
+                throw .usage("\"\(name)\" is not a valid broker ID; use a number or \"default\"")
             }
             return .broker(NodeID(id))
         default:
             throw .usage(
-                "\"\(kind)\" is none of \(kinds.joined(separator: ", "))"
+                "\"\(kind)\" is not one of \(kinds.joined(separator: ", "))"
                     + NearestName.hint(kind, in: kinds))
         }
     }
@@ -57,7 +61,7 @@ enum ConfigCommand {
             try await client.describeCluster()
         }
         guard cluster.brokers.contains(where: { $0.brokerId == id.rawValue }) else {
-            throw CLIError("there is no broker \(id.rawValue): millrace cluster describe shows all")
+            throw CLIError("broker \(id.rawValue) not found; see millrace cluster describe")
         }
         return client
     }
@@ -112,14 +116,18 @@ enum ConfigCommand {
     private static func set(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         var changes: [(key: String, value: String?)] = []
         for text in invocation.arguments.dropFirst(2) {
-            let (key, value) = try Invocation.pair(text, what: "setting")
+            let (key, value) = try Invocation.pair(text, what: "setting \(changes.count + 1)")
             changes.append((key, value))
         }
         return try change(invocation, changes)
     }
 
     private static func unset(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try change(invocation, invocation.arguments.dropFirst(2).map { ($0, nil) })
+        let keys = invocation.arguments.dropFirst(2)
+        guard !keys.contains(where: { $0.contains("=") }) else {
+            throw .usage("config unset takes setting names only; remove =VALUE")
+        }
+        return try change(invocation, keys.map { ($0, nil) })
     }
 
     private static func change(

@@ -6,42 +6,45 @@ internal import MillraceProtocol
 /// `millrace consume`: records to standard output.
 enum ConsumeCommand {
     static let command = Command(
-        path: ["consume"], summary: "Print records",
+        path: ["consume"], summary: "Print records from topics",
         details: """
-            Follows the topics until it is interrupted, or to -e, -c or the end of @TIME:@TIME.
-            With --group the group's offsets are where it begins and are committed: every five
-            seconds, at the end, and before a rebalance takes partitions away. With -e a member
-            that gets no partition ends at once. With -e or @TIME:@TIME it fails once nothing has
-            come for --timeout that should have.
+            Reads until it is interrupted, or until the limit set by -e, -c or @TIME:@TIME.
+
+            With --group, reading starts at the group's committed offsets. Offsets are committed
+            every five seconds, on exit, and before a rebalance revokes partitions. With -e, a
+            group member that is assigned no partitions exits immediately.
+
+            With -e or @TIME:@TIME, the command fails if records remain and none arrives within
+            --timeout.
 
               millrace consume clicks --offset earliest -e -f '%t-%p@%o %k %v\\n'
               millrace consume clicks --offset @2026-01-31T00:00:00Z:@2026-02-01T00:00:00Z
             """,
-        arguments: [Argument("topic", variadic: true, "Names of topics")],
+        arguments: [Argument("topic", variadic: true, "Topic names")],
         flags: [
             Flag(
                 "format", short: "f", .text("FORMAT"),
-                "%t topic, %p partition, %o offset, %k key, %v value, %h headers, %T time in ms "
-                    + "(default: '%v\\n')"),
+                "Format each record: %t topic, %p partition, %o offset, %k key, %v value, %h "
+                    + "headers, %T timestamp in ms (default: '%v\\n')"),
             Flag(
                 "offset", .text("POSITION"),
-                "earliest, latest, an offset, -N before the end, @TIME or @TIME:@TIME (default: "
-                    + "latest; with -e or -G earliest); with -G, where nothing is committed: "
-                    + "earliest, latest or @TIME"),
+                "Start at earliest, latest, an offset, -N (N before the end) or @TIME, or read the "
+                    + "range @TIME:@TIME (default: latest; earliest with -e or -G). With -G, use "
+                    + "earliest, latest or @TIME for partitions without a committed offset"),
             Flag(
                 "partition", short: "p", .integer(0...Int(Int32.max)), repeated: true,
-                "Only this partition"),
-            Flag("group", short: "G", .text("NAME"), "Be a member of this group"),
-            Flag("committed", "Nothing of transactions that are open or were aborted"),
-            Flag("exit", short: "e", "End at the end that the topics had at the start"),
-            Flag("count", short: "c", .integer(1...Int.max), "End after so many records"),
+                "Read only this partition"),
+            Flag("group", short: "G", .text("NAME"), "Join this consumer group"),
+            Flag("committed", "Read only committed records (read_committed)"),
+            Flag("exit", short: "e", "Exit at the end offsets that the topics had at startup"),
+            Flag("count", short: "c", .integer(1...Int.max), "Exit after N records"),
         ], isClient: true, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let format = try RecordFormat(invocation.text("format") ?? "%v\\n")
         let range = try OffsetRange(invocation.text("offset") ?? defaultOffset(invocation))
         if invocation.has("group"), !invocation.all("partition").isEmpty {
-            throw .usage("--partition and --group exclude each other: the group assigns partitions")
+            throw .usage("--partition cannot be used with --group, which assigns the partitions")
         }
         try range.check(inGroup: invocation.has("group"))
         let client = try invocation.connect()
@@ -82,16 +85,16 @@ struct OffsetRange {
         switch start {
         case .current, .shift:
             throw .usage(
-                "--offset: current and +N speak of a group's offsets: --group goes on from them, "
-                    + "millrace group reset-offsets moves them")
+                "--offset does not accept current or +N; use --group to resume from committed "
+                    + "offsets, or millrace group reset-offsets to change them")
         case .offset, .beforeEnd:
             guard inGroup else { return }
             throw .usage(
-                "--offset: with --group it is where a partition without a committed offset begins: "
-                    + "earliest, latest or @TIME; millrace group reset-offsets moves the others")
+                "with --group, --offset must be earliest, latest or @TIME; use millrace group "
+                    + "reset-offsets to change committed offsets")
         case .earliest, .latest, .time:
             guard inGroup, end != nil else { return }
-            throw .usage("--offset: @TIME:@TIME and --group exclude each other")
+            throw .usage("--offset @TIME:@TIME cannot be used with --group")
         }
     }
 }
@@ -155,14 +158,14 @@ private struct ReadingWatch {
         let trouble = consumer.trouble
         if let limit, ContinuousClock.now - lastProgress > limit {
             let cause = trouble.map { ": \($0.error)" } ?? ""
-            throw CLIError("nothing came for \(limit.seconds) s\(cause)", .unreachable)
+            throw CLIError("no records received for \(limit.seconds) s\(cause)", .unreachable)
         }
         if let trouble, told == nil, ContinuousClock.now - trouble.since > Self.patience {
             told = trouble.error
             Terminal.note("waiting: \(trouble.error)")
         } else if trouble == nil, told != nil {
             told = nil
-            Terminal.note("reading goes on")
+            Terminal.note("reading resumed")
         }
     }
 }
@@ -267,7 +270,8 @@ struct ConsumeRun {
         }
         guard !first.isEmpty else {
             throw .usage(
-                "the topics have no partition \(only.map { "\($0)" }.joined(separator: ", "))")
+                "partition \(only.map { "\($0)" }.joined(separator: ", ")) not found; see millrace "
+                    + "topic describe")
         }
         guard !assigned.isEmpty else { return }
         let consumer = try open(group: nil)
@@ -308,7 +312,7 @@ struct ConsumeRun {
                 limit: patience(hasEnd: invocation.has("exit")))
             if invocation.has("exit"), consumer.isAtEnd { break }
             if invocation.has("exit"), consumer.isMember, consumer.assignment.isEmpty {
-                Terminal.note("group \(group) has no partition for this member: others read them")
+                Terminal.note("group \(group) assigned all partitions to other members")
                 break
             }
             guard ContinuousClock.now >= nextCommit else { continue }

@@ -3,10 +3,10 @@ internal import Server
 /// `millrace docs`: the reference pages, from the program's own tables.
 enum DocsCommand {
     static let command = Command(
-        path: ["docs"], summary: "Write the reference pages",
+        path: ["docs"], summary: "Generate the reference pages",
         flags: [
-            Flag("dir", .directory, required: true, "Where the pages are written"),
-            Flag("man", "Manual pages (roff) instead of those of docs/reference"),
+            Flag("dir", .directory, required: true, "Write the pages to this directory"),
+            Flag("man", "Generate manual pages (roff) instead of Markdown"),
         ],
         hasOutput: false, isHidden: true, run: run)
 

@@ -7,32 +7,36 @@ internal import MillraceProtocol
 enum GroupCommand {
     static let all: [Command] = [
         Command(
-            path: ["group", "list"], summary: "List groups", isClient: true, run: list),
+            path: ["group", "list"], summary: "List consumer groups", isClient: true, run: list),
         Command(
             path: ["group", "describe"], summary: "Show a group's offsets, lag and members",
-            details: "Lag is max(0, end - max(committed, start)) in records.",
-            arguments: [Argument("name", variadic: true, "Names of the groups")],
-            flags: [Flag("members", "Members instead of offsets")], isClient: true, run: describe),
+            details: "Lag, in records, is max(0, end - max(committed, start)).",
+            arguments: [Argument("name", variadic: true, "Group IDs")],
+            flags: [
+                Flag(
+                    "members", "Show members instead of offsets")
+            ], isClient: true, run: describe),
         Command(
-            path: ["group", "reset-offsets"], summary: "Move a group's committed offsets",
+            path: ["group", "reset-offsets"], summary: "Reset a group's committed offsets",
             details: """
-                The group must have no members.
+                The group must have no active members.
 
                   millrace group reset-offsets billing --topic clicks --to earliest --dry-run
                 """,
-            arguments: [Argument("name", "Name of the group")],
+            arguments: [Argument("name", "Group ID")],
             flags: [
                 Flag(
                     "topic", short: "t", .text("NAME[:PARTITION,...]"), repeated: true,
-                    "Which topics (default: those that the group has offsets of)"),
+                    "Reset this topic (default: all topics with committed offsets)"),
                 Flag(
                     "to", .text("POSITION"), required: true,
-                    "earliest, latest, current, an offset, +N, -N, or @TIME"),
+                    "Reset to earliest, latest, current, an offset, +N (N after the committed "
+                        + "offset), -N (N before the end) or @TIME"),
                 TopicCommand.dryRun, TopicCommand.yes,
             ], isClient: true, run: ResetOffsets.run),
         Command(
-            path: ["group", "delete"], summary: "Delete groups with their offsets",
-            arguments: [Argument("name", variadic: true, "Names of the groups")],
+            path: ["group", "delete"], summary: "Delete groups and their committed offsets",
+            arguments: [Argument("name", variadic: true, "Group IDs")],
             flags: [TopicCommand.dryRun, TopicCommand.yes], isClient: true, run: delete),
     ]
 
@@ -146,7 +150,7 @@ struct GroupState {
         }.sorted { $0.id < $1.id }
         let committed = try committed(client, name)
         guard !committed.isEmpty || found != nil else {
-            throw CLIError("there is no group \(name): millrace group list shows all")
+            throw CLIError("group \(name) not found; see millrace group list")
         }
         try group.fill(client, committed)
         return group

@@ -4,28 +4,34 @@ internal import Server
 /// `millrace job new`: a package with one streaming job and its test.
 enum JobNewCommand {
     static let command = Command(
-        path: ["job", "new"], summary: "Write a package with a streaming job and its test",
+        path: ["job", "new"], summary: "Create a Swift package with a streaming job and a test",
         details: """
-            It is made in a folder of the job's name, which must not be there. Then, in that folder:
+            Creates the directory NAME, which must not exist. In that directory:
 
-              swift test             tests the job, with topics in memory
-              swift run NAME plan    shows what it does
-              swift run NAME         takes part in it, on the cluster at localhost:9092
+              swift test             tests the job with in-memory topics
+              swift run TYPE plan    prints the job's execution plan
+              swift run TYPE         runs the job against the cluster at localhost:9092
               swift build -c release --static-swift-stdlib
-                                     makes what millrace job submit gives to the workers
+                                     builds an executable for millrace job submit
 
-            The job is compiled against the sources of Millrace: those that this program was built
-            from or installed with, or the folder in --source or MILLRACE_SOURCE. Packages that are
-            built with the same --scratch-path share what was compiled of them.
+            The job is compiled against the Millrace sources. By default, these are the sources
+            that this program was built from or installed with. Packages that are built with the
+            same --scratch-path share the compiled Millrace modules.
             """,
-        arguments: [Argument("name", "Such as top-routes: the type becomes TopRoutes")],
-        flags: [Flag("source", .file, "The folder with Millrace's Package.swift")], run: run)
+        arguments: [Argument("name", "Job name; top-routes creates the type TopRoutes")],
+        flags: [
+            Flag(
+                "source", .directory,
+                "Use the Millrace sources in this directory (default: MILLRACE_SOURCE)")
+        ], run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let name = invocation.argument(0) ?? ""
         let type = try typeName(of: name)
         let source = try sourceFolder(invocation)
-        guard access(name, F_OK) != 0 else { throw CLIError("\(name) is there already") }
+        guard access(name, F_OK) != 0 else {
+            throw CLIError("\(name) already exists; choose another name")
+        }
         let files = [
             ("", "Package.swift", manifest(type, source)),
             ("/Sources/\(type)", "\(type).swift", job(type)),
@@ -40,7 +46,7 @@ enum JobNewCommand {
         }
         invocation.report(
             """
-            Wrote \(name). Next:
+            Created \(name). Next steps:
               cd \(name)
               swift test
               swift run \(type) plan
@@ -58,10 +64,12 @@ enum JobNewCommand {
                 || byte == 0x2D || byte == 0x5F
         }
         guard isName, let first = type.first, first.isLetter, name.utf8.count <= 100 else {
-            throw .usage("NAME has letters, digits and -, and begins with a letter")
+            throw .usage(
+                "invalid job name \"\(name)\": start with a letter and use at most 100 letters, "
+                    + "digits, hyphens and underscores")
         }
         guard !["Millrace", "Job", "Text", "Window"].contains(type) else {
-            throw .usage("\(type) is a name of Millrace's own: choose another")
+            throw .usage("\(type) is reserved by Millrace; choose another name")
         }
         return type
     }
@@ -78,7 +86,9 @@ enum JobNewCommand {
         let variable = getenv("MILLRACE_SOURCE").map { String(cString: $0) }
         if let named = invocation.text("source") ?? variable {
             guard let folder = absolute(named), holdsSource(folder) else {
-                throw CLIError("\(named) does not hold the sources of Millrace")
+                throw CLIError(
+                    "\(named) does not contain the Millrace sources; specify the directory with "
+                        + "Millrace's Package.swift")
             }
             return folder
         }
@@ -90,7 +100,7 @@ enum JobNewCommand {
             if let found = [folder, installed].first(where: holdsSource) { return found }
         }
         throw CLIError(
-            "a job is compiled against the sources of Millrace: name their folder with --source or "
+            "cannot find the Millrace sources; specify their directory with --source or "
                 + "MILLRACE_SOURCE")
     }
 
@@ -121,7 +131,7 @@ enum JobNewCommand {
         """
         import Millrace
 
-        /// Counts the words of lines. The topic `words` always says how often each has come.
+        /// Counts the words in topic `lines` and writes each running total to topic `words`.
         @main struct \(type): StreamJob {
             func build(_ job: Job) {
                 job.topic("lines", as: .text)
@@ -141,7 +151,7 @@ enum JobNewCommand {
 
         @testable import \(type)
 
-        @Test func eachWordIsCounted() throws {
+        @Test func countsEachWord() throws {
             let test = try JobTest(\(type)())
             try test.send(["to be or not to be"], to: "lines")
             #expect(test.table("words")["be"] == "2")

@@ -4,52 +4,58 @@ internal import Workers
 
 /// `millrace job`: jobs that the workers run.
 enum JobPoolCommand {
-    private static let name = Argument("name", "The job")
+    private static let name = Argument("name", "Job name")
 
     static let all: [Command] = [
         Command(
-            path: ["job", "submit"], summary: "Give a job to the workers",
+            path: ["job", "submit"], summary: "Submit a job to the workers",
             details: """
-                FILE is the job's executable; what stands behind -- is given to it. It is signed
-                with --key if --cert may submit jobs (millrace cert client NAME --submits), which
-                workers ask for unless they are told to run what anybody submits. A job that has not
-                run within 15 s stays, its cause is told, and the exit code is 2.
+                Uploads the executable FILE. Arguments after -- are passed to the job.
+
+                The job is signed with --key if --cert allows job signing (see millrace cert client
+                --submits). Workers require a signature unless they are configured to run unsigned
+                jobs.
+
+                If the job still fails to start after 15 seconds, the command prints the cause and
+                exits with code 2. The job remains submitted.
 
                   millrace job submit .build/release/WordCount --processes 2 -- --lanes 4
                 """,
             arguments: [
-                Argument("file", "The executable"),
-                Argument("argument", optional: true, variadic: true, "What it is given, behind --"),
+                Argument("file", "Job executable"),
+                Argument("argument", optional: true, variadic: true, "Job arguments, after --"),
             ],
             flags: [
-                Flag("name", .text("NAME"), "The job's name (default: the file's)"),
+                Flag("name", .text("NAME"), "Set the job name (default: the file name)"),
                 Flag(
                     "processes", .integer(0...JobRecord.processesMax),
-                    "How many run beside each other, on all workers together (default 1)"),
-                Flag("no-wait", "Do not wait until it runs"),
+                    "Run N processes in total across all workers (default: 1)"),
+                Flag("no-wait", "Return without waiting for the job to start"),
             ], isClient: true, run: submit),
         Command(
-            path: ["job", "list"], summary: "List the jobs of the workers", isClient: true,
+            path: ["job", "list"], summary: "List submitted jobs", isClient: true,
             run: JobView.list),
         Command(
-            path: ["job", "describe"], summary: "Show how a job fares on each worker",
-            details: "Below that how far each lane has come, as job progress shows it.",
+            path: ["job", "describe"], summary: "Show a job's status on each worker",
+            details: "Also shows the table of millrace job progress.",
             arguments: [name], isClient: true, run: JobView.describe),
         Command(
-            path: ["job", "logs"], summary: "Show the last lines that a job has written",
-            details: "Of each worker the last \(JobReport.linesMax), no older than its start.",
+            path: ["job", "logs"], summary: "Show a job's recent output",
+            details:
+                "Shows up to \(JobReport.linesMax) lines per worker since that worker started.",
             arguments: [name],
-            flags: [Flag("follow", "Go on with what comes, until Ctrl-C")],
+            flags: [Flag("follow", "Print new lines until Ctrl-C")],
             isClient: true, run: JobView.logs),
         Command(
-            path: ["job", "scale"], summary: "Change how many processes a job has",
-            arguments: [name, Argument("processes", "How many; 0 halts it")],
+            path: ["job", "scale"], summary: "Change the number of processes of a job",
+            arguments: [name, Argument("processes", "Number of processes; 0 halts the job")],
             isClient: true, run: scale),
         Command(
-            path: ["job", "cancel"], summary: "End a job and forget it",
+            path: ["job", "cancel"], summary: "Stop a job and remove it from the workers",
             details: """
-                Its processes commit what they have begun. The job's topics stay: a job that is
-                submitted under the same name goes on where this one ends.
+                The job's processes commit their current batches before they exit. The job's topics
+                are kept, so a job that is submitted under the same name resumes from the last
+                checkpoint.
                 """,
             arguments: [name], isClient: true, run: cancel),
     ]
@@ -85,7 +91,7 @@ enum JobPoolCommand {
                 try await pool.verdict(on: record, within: .seconds(15))
             }
         if case .refused(let why)? = verdict {
-            throw CLIError("the workers refuse \(record.name): \(why)")
+            throw CLIError("the workers rejected job \(record.name): \(why)")
         }
         invocation.report(
             "Submitted \(record.name), \(processes(record.processes))\(told(verdict))",
@@ -109,11 +115,11 @@ enum JobPoolCommand {
         switch verdict {
         case nil, .refused?: "."
         case .runs(let workers)?:
-            workers.isEmpty ? "." : ": runs on \(workers.joined(separator: ", "))."
-        case .waits?: ". No worker lives yet: millrace worker starts one."
+            workers.isEmpty ? "." : ": running on \(workers.joined(separator: ", "))."
+        case .waits?: ". No worker is running; start one with millrace worker."
         case .starts(let why)?:
-            ". It does not run yet" + (why.map { ": \($0)" } ?? "")
-                + ". See millrace job describe and logs."
+            ". The job is not running yet" + (why.map { ": \($0)" } ?? "")
+                + ". See millrace job describe and millrace job logs."
         }
     }
 
@@ -126,12 +132,12 @@ enum JobPoolCommand {
         guard let count = invocation.argument(1).flatMap({ Int($0) }),
             (0...JobRecord.processesMax).contains(count)
         else {
-            throw .usage("PROCESSES is a number from 0 to \(JobRecord.processesMax)")
+            throw .usage("PROCESSES must be a number from 0 to \(JobRecord.processesMax)")
         }
         let pool = try pool(invocation)
         try change { () async throws(ClientError) in try await pool.scale(name, to: count) }
         invocation.report(
-            "\(name) has \(processes(count)).",
+            "Scaled \(name) to \(processes(count)).",
             json: .object([("name", .text(name)), ("processes", JSONValue(count))]))
         return .done
     }

@@ -6,24 +6,31 @@ internal import Workers
 /// `millrace job progress`: what the lanes of a job tell of themselves.
 enum JobProgressCommand {
     static let command = Command(
-        path: ["job", "progress"], summary: "Show how far a job has come, lane by lane",
+        path: ["job", "progress"], summary: "Show a job's lag and watermark per lane",
         details: """
-            Of any job, whether workers run it or people. LAG is in records, BEHIND the age of the
-            last record that was read, if there are more. TIME is how far event time has come for
-            windows, and HELD BY the lane that all wait for. STOPPED BY says why a lane cannot go
-            on; it is tried again by itself. With --operators: what each operator was given and has
-            made since the lanes began.
+            Works for any job, whether it runs on workers or was started directly. A lane is one
+            parallel task of a job.
+
+              LAG         number of unread input records
+              BEHIND      age of the last record read, if there is lag
+              WATERMARK   event time up to which windows can close
+              HELD BY     lane that holds back the watermark
+              REPORTED    time of the lane's last status report
+              STOPPED BY  error that stopped the lane; the lane retries automatically
 
               millrace job progress top-routes --watch
             """,
-        arguments: [Argument("name", "The job")],
-        flags: [Flag("operators", "What the operators do, in all lanes together")],
+        arguments: [Argument("name", "Job name")],
+        flags: [
+            Flag(
+                "operators", "Show each operator's input and output counts since the lanes started")
+        ],
         isClient: true, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let name = invocation.argument(0) ?? ""
         guard let lanes = try lanes(of: name, invocation) else {
-            throw CLIError("no job \"\(name)\" has run on this cluster")
+            throw CLIError("no job named \"\(name)\" has run on this cluster")
         }
         invocation.show(
             invocation.has("operators")
@@ -48,10 +55,10 @@ enum JobProgressCommand {
 
     private static let laneColumns = [
         Column("LANE", right: true), Column("PROCESS"), Column("LAG", right: true),
-        Column("BEHIND", right: true), Column("TIME"), Column("HELD BY", right: true),
+        Column("BEHIND", right: true), Column("WATERMARK"), Column("HELD BY", right: true),
         Column("KEYS", right: true), Column("BAD", right: true), Column("LATE", right: true),
         Column("PROCESS MS", right: true), Column("COMMIT MS", right: true),
-        Column("RESTARTS", right: true), Column("TOLD"), Column("STOPPED BY"),
+        Column("RESTARTS", right: true), Column("REPORTED"), Column("STOPPED BY"),
     ]
 
     private static func row(_ lane: LaneStatus) -> [String] {

@@ -15,7 +15,7 @@ enum JobView {
         let jobs = try jobs(invocation)
         guard let job = jobs.first(where: { $0.name == name }) else {
             throw CLIError(
-                "there is no job \"\(name)\"" + NearestName.hint(name, in: jobs.map(\.name)))
+                "job \"\(name)\" not found" + NearestName.hint(name, in: jobs.map(\.name)))
         }
         return job
     }
@@ -27,7 +27,7 @@ enum JobView {
                 columns: [
                     Column("JOB"), Column("STATE"), Column("PROCESSES", right: true),
                     Column("RESTARTS", right: true), Column("WORKERS"),
-                    Column("EXECUTABLE", wide: true), Column("TROUBLE"),
+                    Column("EXECUTABLE", wide: true), Column("ERROR"),
                 ],
                 rows: jobs.map { job in
                     let record = try? job.record.get()
@@ -43,14 +43,14 @@ enum JobView {
     static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let job = try job(invocation)
         if case .failure(let error) = job.record {
-            throw CLIError("the record of \(job.name) cannot be read: \(error)")
+            throw CLIError("cannot read the definition of job \(job.name): \(error)")
         }
         let lanes = try JobProgressCommand.lanes(of: job.name, invocation) ?? []
         invocation.show(
             Listing(
                 columns: [
                     Column("JOB"), Column("WORKER"), Column("PROCESSES", right: true),
-                    Column("RESTARTS", right: true), Column("TROUBLE"),
+                    Column("RESTARTS", right: true), Column("ERROR"),
                 ],
                 rows: job.reports.map { report in
                     [

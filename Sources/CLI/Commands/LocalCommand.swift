@@ -4,24 +4,27 @@ internal import Server
 /// `millrace local`: a cluster on this machine that outlives the command.
 enum LocalCommand {
     private static let directory = Flag(
-        "dir", .directory, required: true, "The cluster's directory")
+        "dir", .directory, required: true, "Use this cluster directory")
     private static let wait = Flag(
-        "timeout", .duration, "How long to wait for the nodes (default 60s)")
+        "timeout", .duration, "Wait this long for the nodes (default: 60s)")
     private static let nodes = Argument(
         "id", optional: true, variadic: true,
-        "Ids of nodes, and names of workers such as worker-1 (default: all)")
-    private static let node = Flag("node", .integer(0...Int(Int32.max)), "The same as ID")
+        "Node IDs, or worker names such as worker-1 (default: all)")
+    private static let node = Flag(
+        "node", .integer(0...Int(Int32.max)), "Select a node, like the ID argument")
 
     static let all: [Command] = [
         Command(
-            path: ["local", "up"], summary: "Make a cluster in a new directory and start it",
+            path: ["local", "up"], summary: "Create a cluster in a new directory and start it",
             details: """
-                Returns once every node serves, and leaves the nodes running, on free ports of the
-                loopback address. With --tls there is a TLS listener beside the plaintext one, and a
-                development authority in DIR/ca. With --nodes there are more: the first three, or
-                five, are controllers too, and from three on each topic has three replicas. With
-                --workers there are processes beside them that run jobs (millrace job submit); under
-                --tls only such as are signed, which local env sets up.
+                Returns when every node is ready. The nodes keep running on free loopback ports.
+
+                The first three nodes are also controllers (five if there are at least five nodes).
+                With three or more nodes, topics have three replicas by default.
+
+                --tls adds a TLS listener to the plaintext one and creates a development CA in
+                DIR/ca. Workers then run only signed jobs; millrace local env sets up the signing
+                key.
 
                   millrace local up --dir /tmp/m --tls -o json
                   millrace local up --dir /tmp/n --nodes 3 --workers 2
@@ -29,50 +32,53 @@ enum LocalCommand {
                 """,
             flags: [
                 directory,
-                Flag("nodes", .integer(1...99), "How many nodes (default 1)"),
-                Flag("workers", .integer(0...99), "How many workers (default 0)"),
-                Flag("tls", "A TLS listener too, with certificates of a development authority"),
+                Flag("nodes", .integer(1...99), "Start N nodes (default: 1)"),
+                Flag("workers", .integer(0...99), "Start N workers, which run jobs (default: 0)"),
+                Flag("tls", "Add a TLS listener with certificates from a development CA"),
                 Flag(
                     "config", .text("KEY=VALUE"), repeated: true,
-                    "A setting of the nodes, over those that this command gives"),
+                    "Override a setting on all nodes"),
                 wait,
             ], run: up),
         Command(
             path: ["local", "down"], summary: "Stop all nodes of a cluster",
             details: """
-                Its files stay, unless --delete is there. The exit code is 1 if a node did not stop
-                cleanly; that one had died before is only told.
+                Keeps the data unless --delete is given. The exit code is 1 if a node does not stop
+                cleanly. A node that had already crashed is reported but does not change the exit
+                code.
                 """,
-            flags: [directory, Flag("delete", "Remove the directory with all data"), wait],
+            flags: [directory, Flag("delete", "Delete the directory and all its data"), wait],
             run: down),
         Command(
             path: ["local", "status"], summary: "Show the nodes of a cluster",
-            details: "The exit code is 2 if a node does not serve.", flags: [directory], run: status
+            details:
+                "The exit code is 2 if a node is not serving or a worker is not running.",
+            flags: [directory], run: status
         ),
         Command(
-            path: ["local", "env"], summary: "Print variables by which a shell's commands find it",
+            path: ["local", "env"], summary: "Print shell variables for connecting to a cluster",
             details: """
-                Over TLS, if the cluster has it.
+                The variables select the TLS listener if the cluster has one.
 
                   eval "$(millrace local env --dir /tmp/m)"
                   millrace cluster health
                 """, flags: [directory], hasOutput: false, run: env),
         Command(
-            path: ["local", "start"], summary: "Start nodes that do not run",
+            path: ["local", "start"], summary: "Start stopped nodes",
             arguments: [nodes], flags: [directory, node, wait], run: start),
         Command(
-            path: ["local", "stop"], summary: "Stop nodes in good order (SIGTERM)",
-            details: "The exit code is 1 if a node had died before or did not stop cleanly.",
+            path: ["local", "stop"], summary: "Stop nodes gracefully (SIGTERM)",
+            details: "The exit code is 1 if a node had already crashed or does not stop cleanly.",
             arguments: [nodes], flags: [directory, node, wait], run: stop),
         Command(
-            path: ["local", "kill"], summary: "End nodes at once (SIGKILL)",
+            path: ["local", "kill"], summary: "Kill nodes immediately (SIGKILL)",
             arguments: [nodes], flags: [directory, node, wait], run: kill),
         Command(
-            path: ["local", "pause"], summary: "Halt nodes where they stand (SIGSTOP)",
-            details: "To others they are as a host that hangs. Only resume and kill end it.",
+            path: ["local", "pause"], summary: "Suspend nodes (SIGSTOP)",
+            details: "Simulates an unresponsive host until local resume or local kill.",
             arguments: [nodes], flags: [directory, node], run: pause),
         Command(
-            path: ["local", "resume"], summary: "Let halted nodes go on (SIGCONT)",
+            path: ["local", "resume"], summary: "Resume suspended nodes (SIGCONT)",
             arguments: [nodes], flags: [directory, node], run: resume),
     ]
 
@@ -114,7 +120,7 @@ enum LocalCommand {
         try show(cluster, invocation)
         if invocation.output != .json {
             let directory = quoted(invocation.text("dir") ?? "")
-            Terminal.note("Use it with: eval \"$(millrace local env --dir \(directory))\"")
+            Terminal.note("To connect, run: eval \"$(millrace local env --dir \(directory))\"")
         }
         return .done
     }
@@ -183,7 +189,7 @@ enum LocalCommand {
             }
             return running
         }
-        for id in running { Terminal.note("node \(id) is running already") }
+        for id in running { Terminal.note("node \(id) is already running") }
         try show(cluster, invocation)
         return .done
     }
@@ -208,7 +214,9 @@ enum LocalCommand {
         _ invocation: Invocation, resuming: Bool
     ) throws(CLIError) -> ExitCode {
         let (cluster, chosen) = (try open(invocation), try chosen(invocation))
-        guard let nodes = chosen.nodes else { throw .usage("workers are not paused") }
+        guard let nodes = chosen.nodes else {
+            throw .usage("workers cannot be paused or resumed; specify node IDs")
+        }
         try command { () throws(CommandError) in
             try cluster.pause(only: nodes, resuming: resuming)
         }
@@ -227,7 +235,7 @@ enum LocalCommand {
         let workers = invocation.arguments.filter { $0.hasPrefix("worker-") }
         for text in invocation.arguments where !text.hasPrefix("worker-") {
             guard let id = Int32(text) else {
-                throw .usage("\"\(text)\" is no node's id and no worker's name")
+                throw .usage("\"\(text)\" is not a node ID or a worker name such as worker-1")
             }
             ids.append(id)
         }

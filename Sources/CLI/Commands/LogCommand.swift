@@ -7,17 +7,17 @@ enum LogCommand {
     static let all: [Command] = [
         Command(
             path: ["log", "dump"],
-            summary: "Show the files of a partition, and what is wrong there",
+            summary: "Show a partition's log files and check them for corruption",
             details: """
-                Reads only. A folder is a partition's; a .log file one segment; a checkpoint file of
-                a data directory is read as such. The exit code is 2 if something is corrupt.
+                Never modifies files. PATH is a partition directory, a .log segment file, or an
+                offset checkpoint file of a data directory. The exit code is 2 if data is corrupt.
 
                   millrace log dump /var/lib/millrace/clicks-0 --records
                 """,
-            arguments: [Argument("path", "A partition's folder, a .log file, or a checkpoint")],
+            arguments: [Argument("path", "Partition directory, .log file or checkpoint file")],
             flags: [
-                Flag("records", "Records of the batches too"),
-                Flag("indexes", "Entries of the indexes too"),
+                Flag("records", "Include the records of each batch"),
+                Flag("indexes", "Include index entries"),
             ], run: dump)
     ]
 
@@ -54,7 +54,7 @@ enum LogCommand {
         let folder = slash.map { String(path[..<$0]) } ?? "."
         let name = slash.map { path[path.index(after: $0)...] } ?? path[...]
         guard let base = Int64(name.dropLast(4)) else {
-            throw .usage("\(path) is no segment: its name is not an offset")
+            throw .usage("\(path) is not a log segment: the file name must be a base offset")
         }
         var partition = LogDump.Partition(name: folder)
         do throws(FileFault) {
@@ -82,10 +82,10 @@ enum LogCommand {
         }
         guard let partition else {
             throw CLIError(
-                "\(path) is no partition's folder, no .log file and no checkpoint of offsets")
+                "\(path) is not a partition directory, .log file or offset checkpoint")
         }
         guard !partition.segments.isEmpty else {
-            throw CLIError("\(path) is no partition's folder: it holds no .log file")
+            throw CLIError("\(path) is not a partition directory: it contains no .log file")
         }
         return partition
     }

@@ -32,7 +32,8 @@ enum OffsetPosition: Equatable {
                 self = .offset(offset)
             } else {
                 throw .usage(
-                    "\"\(text)\" is no position: earliest, latest, an offset, -N, or @TIME"
+                    "\"\(text)\" is not a valid position; use earliest, latest, an offset, -N or "
+                        + "@TIME"
                         + NearestName.hint(text, in: ["earliest", "latest"]))
             }
         }
@@ -43,8 +44,8 @@ enum OffsetPosition: Equatable {
         if let number = Int64(text), number >= 0 { return number }
         if let time = CivilTime.milliseconds(text) { return time }
         throw .usage(
-            "\"\(text)\" is no time: milliseconds since 1970, 2026-01-31, 2026-01-31T12:00:00Z or "
-                + "2026-01-31T12:00:00.5+01:00")
+            "\"\(text)\" is not a valid time; use milliseconds since 1970, 2026-01-31, "
+                + "2026-01-31T12:00:00Z or 2026-01-31T12:00:00.5+01:00")
     }
 
     /// The offsets that this means for partitions.

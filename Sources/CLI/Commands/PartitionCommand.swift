@@ -6,15 +6,15 @@ internal import MillraceProtocol
 enum PartitionCommand {
     static let all: [Command] = [
         Command(
-            path: ["partition", "elect"], summary: "Have leaders of partitions elected",
+            path: ["partition", "elect"], summary: "Elect partition leaders",
             details: """
-                The first of a partition's replicas is its preferred leader, which spreads the load;
-                it must be in sync. The cluster does this by itself after a few minutes.
+                Moves leadership to each partition's preferred leader, which is its first replica,
+                if that replica is in sync. The cluster also does this automatically every few
+                minutes.
 
-                With --unclean any replica that is there is elected for a partition that has no
-                leader, even if it lacks records. WHAT ONLY THE OTHERS HAVE IS LOST FOR GOOD, though
-                it was acknowledged. First try to start the nodes that have it: millrace cluster
-                health names them.
+                --unclean elects any live replica of a partition that has no leader, even an
+                out-of-sync one. ACKNOWLEDGED RECORDS THAT THIS REPLICA LACKS ARE LOST PERMANENTLY.
+                First try to restart the nodes that millrace cluster health lists.
 
                   millrace partition elect
                   millrace partition elect clicks:0,3 --unclean
@@ -25,7 +25,7 @@ enum PartitionCommand {
                     "TOPIC or TOPIC:PARTITION,... (default: all)")
             ],
             flags: [
-                Flag("unclean", "Elect replicas that are not in sync, and lose records"),
+                Flag("unclean", "Allow out-of-sync replicas to lead, which can lose records"),
                 TopicCommand.dryRun, TopicCommand.yes,
             ], isClient: true, run: elect)
     ]
@@ -34,7 +34,7 @@ enum PartitionCommand {
         let isUnclean = invocation.has("unclean")
         let wanted = try chosenPartitions(invocation.arguments)
         if isUnclean, wanted.isEmpty {
-            throw .usage("--unclean loses records: name the topics that it is for")
+            throw .usage("--unclean can lose records, so it requires explicit topic names")
         }
         let client = try invocation.connect()
         let topics =
@@ -49,24 +49,25 @@ enum PartitionCommand {
             }.map { NamedPartition(topic.name ?? "", $0.partitionIndex) }
         }.sorted()
         if invocation.has("dry-run") {
-            var results = Results(invocation, done: "would elect a leader of")
+            var results = Results(invocation, done: "would elect a leader for")
             for partition in due { results.add(partition, .none, nil) }
             return results.finish()
         }
         if isUnclean, !due.isEmpty {
             let list = due.prefix(5).map { "\($0)" }.joined(separator: ", ")
             try invocation.confirm(
-                "Records of \(list)\(due.count > 5 ? ", …" : "") that no living node has are lost "
-                    + "for good. Elect \(counted(due.count, "leader")) all the same?")
+                "Records of \(list)\(due.count > 5 ? ", …" : "") that are not on a live node will "
+                    + "be lost permanently. Elect \(counted(due.count, "leader")) anyway?")
         }
         let named = wanted.isEmpty ? nil : partitions(of: topics, wanted)
         let answers = try blocking("election") { () async throws(ClientError) in
             try await client.electLeaders(of: named, isUnclean: isUnclean)
         }
-        var results = Results(invocation, done: "elected a leader of")
+        var results = Results(invocation, done: "elected a leader for")
         for answer in answers { results.add(answer.partition, answer.code, answer.words) }
         if answers.isEmpty, invocation.output != .json {
-            Terminal.note("every partition has its preferred leader, or that is not in sync")
+            Terminal.note(
+                "no election held: each preferred replica is already the leader or is out of sync")
         }
         return results.finish()
     }
@@ -101,6 +102,6 @@ extension Results {
         add(
             "partition \(partition)", isNeeded ? error : .none, message,
             [("topic", .text(partition.topic)), ("partition", JSONValue(partition.index))],
-            unchanged: isNeeded ? nil : "its leader stays")
+            unchanged: isNeeded ? nil : "no election needed")
     }
 }

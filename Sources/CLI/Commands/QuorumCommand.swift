@@ -6,11 +6,13 @@ internal import MillraceProtocol
 enum QuorumCommand {
     static let all: [Command] = [
         Command(
-            path: ["quorum", "describe"], summary: "Show the controllers and how far each is",
+            path: ["quorum", "describe"],
+            summary:
+                "Show the controller quorum and its replication lag",
             details: """
-                Voters elect the leader, which is the active controller; a change is made once more
-                than half of them have it. Observers are the nodes that only follow. LAG is in
-                entries of the metadata log.
+                Voters elect the leader, which is the active controller. A metadata change is
+                committed when a majority of voters has it. Observers replicate the metadata log but
+                do not vote. LAG counts metadata log records.
                 """, isClient: true, run: describe)
     ]
 
@@ -35,7 +37,7 @@ enum QuorumCommand {
         let state = quorum.state
         if invocation.output != .json {
             Terminal.note(
-                "node \(state.leaderId) leads epoch \(state.leaderEpoch), committed to offset "
+                "leader: node \(state.leaderId), epoch \(state.leaderEpoch), high watermark "
                     + "\(state.highWatermark)")
         }
         let replicas = replicas(state)

@@ -4,32 +4,35 @@ internal import MillraceProtocol
 
 /// `millrace quorum add-voter` and `remove-voter`: who votes, changed by hand.
 enum QuorumVotersCommand {
-    private static let node = Argument("node", "Its node.id")
+    private static let node = Argument("node", "The controller's node.id")
 
     static let all: [Command] = [
         Command(
-            path: ["quorum", "add-voter"], summary: "Give a controller a vote",
+            path: ["quorum", "add-voter"], summary: "Add a voter to the controller quorum",
             details: """
-                It must be running and have caught up. A controller whose disk was replaced takes
-                its seat by itself; this is for one that is new, or was removed by hand.
+                The controller must be running and caught up. Use this command for a new controller,
+                or for one that was removed with remove-voter. A controller whose disk was replaced
+                rejoins the quorum automatically.
                 """, arguments: [node],
             flags: [
                 Flag(
                     "address", .text("HOST:PORT"), required: true,
-                    "Where other controllers reach it"),
+                    "Set the address that other controllers connect to"),
                 Flag(
                     "listener", .text("NAME"),
-                    "What controllers call that listener (default CONTROLLER)"),
+                    "Set the controller listener name (default: CONTROLLER)"),
             ], isClient: true, run: add),
         Command(
-            path: ["quorum", "remove-voter"], summary: "Take a controller's vote for good",
-            details: "It is not given back by itself, also when the node is replaced.",
+            path: ["quorum", "remove-voter"], summary: "Remove a voter from the controller quorum",
+            details: "The node does not rejoin automatically, even if it is replaced.",
             arguments: [node], isClient: true, run: remove),
     ]
 
     private static func id(_ invocation: Invocation) throws(CLIError) -> Int32 {
         let text = invocation.argument(0) ?? ""
-        guard let id = Int32(text), id >= 0 else { throw .usage("\(text) is no node.id") }
+        guard let id = Int32(text), id >= 0 else {
+            throw .usage("\"\(text)\" is not a valid node.id; use a number from 0")
+        }
         return id
     }
 
@@ -45,13 +48,14 @@ enum QuorumVotersCommand {
             try await client.describeQuorum()
         }.state
         guard let found = state.observers.first(where: { $0.replicaId == id }) else {
-            throw CLIError("node \(id) does not follow: millrace quorum describe shows who does")
+            throw CLIError("node \(id) is not an observer; see millrace quorum describe")
         }
         try blocking("quorum") { () async throws(ClientError) in
             try await client.addVoter(
                 id, directory: found.replicaDirectoryId, listener: listener, at: address)
         }
-        invocation.report("node \(id) votes", json: .object([("node_id", JSONValue(id))]))
+        invocation.report(
+            "added node \(id) as a voter", json: .object([("node_id", JSONValue(id))]))
         return .done
     }
 
@@ -62,12 +66,13 @@ enum QuorumVotersCommand {
             try await client.describeQuorum()
         }.state
         guard let found = state.currentVoters.first(where: { $0.replicaId == id }) else {
-            throw CLIError("node \(id) does not vote: millrace quorum describe shows who does")
+            throw CLIError("node \(id) is not a voter; see millrace quorum describe")
         }
         try blocking("quorum") { () async throws(ClientError) in
             try await client.removeVoter(id, directory: found.replicaDirectoryId)
         }
-        invocation.report("node \(id) votes no more", json: .object([("node_id", JSONValue(id))]))
+        invocation.report(
+            "removed node \(id) from the voters", json: .object([("node_id", JSONValue(id))]))
         return .done
     }
 }

@@ -25,7 +25,7 @@ enum ResetOffsets {
             }
         let isDry = invocation.has("dry-run")
         if !isDry {
-            try invocation.confirm("Move \(counted(targets.count, "offset")) of group \(name)?")
+            try invocation.confirm("Reset \(counted(targets.count, "offset")) of group \(name)?")
         }
         var errors: [NamedPartition: ErrorCode] = [:]
         if !isDry {
@@ -37,7 +37,7 @@ enum ResetOffsets {
         show(invocation, targets, committed, errors)
         if let first = errors.sorted(by: { $0.key < $1.key }).first(where: { $0.value != .none }) {
             let hint =
-                first.value == .unknownMemberId ? " (the group has members: stop them first)" : ""
+                first.value == .unknownMemberId ? " (stop the group's active members first)" : ""
             throw CLIError(
                 refusal(
                     "group \(name), \(first.key)", first.value, nil)
@@ -54,7 +54,7 @@ enum ResetOffsets {
         guard wanted.isEmpty else { return wanted }
         for partition in committed.keys { wanted[partition.topic] = .some(nil) }
         guard !wanted.isEmpty else {
-            throw .usage("the group has no offsets: say --topic NAME")
+            throw .usage("the group has no committed offsets; specify --topic NAME")
         }
         return wanted
     }
@@ -97,7 +97,9 @@ func chosenPartitions(_ texts: [String]) throws(CLIError) -> [String: [Int32]?] 
         // What is empty counts: behind "clicks:" there may be a variable that is not set.
         let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
         let topic = String(parts[0])
-        guard !topic.isEmpty else { throw .usage("\"\(text)\" names no topic") }
+        guard !topic.isEmpty else {
+            throw .usage("\"\(text)\" has no topic name; use TOPIC or TOPIC:PARTITION,...")
+        }
         guard parts.count == 2 else {
             wanted[topic] = .some(nil)
             continue

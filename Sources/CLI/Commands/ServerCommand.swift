@@ -8,15 +8,20 @@ enum ServerCommand {
     static let settings = [
         Flag(
             "config", short: "c", .file,
-            "server.properties (environment and --override are over it)"),
-        Flag("override", .text("KEY=VALUE"), repeated: true, "A setting, over all else"),
+            "Read settings from this server.properties file"),
+        Flag(
+            "override", .text("KEY=VALUE"), repeated: true,
+            "Override a setting from the file or the environment"),
     ]
 
     static let command = Command(
-        path: ["server"], summary: "Run a node in this process",
+        path: ["server"], summary: "Run a broker or controller node in the foreground",
         details: """
-            SIGTERM and SIGINT end it in good order; the log goes to standard error. Environment:
-            MILLRACE_ and a setting's name in capitals with _ for the points.
+            Logs to standard error. SIGTERM or SIGINT starts a graceful shutdown.
+
+            Environment variables override the file, and --override overrides both. A variable's
+            name is MILLRACE_ followed by the setting's name in upper case, with underscores for
+            dots.
 
               millrace server --config /etc/millrace/server.properties
             """,

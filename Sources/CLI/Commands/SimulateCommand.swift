@@ -1,26 +1,27 @@
 internal import Broker
 internal import Glibc
+internal import MillraceNet
 internal import Simulator
 
 /// `millrace simulate`: a whole cluster with its faults, in one thread, from one seed.
 enum SimulateCommand {
     static let command = Command(
-        path: ["simulate"], summary: "Run a cluster in virtual time, with faults, from a seed",
+        path: ["simulate"], summary: "Run a deterministic cluster simulation with injected faults",
         details: """
-            The nodes are made of the same code as a real one; time, network and disks are not real.
-            What a seed does it does again in any process: the hash says so. The exit code is 2 if
-            a rule was broken.
+            Runs the real node code with simulated time, network and disks. The same seed always
+            produces the same run and prints the same hash. The exit code is 2 if an invariant
+            is violated.
 
               millrace simulate --seed 7 --seconds 60
             """,
         flags: [
-            Flag("seed", .integer(0...Int.max), required: true, "What decides all that happens"),
-            Flag("count", .integer(1...1_000_000), "So many seeds, from this one on (1)"),
-            Flag("seconds", .integer(1...100_000), "Simulated seconds (60)"),
-            Flag("nodes", .integer(1...9), "Nodes (default: the seed chooses)"),
-            Flag("transactions", "Clients write transactions, and logs are cleaned"),
-            Flag("break", .text("RULE"), "A rule to break on purpose; \"list\" shows them"),
-            Flag("trace", .file, "Write there all that happens"),
+            Flag("seed", .integer(0...Int.max), required: true, "Use this random seed"),
+            Flag("count", .integer(1...1_000_000), "Run N consecutive seeds (default: 1)"),
+            Flag("seconds", .integer(1...100_000), "Simulate N seconds (default: 60)"),
+            Flag("nodes", .integer(1...9), "Simulate N nodes (default: chosen by the seed)"),
+            Flag("transactions", "Include transactions and log compaction"),
+            Flag("break", .text("RULE"), "Inject this bug; \"list\" prints the available names"),
+            Flag("trace", .file, "Write every simulated event to this file"),
         ], hasOutput: false, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -31,9 +32,13 @@ enum SimulateCommand {
             return .done
         }
         let rules = broken.map { BrokenRules($0) } ?? BrokenRules()
-        guard let rules else { throw .usage("--break \(broken ?? "") is no rule: try list") }
+        guard let rules else {
+            throw .usage("unknown injected bug \"\(broken ?? "")\"; see --break list")
+        }
         let trace = try invocation.text("trace").map { path throws(CLIError) in
-            guard let file = fopen(path, "w") else { throw CLIError("\(path) cannot be written") }
+            guard let file = fopen(path, "w") else {
+                throw CLIError("cannot write \(path): \(NetError.text(of: errno))")
+            }
             return file
         }
         defer { if let trace { fclose(trace) } }

@@ -9,32 +9,34 @@ enum StorageCommands {
         Command(
             path: ["storage", "format"], summary: "Format the data directories of a node",
             details: """
-                A controller of a larger cluster is told who votes at first: every one of them is
-                formatted with the same cluster id and the same initial controllers.
+                For a cluster with several controllers, format each one with the same --cluster-id
+                and the same --initial-controllers.
 
                   millrace storage format --config /etc/millrace/server.properties
                 """,
             flags: ServerCommand.settings + [
-                Flag("cluster-id", .text("ID"), "Id of the cluster (default: a new one)"),
+                Flag("cluster-id", .text("ID"), "Set the cluster ID (default: a new random ID)"),
                 Flag(
                     "directory-id", .text("UUID"),
-                    "Id of the directory that holds the metadata (default: a new one)"),
+                    "Set the ID of the metadata directory (default: a new random ID)"),
                 Flag(
                     "initial-controllers", .text("ID@HOST:PORT:DIRECTORY-ID,..."),
-                    "The controllers of a new cluster"),
-                Flag("no-initial-controllers", "Join a cluster that is there"),
-                Flag("standalone", "Begin a new cluster with this controller alone"),
+                    "Set the initial voters of a new cluster"),
+                Flag("no-initial-controllers", "Join an existing cluster"),
+                Flag("standalone", "Start a new cluster with this controller as its only voter"),
                 Flag(
                     "joining", .text("ID,..."),
-                    "With --standalone: controllers that will vote once they are there"),
-                Flag("ignore-formatted", "Leave directories that are formatted as they are"),
+                    "Add these controllers as voters when they start (requires --standalone)"),
+                Flag("ignore-formatted", "Skip directories that are already formatted"),
             ], run: format),
         Command(
             path: ["storage", "info"], summary: "Show the data directories of a node",
-            details: "The exit code is 2 if one is not formatted or belongs elsewhere.",
+            details:
+                "The exit code is 2 if a directory is unformatted or belongs to another node or "
+                + "cluster.",
             flags: ServerCommand.settings, run: info),
         Command(
-            path: ["storage", "random-uuid"], summary: "Print an id for a new cluster",
+            path: ["storage", "random-uuid"], summary: "Print a random cluster or directory ID",
             hasOutput: false, run: randomUuid),
     ]
 
@@ -55,7 +57,8 @@ enum StorageCommands {
         guard let text = invocation.text("directory-id") else { return nil }
         guard let id = Uuid(text), id != .zero else {
             throw .usage(
-                "--directory-id \(text) is no id: millrace storage random-uuid prints one")
+                "--directory-id \(text) is not a valid ID; generate one with millrace storage "
+                    + "random-uuid")
         }
         return id
     }
@@ -66,11 +69,11 @@ enum StorageCommands {
         let flags = ["initial-controllers", "no-initial-controllers", "standalone"]
         let given = flags.filter(invocation.has)
         if given.count > 1 {
-            throw .usage("--\(given[0]) and --\(given[1]) do not go together")
+            throw .usage("--\(given[0]) cannot be used with --\(given[1])")
         }
         let joining = try joining(invocation)
         if invocation.has("standalone") { return .standalone(joining: joining) }
-        if !joining.isEmpty { throw .usage("--joining goes with --standalone") }
+        if !joining.isEmpty { throw .usage("--joining requires --standalone") }
         if invocation.has("no-initial-controllers") { return .nobody }
         guard let text = invocation.text("initial-controllers") else { return nil }
         let listener = settings.controller?.listener ?? "CONTROLLER"
@@ -83,7 +86,7 @@ enum StorageCommands {
         var ids: [NodeID] = []
         for word in (invocation.text("joining") ?? "").split(separator: ",") {
             guard let id = Int32(word), id >= 0 else {
-                throw .usage("--joining: \(word) is no node.id")
+                throw .usage("--joining: \(word) is not a valid node.id; use a number from 0")
             }
             ids.append(NodeID(id))
         }

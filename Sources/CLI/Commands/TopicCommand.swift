@@ -8,41 +8,43 @@ enum TopicCommand {
         Command(
             path: ["topic", "create"], summary: "Create topics",
             details: "  millrace topic create clicks --partitions 6 --config retention.ms=86400000",
-            arguments: [Argument("name", variadic: true, "Names of the topics")],
+            arguments: [Argument("name", variadic: true, "Topic names")],
             flags: [
                 Flag(
                     "partitions", short: "p", .integer(1...1_000_000),
-                    "How many (default: as the broker says)"),
+                    "Create N partitions (default: the broker's num.partitions)"),
                 Flag(
                     "replication-factor", short: "r", .integer(1...32767),
-                    "How many replicas (default: as the broker says)"),
-                Flag("config", .text("KEY=VALUE"), repeated: true, "A setting of the topics"),
-                Flag("if-not-exists", "A topic that exists is no error"), dryRun,
+                    "Keep N replicas (default: the broker's default.replication.factor)"),
+                Flag("config", .text("KEY=VALUE"), repeated: true, "Set a topic setting"),
+                Flag("if-not-exists", "Succeed if a topic already exists"), dryRun,
             ], isClient: true, run: create),
         Command(
             path: ["topic", "list"], summary: "List topics",
-            flags: [Flag("internal", "The cluster's own topics too")], isClient: true, run: list),
+            flags: [Flag("internal", "Include internal topics")], isClient: true, run: list),
         Command(
-            path: ["topic", "describe"], summary: "Show topics with their partitions",
-            arguments: [Argument("name", variadic: true, "Names of the topics")], isClient: true,
+            path: ["topic", "describe"],
+            summary:
+                "Show the partitions, replicas and offsets of topics",
+            arguments: [Argument("name", variadic: true, "Topic names")], isClient: true,
             run: describe),
         Command(
-            path: ["topic", "delete"], summary: "Delete topics with all their records",
-            arguments: [Argument("name", variadic: true, "Names of the topics")],
+            path: ["topic", "delete"], summary: "Delete topics and all their records",
+            arguments: [Argument("name", variadic: true, "Topic names")],
             flags: [dryRun, yes], isClient: true, run: delete),
         Command(
-            path: ["topic", "alter"], summary: "Give a topic more partitions",
-            details: "Records with a key go to other partitions from then on.",
-            arguments: [Argument("name", "Name of the topic")],
+            path: ["topic", "alter"], summary: "Increase the partition count of a topic",
+            details: "Adding partitions changes which partition each key maps to.",
+            arguments: [Argument("name", "Topic name")],
             flags: [
                 Flag(
                     "partitions", short: "p", .integer(1...1_000_000), required: true,
-                    "How many it has then"), dryRun,
+                    "Set the new total number of partitions"), dryRun,
             ], isClient: true, run: alter),
     ]
 
-    static let dryRun = Flag("dry-run", "Show what would be done, and do nothing")
-    static let yes = Flag("yes", short: "y", "Do not ask")
+    static let dryRun = Flag("dry-run", "Show the changes without applying them")
+    static let yes = Flag("yes", short: "y", "Skip the confirmation prompt")
 
     private static func create(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let settings = try invocation.pairs("config")
@@ -70,7 +72,7 @@ enum TopicCommand {
                     ("partitions", isThere ? .null : JSONValue(topic.numPartitions)),
                     ("replication_factor", isThere ? .null : JSONValue(topic.replicationFactor)),
                     ("existed", .boolean(isThere)),
-                ], unchanged: isThere ? "exists already" : nil)
+                ], unchanged: isThere ? "already exists" : nil)
         }
         return results.finish()
     }
@@ -208,7 +210,7 @@ enum TopicCommand {
             return results.finish()
         }
         let list = names.joined(separator: ", ")
-        try invocation.confirm("Delete \(list) with all records?")
+        try invocation.confirm("Delete \(list), including all records?")
         let answers = try blocking { () async throws(ClientError) in
             try await client.deleteTopics(names)
         }

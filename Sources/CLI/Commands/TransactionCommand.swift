@@ -8,25 +8,26 @@ internal import MillraceProtocol
 enum TransactionCommand {
     static let all: [Command] = [
         Command(
-            path: ["transaction", "list"], summary: "List transactional ids and their states",
+            path: ["transaction", "list"], summary: "List transactional IDs and their states",
             flags: [
                 Flag(
                     "state", .text("STATE"), repeated: true,
-                    "Only those in this state, as Ongoing or CompleteCommit"),
+                    "Filter by state, such as Ongoing or CompleteCommit"),
                 Flag(
-                    "older-than", .text("DURATION"), "Only transactions that are open for so long"),
+                    "older-than", .text("DURATION"),
+                    "Show only transactions that have been open longer than this"),
             ], isClient: true, run: list),
         Command(
             path: ["transaction", "describe"],
             summary: "Show a transaction's producer, age and partitions",
-            arguments: [Argument("id", variadic: true, "Transactional ids")], isClient: true,
+            arguments: [Argument("id", variadic: true, "Transactional IDs")], isClient: true,
             run: describe),
         Command(
             path: ["transaction", "find-hanging"],
-            summary: "Find transactions that nobody will end",
+            summary: "Find hanging transactions",
             details: """
-                Readers of what is committed wait for such a transaction for ever. Its partition has
-                it open, but no coordinator knows of it: millrace transaction abort ends it.
+                A hanging transaction is open in a partition but unknown to its coordinator. It
+                blocks read_committed consumers until millrace transaction abort aborts it.
                 """,
             arguments: [
                 Argument(
@@ -36,20 +37,24 @@ enum TransactionCommand {
             flags: [
                 Flag(
                     "older-than", .text("DURATION"),
-                    "Look at those whose last record is so old (default 15m, the longest time-out)")
+                    "Check only transactions whose last record is at least this old (default: 15m, "
+                        + "the default maximum transaction timeout)")
             ], isClient: true, run: findHanging),
         Command(
             path: ["transaction", "abort"],
-            summary: "End a hanging transaction in a partition",
+            summary: "Abort a hanging transaction in a partition",
             details: """
-                What it wrote there is void. A transaction that its coordinator still knows is not
-                aborted: other partitions would have the other half.
+                Marks the transaction's records in the partition as aborted. Fails if the
+                coordinator still tracks the transaction, because aborting it in only one partition
+                would break atomicity.
 
                   millrace transaction abort clicks:0 --producer-id 4711
                 """,
             arguments: [Argument("partition", "TOPIC:PARTITION")],
             flags: [
-                Flag("producer-id", .text("ID"), required: true, "Whose transaction it is"),
+                Flag(
+                    "producer-id", .text("ID"), required: true,
+                    "Abort the open transaction of this producer"),
                 TopicCommand.dryRun, TopicCommand.yes,
             ], isClient: true, run: abort),
     ]
@@ -95,7 +100,7 @@ enum TransactionCommand {
             }
             guard let found else {
                 throw CLIError(
-                    "there is no transactional id \(id): millrace transaction list shows all")
+                    "transactional ID \(id) not found; see millrace transaction list")
             }
             let partitions = found.topics.flatMap { topic in
                 topic.partitions.map { NamedPartition(topic.topic, $0) }
@@ -121,7 +126,7 @@ enum TransactionCommand {
             Listing(
                 columns: [
                     Column("TRANSACTIONAL ID"), Column("STATE"), Column("PRODUCER", right: true),
-                    Column("EPOCH", right: true), Column("TIME-OUT", right: true),
+                    Column("EPOCH", right: true), Column("TIMEOUT", right: true),
                     Column("STARTED"), Column("PARTITIONS"),
                 ], rows: rows, json: .list(documents)))
         return .done
@@ -151,7 +156,8 @@ enum TransactionCommand {
         var code = ExitCode.done
         for partition in found.keys.sorted() {
             guard case .success(let producers)? = found[partition] else {
-                Terminal.error("partition \(partition): its leader does not answer")
+                Terminal.error(
+                    "partition \(partition): cannot get the producer state from the leader")
                 code = .failed
                 continue
             }
@@ -183,7 +189,7 @@ enum TransactionCommand {
         let wanted = try chosenPartitions(invocation.arguments)
         guard wanted.count == 1, let (topic, chosen) = wanted.first, let chosen, chosen.count == 1,
             let id = invocation.text("producer-id").flatMap({ Int64($0) })
-        else { throw .usage("name one partition as TOPIC:PARTITION, and a producer's id") }
+        else { throw .usage("specify exactly one TOPIC:PARTITION and a numeric --producer-id") }
         let partition = NamedPartition(topic, chosen[0])
         let client = try invocation.connect()
         let found = try blocking("partition \(partition)") { () async throws(ClientError) in
@@ -200,8 +206,8 @@ enum TransactionCommand {
         }
         guard isHanging else {
             throw CLIError(
-                "the transaction of producer \(id) in \(partition) does not hang: its coordinator "
-                    + "knows it, or it has gone on")
+                "the transaction of producer \(id) in \(partition) is not hanging: its coordinator "
+                    + "tracks it, or it has made progress")
         }
         let isDry = invocation.has("dry-run")
         if !isDry {
@@ -225,7 +231,7 @@ enum TransactionCommand {
     private static func age(_ invocation: Invocation) throws(CLIError) -> Duration? {
         guard let text = invocation.text("older-than") else { return nil }
         guard let age = Invocation.duration(text) else {
-            throw .usage("--older-than takes a time, as 15m: \(text)")
+            throw .usage("--older-than \(text) is not a valid duration; use a form such as 15m")
         }
         return age
     }

@@ -7,17 +7,18 @@ internal import Workers
 /// `millrace worker`: runs jobs of the pool, in this process.
 enum WorkerCommand {
     static let command = Command(
-        path: ["worker"], summary: "Run jobs that were submitted to the cluster",
+        path: ["worker"], summary: "Run a worker, which executes submitted jobs",
         details: """
-            Takes its share of all jobs (millrace job submit) as long as it lives. SIGTERM and
-            SIGINT end it once its processes have handed over their work; the log goes to standard
-            error.
+            Runs a share of the jobs from millrace job submit and logs to standard error. On
+            SIGTERM or SIGINT, the worker exits after its job processes have handed over their
+            work.
 
               millrace worker --config /etc/millrace/worker.properties
             """,
         flags: [
-            Flag("config", short: "c", .file, "worker.properties (--override is over it)"),
-            Flag("override", .text("KEY=VALUE"), repeated: true, "A setting, over the file"),
+            Flag("config", short: "c", .file, "Read settings from this worker.properties file"),
+            Flag(
+                "override", .text("KEY=VALUE"), repeated: true, "Override a setting from the file"),
         ], hasOutput: false, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -54,7 +55,7 @@ enum WorkerCommand {
         var file: (name: String, text: String)?
         if let path = invocation.text("config") {
             guard let text = LocalCluster.text(of: path) else {
-                throw CLIError("\(path) cannot be read")
+                throw CLIError("cannot read \(path); check the path and its permissions")
             }
             file = (path, text)
         }

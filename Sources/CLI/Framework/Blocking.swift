@@ -46,7 +46,7 @@ extension CLIError {
         case .unreachable(let why): self.init("\(why); \(Self.question(why))", .unreachable)
         case .timedOut:
             self.init(
-                "\(error.description); millrace cluster health says what is wrong", .unreachable)
+                "\(error.description); run millrace cluster health for details", .unreachable)
         case .settings: self.init(error.description, .usage)
         case .refused(let code, let words):
             let text = what.map { refusal($0, code, words) } ?? error.description
@@ -57,14 +57,14 @@ extension CLIError {
 
     /// What to look at when nobody can be reached for this reason.
     private static func question(_ why: String) -> String {
-        guard why.contains("TLS handshake failed") else { return "is -b right?" }
+        guard why.contains("TLS handshake failed") else { return "check --bootstrap-server" }
         // In OpenSSL's words.
         let untrusted = ["self-signed certificate", "unable to get local issuer certificate"]
         if untrusted.contains(where: { why.contains($0) }) {
-            return "is --ca the authority that signed its certificate?"
+            return "check that --ca names the CA that signed the server's certificate"
         }
         let plaintext = ["the peer closed the connection", "wrong version number"]
         let isPlaintext = plaintext.contains { why.contains($0) }
-        return isPlaintext ? "is it a plaintext listener?" : "is -b right?"
+        return isPlaintext ? "check that the listener uses TLS" : "check --bootstrap-server"
     }
 }

@@ -4,7 +4,7 @@ struct CLIError: Error {
     var exitCode: ExitCode
 
     init(_ message: String, _ exitCode: ExitCode = .failed) {
-        (self.message, self.exitCode) = (message, exitCode)
+        (self.message, self.exitCode) = (Secrets.redacted(message), exitCode)
     }
 
     static func usage(_ message: String) -> CLIError { CLIError(message, .usage) }

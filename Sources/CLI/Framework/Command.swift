@@ -99,9 +99,17 @@ enum ExitCode: Int32, Sendable {
     case interrupted = 130
 
     static let meanings: [(code: ExitCode, text: String)] = [
-        (.done, "done"), (.failed, "failed, or any row failed"),
-        (.unhealthy, "a check says unhealthy"), (.unreachable, "unreachable or timed out"),
-        (.denied, "denied"), (.usage, "usage"), (.interrupted, "interrupted"),
+        (.done, "success"), (.failed, "the command, or at least one of its items, failed"),
+        (.unhealthy, "a check found a problem"),
+        (
+            .unreachable,
+            "the cluster is unreachable or a request timed out"
+        ),
+        (.denied, "authorization failed"),
+        (
+            .usage,
+            "invalid command line"
+        ), (.interrupted, "interrupted"),
     ]
 }
 
@@ -157,35 +165,43 @@ struct Noun: Sendable {
 /// Flags that several commands have.
 enum SharedFlags {
     static let output = [
-        Flag("output", short: "o", .choice(["text", "wide", "json"]), "How results are shown"),
-        Flag("no-headers", "Tables without their first line"),
+        Flag(
+            "output", short: "o", .choice(["text", "wide", "json"]),
+            "Select the output format (default: text)"),
+        Flag("no-headers", "Omit table headers"),
     ]
     static let watch = [
         Flag(
             "watch", .optionalDuration,
-            "Show it again every two seconds, or as long as it says, until Ctrl-C")
+            "Repeat the command at this interval until Ctrl-C (default: 2s)")
     ]
     static let connection = [
         Flag(
             "bootstrap-server", short: "b", .text("HOST:PORT[,...]"),
-            "Where to find the cluster (else MILLRACE_BOOTSTRAP_SERVER, the profile, "
+            "Connect to these brokers (default: MILLRACE_BOOTSTRAP_SERVER, then the profile, then "
                 + "localhost:9092)"),
         Flag(
             "profile", .text("NAME"),
-            "Connection settings from ~/.config/millrace/profiles.properties, where they are "
-                + "NAME.bootstrap.server, NAME.ca, .cert, .key and .tls (else MILLRACE_PROFILE)"),
+            "Read NAME.bootstrap.server, NAME.ca, NAME.cert, NAME.key and NAME.tls from "
+                + "~/.config/millrace/profiles.properties (default: MILLRACE_PROFILE)"),
         Flag(
             "ca", .file,
-            "Certificates (PEM) to trust; makes the connection TLS (else MILLRACE_CA beside "
-                + "MILLRACE_BOOTSTRAP_SERVER, the profile)"),
+            "Use TLS and trust these PEM CA certificates (default: MILLRACE_CA if "
+                + "MILLRACE_BOOTSTRAP_SERVER is in use, then the profile)"),
         Flag(
             "cert", .file,
-            "Certificate chain (PEM) to show to the server; makes it TLS (else MILLRACE_CERT "
-                + "beside MILLRACE_BOOTSTRAP_SERVER, the profile)"),
-        Flag("key", .file, "Private key (PEM) of --cert (else MILLRACE_KEY, the profile)"),
-        Flag("tls", "TLS with the system's certificates"),
-        Flag("timeout", .duration, "How long to wait for the cluster (default 30s)"),
+            "Use TLS and present this PEM client certificate chain (default: MILLRACE_CERT if "
+                + "MILLRACE_BOOTSTRAP_SERVER is in use, then the profile)"),
+        Flag(
+            "key", .file,
+            "Use this PEM private key for --cert (default: MILLRACE_KEY, then the profile)"),
+        Flag("tls", "Use TLS and trust the system's CA certificates"),
+        Flag("timeout", .duration, "Wait this long for the cluster (default: 30s)"),
     ]
-    static let help = [Flag("help", short: "h", "This help")]
-    static let all = output + watch + connection + help + [Flag("version", "The version")]
+    static let help = [Flag("help", short: "h", "Show this help")]
+    static let all =
+        output + watch + connection + help + [
+            Flag(
+                "version", "Print the version and commit")
+        ]
 }

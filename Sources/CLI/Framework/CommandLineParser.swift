@@ -19,6 +19,10 @@ struct CommandLineParser {
     private var early: [String] = []
     private var wantsHelp = false
     private var wantsVersion = false
+    /// Whether a word so far names a secret setting, whose value a stray word may be.
+    private var mayHaveSecret = false
+    private static let hiddenWord =
+        "(not shown: it may contain a secret); write each setting as one KEY=VALUE argument"
 
     init(nouns: [Noun], topLevel: [Command]) {
         (self.nouns, self.topLevel) = (nouns, topLevel)
@@ -29,6 +33,7 @@ struct CommandLineParser {
         var rest = words[...]
         var flagsEnded = false
         while let word = rest.popFirst() {
+            let first = rest.startIndex - 1
             if !flagsEnded, word == "--" {
                 flagsEnded = true
             } else if !flagsEnded, word.hasPrefix("--") {
@@ -38,13 +43,16 @@ struct CommandLineParser {
             } else {
                 try take(word)
             }
+            if words[first..<rest.startIndex].contains(where: Secrets.isNamed) {
+                mayHaveSecret = true
+            }
         }
         if wantsVersion { return .version }
         if wantsHelp { return .help(command: command, noun: noun) }
         guard let command else {
             guard let noun else { return .help(command: nil, noun: nil) }
             throw .usage(
-                "what about \(noun.name)? millrace \(noun.name) "
+                "missing subcommand: millrace \(noun.name) "
                     + noun.commands.map { $0.path.last ?? "" }.joined(separator: "|"))
         }
         try check(command)
@@ -60,8 +68,9 @@ struct CommandLineParser {
             guard let found = noun.commands.first(where: { $0.path.last == word }) else {
                 let names = noun.commands.compactMap(\.path.last)
                 throw .usage(
-                    "\(noun.name) has no \"\(word)\"" + NearestName.hint(word, in: names)
-                        + " (there are \(names.joined(separator: ", ")))")
+                    "unknown subcommand \"\(word)\" for \(noun.name)"
+                        + NearestName.hint(word, in: names)
+                        + " (available: \(names.joined(separator: ", ")))")
             }
             command = found
         } else if let found = topLevel.first(where: { $0.path == [word] }) {
@@ -71,8 +80,8 @@ struct CommandLineParser {
         } else {
             let names = nouns.map(\.name) + topLevel.map(\.name)
             throw .usage(
-                "no command \"\(word)\"" + NearestName.hint(word, in: names)
-                    + " (millrace --help lists them)")
+                "unknown command \"\(word)\"" + NearestName.hint(word, in: names)
+                    + " (see millrace --help)")
         }
     }
 
@@ -110,13 +119,14 @@ struct CommandLineParser {
     }
 
     private func unknown(_ shown: String, _ name: String) -> CLIError {
+        guard !mayHaveSecret else { return .usage("unknown flag \(Self.hiddenWord)") }
         let hint = NearestName.hint(name, in: known.map(\.name))
             .replacing("\"", with: "", maxReplacements: 1)
         let mended = hint.isEmpty ? "" : hint.replacing("mean ", with: "mean --")
         let place = command.map { "millrace \($0.name)" } ?? "millrace"
         return .usage(
-            "\(place) has no flag \(shown)" + mended.replacing("\"", with: "")
-                + (mended.isEmpty ? ": \(place) --help lists them" : ""))
+            "unknown flag \(shown) for \(place)" + mended.replacing("\"", with: "")
+                + (mended.isEmpty ? "; see \(place) --help" : ""))
     }
 
     private mutating func set(
@@ -126,17 +136,18 @@ struct CommandLineParser {
         if flag.name == "version", command == nil { wantsVersion = true }
         if command == nil { early.append(flag.name) }
         guard flag.value != .none else {
-            if inline != nil { throw .usage("--\(flag.name) takes no value") }
+            if inline != nil { throw .usage("--\(flag.name) does not take a value") }
             values[flag.name] = [""]
             return
         }
         let isBare = flag.value == .optionalDuration && inline == nil
         guard let value = isBare ? "" : inline ?? rest.popFirst() else {
-            throw .usage("--\(flag.name) needs a value: --\(flag.name) \(flag.value.placeholder)")
+            throw .usage(
+                "--\(flag.name) requires a value: --\(flag.name) \(flag.value.placeholder)")
         }
         if !isBare { try Self.check(value, of: flag) }
         if values[flag.name] != nil, !flag.isRepeated {
-            throw .usage("--\(flag.name) stands there twice")
+            throw .usage("--\(flag.name) was given more than once")
         }
         values[flag.name, default: []].append(value)
     }
@@ -152,11 +163,13 @@ struct CommandLineParser {
         case .choice(let names):
             guard !names.contains(value) else { return }
             throw .usage(
-                "--\(flag.name) \(value) is none of \(names.joined(separator: ", "))"
+                "--\(flag.name) \(value) is not one of \(names.joined(separator: ", "))"
                     + NearestName.hint(value, in: names))
         case .duration, .optionalDuration:
             guard Invocation.duration(value) != nil else {
-                throw .usage("--\(flag.name) \(value) is no duration such as 500ms, 10s, 5m, 2h")
+                throw .usage(
+                    "--\(flag.name) \(value) is not a valid duration; use a form such as 500ms, "
+                        + "10s, 5m or 2h")
             }
         case .none, .text, .file, .directory: break
         }
@@ -164,24 +177,26 @@ struct CommandLineParser {
 
     private func check(_ command: Command) throws(CLIError) {
         for name in early where command.flag(named: name) == nil {
-            throw .usage("millrace \(command.name) has no flag --\(name)")
+            throw .usage("unknown flag --\(name) for millrace \(command.name)")
         }
         let needed = command.arguments.filter { !$0.isOptional }.count
         if positional.count < needed {
             throw .usage(
-                "\(command.arguments[positional.count].name) is missing: \(command.usage)")
+                "missing argument \(command.arguments[positional.count].name.uppercased()); "
+                    + "usage: \(command.usage)")
         }
         let takesMore = command.arguments.last?.isVariadic ?? false
         if positional.count > command.arguments.count, !takesMore {
+            guard !mayHaveSecret else { throw .usage("unexpected argument \(Self.hiddenWord)") }
             let word = positional[command.arguments.count]
             // A file's name without its flag, where a command takes nothing else.
             let flag = command.flags.first { $0.value == .file && command.arguments.isEmpty }
             throw .usage(
-                "\"\(word)\" is one argument too many: "
-                    + (flag.map { "did you mean --\($0.name) \(word)?" } ?? command.usage))
+                "unexpected argument \"\(word)\": "
+                    + (flag.map { "did you mean --\($0.name) \(word)?" } ?? "use \(command.usage)"))
         }
         for flag in command.flags where flag.isRequired && values[flag.name] == nil {
-            throw .usage("--\(flag.name) \(flag.value.placeholder) is missing")
+            throw .usage("missing required flag --\(flag.name) \(flag.value.placeholder)")
         }
     }
 }

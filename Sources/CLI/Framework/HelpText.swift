@@ -3,7 +3,7 @@ enum HelpText {
     /// All commands.
     static func all(nouns: [Noun], topLevel: [Command]) -> String {
         var text = """
-            Millrace: a replicated log that Kafka's clients use, in one executable.
+            Millrace: a Kafka-compatible replicated log and stream processor.
 
             usage: millrace COMMAND [flags]
 
@@ -15,8 +15,8 @@ enum HelpText {
         text += table(rows.sorted { $0.0 < $1.0 })
         text += """
 
-            millrace COMMAND --help says more. Clients find the cluster by -b HOST:PORT, by
-            MILLRACE_BOOTSTRAP_SERVER, or by a profile. millrace --version prints the version.
+            Run millrace COMMAND --help for details, or millrace --version for the version.
+            Select a cluster with -b HOST:PORT, MILLRACE_BOOTSTRAP_SERVER or --profile.
 
             """
         return text
@@ -24,7 +24,7 @@ enum HelpText {
 
     /// A noun with its verbs.
     static func of(_ noun: Noun) -> String {
-        "\(noun.summary)\n\nusage: millrace \(noun.name) VERB [flags]\n\n"
+        "\(noun.summary)\n\nusage: millrace \(noun.name) SUBCOMMAND [flags]\n\n"
             + table(noun.commands.map { ($0.path.last ?? "", $0.summary) })
     }
 
@@ -38,14 +38,14 @@ enum HelpText {
         let own = command.flags
         if !own.isEmpty { text += "\nflags:\n" + table(own.map(row)) }
         let shared = command.allFlags.dropFirst(own.count)
-        text += "\nshared flags:\n" + table(shared.map(row))
+        text += "\ncommon flags:\n" + table(shared.map(row))
         if !command.details.isEmpty { text += "\n\(command.details)\n" }
         return text
     }
 
     private static func row(_ flag: Flag) -> (String, String) {
         let notes = [
-            flag.isRequired ? "required" : nil, flag.isRepeated ? "may stand several times" : nil,
+            flag.isRequired ? "required" : nil, flag.isRepeated ? "repeatable" : nil,
         ].compactMap { $0 }
         return (flag.usage, flag.doc + (notes.isEmpty ? "" : " (\(notes.joined(separator: ", ")))"))
     }

@@ -34,17 +34,19 @@ struct Invocation {
     /// `key=value` flags, in their order.
     func pairs(_ name: String) throws(CLIError) -> [(key: String, value: String)] {
         var pairs: [(key: String, value: String)] = []
-        for text in all(name) { pairs.append(try Self.pair(text, what: "--\(name)")) }
+        for text in all(name) {
+            pairs.append(try Self.pair(text, what: "--\(name) number \(pairs.count + 1)"))
+        }
         return pairs
     }
 
-    /// Reads `key=value`.
+    /// Parses `key=value`. The error names the argument as `what` and never quotes it.
     static func pair(
         _ text: String, what: String
     ) throws(CLIError) -> (key: String, value: String) {
         let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else {
-            throw .usage("\(what) \(text) is not KEY=VALUE")
+            throw .usage("\(what) is not KEY=VALUE (not shown: it may contain a secret)")
         }
         return (String(parts[0]), String(parts[1]))
     }

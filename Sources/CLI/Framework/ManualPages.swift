@@ -13,23 +13,23 @@ enum ManualPages {
     }
 
     private static func overview(_ nouns: [Noun], _ topLevel: [Command]) -> String {
-        var text = head("millrace", "a replicated log that Kafka's clients use")
+        var text = head("millrace", "a Kafka-compatible replicated log and stream processor")
         text += ".SH SYNOPSIS\n.B millrace\nCOMMAND [flags]\n.SH COMMANDS\n"
         let rows =
             topLevel.map { ($0.name, $0.summary) } + nouns.map { ($0.name, $0.summary) }
         for (name, summary) in rows.sorted(by: { $0.0 < $1.0 }) {
             text += ".TP\n.BR millrace\\-\(name) (1)\n\(line(summary)).\n"
         }
-        text += flags("FLAGS OF A CONNECTION", SharedFlags.connection)
-        text += flags("FLAGS OF RESULTS", SharedFlags.output + SharedFlags.watch)
+        text += flags("CONNECTION FLAGS", SharedFlags.connection)
+        text += flags("OUTPUT FLAGS", SharedFlags.output + SharedFlags.watch)
         text += ".SH EXIT STATUS\n"
         for (code, meaning) in ExitCode.meanings {
             text += ".TP\n.B \(code.rawValue)\n\(line(meaning)).\n"
         }
         text += ".SH ENVIRONMENT\n.TP\n.B MILLRACE_BOOTSTRAP_SERVER\n"
-        text += "Where to find the cluster, HOST:PORT[,...].\n"
-        text += ".TP\n.B MILLRACE_CA\nCertificates to trust there, a PEM file.\n"
-        text += ".TP\n.B MILLRACE_CERT, MILLRACE_KEY\nOur own certificate there, and its key.\n"
+        text += "Brokers to connect to, as HOST:PORT[,...].\n"
+        text += ".TP\n.B MILLRACE_CA\nPEM file with the CA certificates for those brokers.\n"
+        text += ".TP\n.B MILLRACE_CERT, MILLRACE_KEY\nPEM client certificate and private key.\n"
         text += ".TP\n.B MILLRACE_PROFILE\nName of a profile in\n"
         return text + ".IR \\(ti/.config/millrace/profiles.properties .\n"
     }
@@ -71,7 +71,7 @@ enum ManualPages {
         }
         for flag in command.flags { text += entry(flag) }
         let shared = command.allFlags.dropFirst(command.flags.count).map { "--\($0.name)" }
-        text += ".PP\nFlags that other commands have too: "
+        text += ".PP\nCommon flags: "
         text += line(shared.joined(separator: ", ")) + ".\n"
         guard !command.details.isEmpty else { return text }
         return text + ".PP\n.nf\n\(lines(command.details)).fi\n"
@@ -82,7 +82,7 @@ enum ManualPages {
     }
 
     private static func entry(_ flag: Flag) -> String {
-        let notes = (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeats." : "")
+        let notes = (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeatable." : "")
         return ".TP\n.B \(line(String(flag.usage.drop { $0 == " " })))\n"
             + "\(line(flag.doc)).\(notes)\n"
     }

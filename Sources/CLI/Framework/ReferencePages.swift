@@ -8,26 +8,30 @@ enum ReferencePages {
     }
 
     private static func commands(_ nouns: [Noun], _ topLevel: [Command]) -> String {
-        let codes = ExitCode.meanings.map { "\($0.code.rawValue) \($0.text)" }
-            .joined(separator: "; ")
+        let codes = ExitCode.meanings.map { "| \($0.code.rawValue) | \($0.text) |" }
+            .joined(separator: "\n")
         var text = """
             # Commands
 
-            Made by `make docs` from the table in `Sources/CLI`. Exit codes:
-            \(codes).
+            `make docs` generates this page from the command definitions in `Sources/CLI`.
 
-            Flags of every command that talks to a cluster:
+            | Exit code | Meaning |
+            | --- | --- |
+            \(codes)
+
+            Commands that connect to a cluster accept these flags:
 
             """
-        text += table(SharedFlags.connection) + "\nFlags of every command with results:\n"
+        text += table(SharedFlags.connection)
+        text += "\nCommands that print results accept these flags:\n"
         text += table(SharedFlags.output)
-        text += "\nFlags of every command that lists or describes:\n" + table(SharedFlags.watch)
+        text += "\nCommands that show status accept this flag:\n" + table(SharedFlags.watch)
         let all = topLevel.filter { !$0.isHidden } + nouns.flatMap(\.commands)
         for command in all.sorted(by: { $0.name < $1.name }) {
             text += "\n## millrace \(command.name)\n\n\(command.summary).\n\n"
             text += "    \(command.usage)\n"
             if !command.arguments.isEmpty {
-                text += "\n| argument | |\n| --- | --- |\n"
+                text += "\n| Argument | Description |\n| --- | --- |\n"
                 for argument in command.arguments {
                     text += "| `\(argument.usage)` | \(cell(argument.doc)) |\n"
                 }
@@ -45,10 +49,11 @@ enum ReferencePages {
 
     private static func table(_ flags: [Flag]) -> String {
         guard !flags.isEmpty else { return "" }
-        var text = "\n| flag | |\n| --- | --- |\n"
+        var text = "\n| Flag | Description |\n| --- | --- |\n"
         for flag in flags {
             let usage = flag.usage.drop { $0 == " " }
-            let notes = (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeats." : "")
+            let notes =
+                (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeatable." : "")
             text += "| `\(usage.replacing("|", with: "\\|"))` | \(cell(flag.doc)).\(notes) |\n"
         }
         return text

@@ -9,7 +9,7 @@ enum Watch {
     /// - Throws: an error of usage, which no later round would mend.
     static func run(_ invocation: Invocation, every interval: Duration) throws(CLIError) -> ExitCode
     {
-        guard interval >= .milliseconds(100) else { throw .usage("--watch is 100ms or longer") }
+        guard interval >= .milliseconds(100) else { throw .usage("--watch must be at least 100ms") }
         // A round may wait for a cluster for long: it is not waited for.
         signal(SIGINT) { _ in _exit(ExitCode.interrupted.rawValue) }
         let isDrawn = Terminal.outputIsTerminal && invocation.output != .json
@@ -44,7 +44,7 @@ enum Watch {
     /// As much as the terminal has place for, over what is there.
     private static func draw(_ text: String, _ interval: Duration) {
         let size = Terminal.size
-        var lines = ["every \(interval), Ctrl-C ends it", ""]
+        var lines = ["every \(interval); press Ctrl-C to stop", ""]
         lines += text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         if lines.last == "" { lines.removeLast() }
         if lines.count >= size.lines {

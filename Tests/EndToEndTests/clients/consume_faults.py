@@ -76,7 +76,7 @@ def broker_away(node):
     reader.send_signal(signal.SIGTERM)
     _, errors = reader.communicate(timeout=30)
     assert reader.returncode == 130, (reader.returncode, errors)
-    assert b"waiting: " in errors and b"reading goes on" in errors, errors
+    assert b"waiting: " in errors and b"reading resumed" in errors, errors
     assert node.committed("away")[0] == [RECORDS + 1]
 
 
@@ -88,7 +88,7 @@ def end_never_comes(node):
     began = time.monotonic()
     _, errors = reader.communicate(timeout=60)
     assert reader.returncode == 3, (reader.returncode, errors)
-    assert b"nothing came for 2 s" in errors, errors
+    assert b"no records received for 2 s" in errors, errors
     assert time.monotonic() - began < 30
 
 
