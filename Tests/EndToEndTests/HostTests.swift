@@ -45,7 +45,7 @@ struct HostTests {
 }
 
 /// What can be done here.
-private enum Lab {
+enum Lab {
     /// Whether `deploy/lab` can do its work; tried once.
     static let isPermitted = Task {
         guard geteuid() == 0 else { return false }
