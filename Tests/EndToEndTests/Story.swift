@@ -6,9 +6,15 @@ import Testing
 /// `…: ok` at its end.
 enum Story {
     /// Where a story makes hosts no others are, and none outlives it.
-    private static let ownNetwork = [
-        "unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child",
-    ]
+    private static let ownNetwork =
+        ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
+        + (geteuid() == 0 ? [] : ["--map-root-user"])
+
+    /// Whether this machine permits `inOwnNetwork`.
+    static func canHaveOwnNetwork() async throws -> Bool {
+        try await Program.run(URL(fileURLWithPath: "/usr/bin/env"), ownNetwork + ["true"]).status
+            == 0
+    }
 
     static func run(
         _ script: String, _ arguments: [String] = [], inOwnNetwork: Bool = false,
