@@ -1,4 +1,4 @@
-// words: the least that a word count can cost, in one thread, and the text for it.
+// words: a single-threaded word count in C, the baseline of Benchmarks/stream, and its input generators.
 //   words make MIB > FILE      lines of 6 to 14 words, the n-th word n times as rare as the first (100,000 words)
 //   words events MIB > FILE    TIME,KEY,VALUE: 50 in a millisecond, up to 2 s out of order, of 10,000 keys
 //   words count FILE           prints: lines, words, different words, CPU seconds
@@ -8,11 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { VOCABULARY = 100000, QUANTILES = 1 << 20, SLOTS = 1 << 20 };
+enum { VOCABULARY = 100000, QUANTILES = 1 << 20 };
+enum { SLOT_BITS = 20, SLOTS = 1 << SLOT_BITS, KEY_BYTES = 64 << 20, BUFFER_BYTES = 128 << 10, GROUP = 32 };
 
 static uint64_t state = 0x9E3779B97F4A7C15;
 static uint64_t next(void) {
@@ -45,45 +45,92 @@ static int events(long mib) {
     return ferror(stdout) != 0;
 }
 
+// A slot holds the last 8 bytes of its word, so most lookups touch no other memory. The bytes before them are in `keys`.
 struct slot {
-    uint64_t hash, count;
-    const char *word;
-    size_t length;
+    uint64_t count, tail;
+    uint32_t key, length;  // key: an offset in `keys`
 };
 
+struct counts {
+    struct slot *slots;
+    char *keys;
+    uint64_t key_bytes, lines, words, different;
+};
+
+static void fail(const char *message) {
+    fprintf(stderr, "words: %s\n", message);
+    exit(1);
+}
+
+static inline void add(struct counts *counts, const char *word, size_t length, uint64_t tail, uint64_t hash) {
+    size_t index = hash >> (64 - SLOT_BITS), head_length = length > sizeof tail ? length - sizeof tail : 0;
+    struct slot *slot;
+    counts->words++;
+    for (; (slot = counts->slots + index)->count; index = (index + 1) % SLOTS) {
+        if (slot->tail != tail || slot->length != length) continue;
+        if (head_length && memcmp(counts->keys + slot->key, word, head_length)) continue;
+        slot->count++;
+        return;
+    }
+    if (++counts->different > SLOTS / 2 || counts->key_bytes + head_length > KEY_BYTES)
+        fail("the input has too many different words; raise SLOT_BITS and KEY_BYTES");
+    *slot = (struct slot){1, tail, counts->key_bytes, length};
+    memcpy(counts->keys + counts->key_bytes, word, head_length);
+    counts->key_bytes += head_length;
+}
+
+static inline int is_separator(char byte) { return byte == ' ' || byte == '\n'; }
+
+struct word {
+    const char *start;
+    uint64_t length, tail, hash;
+};
+
+// The last byte before `end` must be a separator. Words are looked up in groups, so that their slots can be prefetched.
+static void scan(struct counts *counts, const char *at, const char *end) {
+    while (at < end) {
+        struct word group[GROUP];
+        int size = 0;
+        uint64_t lines = 0;
+        for (; at < end && size < GROUP; at++) {
+            const char *start = at;
+            uint64_t tail = 0, hash = 0;
+            for (; !is_separator(*at); at++) {
+                tail = tail << 8 | (unsigned char)*at;
+                hash = hash * 257 + (unsigned char)*at;
+            }
+            lines += *at == '\n';
+            hash *= 0x9E3779B97F4A7C15;
+            __builtin_prefetch(counts->slots + (hash >> (64 - SLOT_BITS)));
+            if (at > start) group[size++] = (struct word){start, at - start, tail, hash};
+        }
+        counts->lines += lines;
+        for (int i = 0; i < size; i++) add(counts, group[i].start, group[i].length, group[i].tail, group[i].hash);
+    }
+}
+
 static int count(const char *path) {
+    static char buffer[BUFFER_BYTES];
     int file = open(path, O_RDONLY);
-    struct stat info;
-    if (file < 0 || fstat(file, &info)) return perror(path), 1;
-    char *text = malloc(info.st_size + 1), *end = text + info.st_size;
-    struct slot *table = calloc(SLOTS, sizeof *table);
-    uint64_t lines = 0, words = 0, different = 0;
+    if (file < 0) return perror(path), 1;
+    struct counts counts = {.slots = calloc(SLOTS, sizeof(struct slot)), .keys = malloc(KEY_BYTES)};
+    if (!counts.slots || !counts.keys) fail("out of memory");
     struct timespec from, to;
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &from);
-    for (char *at = text; at < end;) {
-        ssize_t got = read(file, at, end - at);
-        if (got <= 0) return perror(path), 1;
-        at += got;
+    size_t pending = 0;  // the bytes of a word that continues in the next read
+    for (ssize_t got; (got = read(file, buffer + pending, sizeof buffer - pending));) {
+        if (got < 0) return perror(path), 1;
+        size_t filled = pending + got, complete = filled;
+        while (complete && !is_separator(buffer[complete - 1])) complete--;
+        scan(&counts, buffer, buffer + complete);
+        pending = filled - complete;
+        if (pending == sizeof buffer) fail("a word does not fit in the read buffer; raise BUFFER_BYTES");
+        memmove(buffer, buffer + complete, pending);
     }
-    *end = '\n';
-    for (char *at = text; at < end; at++) {
-        char *word = at;
-        uint64_t hash = 1469598103934665603u;
-        for (; *at != ' ' && *at != '\n'; at++) hash = (hash ^ (unsigned char)*at) * 1099511628211u;
-        lines += *at == '\n';
-        if (at == word) continue;
-        words++;
-        hash ^= hash >> 32;
-        struct slot *slot = table + hash % SLOTS;
-        while (slot->count && (slot->hash != hash || slot->length != (size_t)(at - word) ||
-                               memcmp(slot->word, word, at - word)))
-            slot = slot == table + SLOTS - 1 ? table : slot + 1;
-        if (slot->count++) continue;
-        *slot = (struct slot){hash, 1, word, at - word};
-        if (++different > SLOTS / 2) return fputs("too many different words\n", stderr), 1;
-    }
+    buffer[pending] = '\n';
+    if (pending) scan(&counts, buffer, buffer + pending + 1);
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &to);
-    printf("%lu %lu %lu %.3f\n", lines, words, different,
+    printf("%lu %lu %lu %.3f\n", counts.lines, counts.words, counts.different,
            to.tv_sec - from.tv_sec + (to.tv_nsec - from.tv_nsec) / 1e9);
     return 0;
 }
