@@ -9,7 +9,6 @@ SEED ?= 1
 # Simulated seconds.
 LENGTH ?= 60
 # Product and tests are compiled once, in release: codec properties and fuzzing run 10 to 50 times slower in debug.
-# Tests run one after the other: they start nodes and clients of their own, and two cores are what there is.
 SWIFT_BUILD := swift build -c release --build-tests
 SWIFT_TEST := swift test -c release --skip-build --no-parallel
 # What failed is told again at the end: it is far up else.
@@ -25,10 +24,10 @@ build: ## Build .build/release/millrace and the tests
 	@.ci/deps build
 	$(SWIFT_BUILD)
 
-test: deps ## Run the static checks, then build and run the tests
+test: deps ## Run the static checks, then build and run the tests; SERIAL=1 runs one test at a time
 	@.ci/lint
 	$(SWIFT_BUILD)
-	$(SWIFT_TEST) $(TELL_FAILURES)
+	.ci/test $(if $(SERIAL),--serial) $(TELL_FAILURES)
 
 soak: deps ## Run the long fault and fuzz tests: make soak MINUTES=60
 	$(SWIFT_BUILD)

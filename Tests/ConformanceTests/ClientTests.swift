@@ -72,7 +72,8 @@ struct ClientTests {
 /// The same where a connection's shard and a partition's are seldom the same one.
 @Suite(.localNode(config: ClientStory.config + ["millrace.shards=3"]), .serialized)
 struct ThreeShardClientTests {
-    @Test func kafkaPython3() async throws {
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakKafkaPython3() async throws {
         try await ClientStory.python("clients", "kafka_python_client.py")
     }
 

@@ -34,8 +34,16 @@ struct GoldenTests {
         #expect((Int(totals.output.1) ?? 0) >= atLeast, "scenarios that the node's APIs allow")
     }
 
-    @Test(arguments: [1, 3])
-    func everyRecordedAnswerOfOneNodeIsOurs(shards: Int) async throws {
+    @Test func everyRecordedAnswerOfOneNodeIsOurs() async throws {
+        try await replayOnOneNode(shards: 3)
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakRecordedAnswersOfOneShard() async throws {
+        try await replayOnOneNode(shards: 1)
+    }
+
+    private func replayOnOneNode(shards: Int) async throws {
         let node = try await LocalNode.start(
             tls: false, config: try settings() + ["millrace.shards=\(shards)"])
         try await replay("plain", with: node, atLeast: 195)

@@ -16,10 +16,12 @@ struct ClusterFaultTests {
             ["--client", client, "--tls", "--faults", "kill:leader,kill:majority"])
     }
 
-    /// librdkafka's goes through more of them, below. kafka-python 3.0.12 meets no frozen node: if
-    /// it asks that one who leads, its TLS handshake may wait for a minute or more.
-    @Test(arguments: [("kafka-python", ""), ("java", "pause:leader,")])
-    func aProducerGoesOnWhateverStops(client: String, more: String) async throws {
+    /// Repeats the faults of `nothingIsLostOrDoubledWhateverStops` with the other clients.
+    /// kafka-python gets no frozen node: its TLS handshake with one can block for over a minute.
+    @Test(
+        .enabled(if: Soak.minutes != nil, "make soak"),
+        arguments: [("kafka-python", ""), ("java", "pause:leader,")])
+    func soakAProducerGoesOnWhateverStops(client: String, more: String) async throws {
         try await Story.run(
             "cluster_faults.py",
             [
@@ -44,7 +46,8 @@ struct ClusterFaultTests {
     /// In the face of who reads only what is committed; and a producer that was replaced is fenced.
     @Test(arguments: ["librdkafka,java", "kafka-python,aiokafka"])
     func transactionsStayWholeWhateverDies(clients: String) async throws {
-        try await Story.run("transactions.py", ["--clients", clients], timeout: .seconds(300))
+        try await Story.run(
+            "transactions.py", ["--clients", clients, "--kills", "2"], timeout: .seconds(300))
     }
 
     @Test func anEmptyDiskIsNotElectedOverOlderLogs() async throws {
@@ -57,7 +60,7 @@ struct ClusterFaultTests {
 
     /// What was read, and what was made of it, are committed together (KIP-447).
     @Test func recordsAreCopiedOnceWhateverDies() async throws {
-        try await Story.run("exactly_once.py", timeout: .seconds(300))
+        try await Story.run("exactly_once.py", ["--kills", "2"], timeout: .seconds(300))
     }
 
     /// Also where the client is a stream processor with a state of its own.
@@ -101,7 +104,18 @@ struct ClusterFaultTests {
 
     /// Three processes share 20 partitions, and each record has its effect once.
     @Test func aPipelineGoesOnWhoeverIsKilled() async throws {
-        try await Story.run("pipeline.py", timeout: .seconds(240))
+        try await Story.run(
+            "pipeline.py", ["--records", "40000", "--kills", "1"], timeout: .seconds(240))
+    }
+
+    @Test(
+        .enabled(if: Soak.minutes != nil, "make soak"),
+        arguments: [
+            ("transactions.py", "librdkafka,java"), ("transactions.py", "kafka-python,aiokafka"),
+            ("exactly_once.py", "librdkafka,java"),
+        ])
+    func soakTransactionsThroughRepeatedKills(script: String, clients: String) async throws {
+        try await Story.run(script, ["--clients", clients, "--kills", "4"], timeout: .seconds(300))
     }
 
     @Test(.enabled(if: Soak.minutes != nil, "make soak"))

@@ -22,16 +22,21 @@ struct KillTests {
         try #require(result.status == 0 && result.output.contains(": ok"), "\(story)")
     }
 
-    @Test func nothingAcknowledgedIsLostWhenTheNodeIsKilledFiveTimes() async throws {
-        try await killUnderLoad(times: 5, seed: 1)
+    @Test func nothingAcknowledgedIsLostWhenTheNodeIsKilledTwice() async throws {
+        try await killUnderLoad(times: 2, seed: 1)
     }
 
     @Test func nothingAcknowledgedIsLostWhenANodeOfThreeShardsIsKilled() async throws {
-        try await killUnderLoad(times: 3, seed: 4, config: ["millrace.shards=3"])
+        try await killUnderLoad(times: 1, seed: 4, config: ["millrace.shards=3"])
     }
 
     @Test func nothingAcknowledgedIsLostWhenTheNodeIsStoppedUnderLoad() async throws {
-        try await killUnderLoad(times: 2, seed: 3, verb: "stop")
+        try await killUnderLoad(times: 1, seed: 3, verb: "stop")
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakRepeatedStops() async throws {
+        try await killUnderLoad(times: 5, seed: 3, verb: "stop")
     }
 
     @Test(.enabled(if: Soak.minutes != nil, "make soak"), arguments: [1, 3])
