@@ -57,7 +57,7 @@ struct TidyTests {
     }
 
     @Test func onlyToolsImportFoundation() throws {
-        let allowed: Set = ["CLI", "SchemaCompiler", "SchemaPlugin"]
+        let allowed: Set = ["CLI", "SchemaCompiler", "SchemaPlugin", "VersionPlugin"]
         for file in try Self.files(in: "Sources") {
             let target = file.path.split(separator: "/").dropFirst().first.map(String.init) ?? ""
             guard !allowed.contains(target) else { continue }
