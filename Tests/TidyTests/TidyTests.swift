@@ -2,6 +2,8 @@ import Foundation
 import Testing
 
 /// The rules of docs/architecture.md that a machine can check.
+///
+/// Regular expressions are created outside the loops: a literal is compiled each time it is used.
 struct TidyTests {
     static let root = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
@@ -32,6 +34,7 @@ struct TidyTests {
     @Test func aTargetImportsOnlyTargetsListedBeforeItAndOnlyThoseOfItsRow() throws {
         let targets = try Self.declaredTargets()
         let names = targets.map(\.name)
+        let importStatement = /(?:\w+ )?import (?:struct |enum )?(\w+)/
         #expect(
             names.contains("Storage") && names.contains("millrace"),
             "Package.swift was not understood")
@@ -42,10 +45,7 @@ struct TidyTests {
             let folder = target.name == "millrace" ? "CLI" : target.name
             for file in try Self.files(in: "Sources/\(folder)") {
                 for line in file.lines {
-                    guard
-                        let match = line.firstMatch(
-                            of: /^(?:\w+ )?import (?:struct |enum )?(\w+)/)
-                    else { continue }
+                    guard let match = line.prefixMatch(of: importStatement) else { continue }
                     let imported = String(match.output.1)
                     guard names.contains(imported) else { continue }
                     #expect(
@@ -58,16 +58,18 @@ struct TidyTests {
 
     @Test func onlyToolsImportFoundation() throws {
         let allowed: Set = ["CLI", "SchemaCompiler", "SchemaPlugin", "VersionPlugin"]
+        let foundation = /^\s*(\w+ )?import Foundation/
         for file in try Self.files(in: "Sources") {
             let target = file.path.split(separator: "/").dropFirst().first.map(String.init) ?? ""
             guard !allowed.contains(target) else { continue }
             #expect(
-                !file.lines.contains { $0.contains(/^\s*(\w+ )?import Foundation/) },
+                !file.lines.contains { $0.contains(foundation) },
                 "\(file.path) imports Foundation")
         }
     }
 
     @Test func filesFunctionsAndLinesStayShort() throws {
+        let function = /^\s*[\w@() ]*\b(func|init)\b.*[{(,]$/
         for file in try Self.files(in: "Sources") + Self.files(in: "Tests") {
             #expect(
                 file.lines.count <= 801, "\(file.path) has \(file.lines.count) lines; at most 800")
@@ -86,7 +88,7 @@ struct TidyTests {
                         length <= 70, "\(file.path):\(opened.line + 1): \(length) lines; at most 70"
                     )
                     start = nil
-                } else if line.contains(/^\s*[\w@() ]*\b(func|init)\b.*[{(,]$/) {
+                } else if line.contains("func") || line.contains("init"), line.contains(function) {
                     start = (number, indent)
                 }
             }
@@ -115,6 +117,7 @@ struct TidyTests {
     }
 
     @Test func nothingTrapsOnOutsideInputAndNothingIsLeftUndone() throws {
+        let marker = /\b(TODO|FIXME|XXX|HACK)\b/
         for file in try Self.files(in: "Sources") {
             for (number, line) in file.lines.enumerated() {
                 let code = line.split(separator: "//", maxSplits: 1).first.map(String.init) ?? ""
@@ -123,9 +126,7 @@ struct TidyTests {
                 #expect(
                     !code.contains("fatalError(") || file.path.hasPrefix("Sources/CLI"),
                     "\(place): fatalError")
-                #expect(
-                    !line.contains(/\b(TODO|FIXME|XXX|HACK)\b/), "\(place): undone work is an issue"
-                )
+                #expect(!line.contains(marker), "\(place): undone work is an issue")
                 #expect(
                     !code.contains("@unchecked Sendable")
                         || file.path.hasPrefix("Sources/MillraceNet")

@@ -73,7 +73,7 @@ def check_dependencies_leave_no_service(hosts):
         return set(on_host(hosts, "; ".join(f"! test -e {path} || echo {word}" for word, path in tests.items())).split())
 
     def install(name):
-        on_host(hosts, f"APT_CONFIG=/root/apt.conf ./install-packages ./{name}.deb")
+        on_host(hosts, f"APT_CONFIG=$PWD/apt.conf ./install-packages ./{name}.deb")
 
     for name in ("existing", "first", "second"):
         copy_service_package(hosts, name)
