@@ -167,8 +167,8 @@ def deleted_topics():
     Job().exits(1, "the shuffle topic WordCount.shuffle was deleted")
 
 
-def truncation():
-    started(partitions=1, lines=10).stop()
+def reuse_offsets():
+    """Simulates a power cut that loses all but five lines, then writes ten new ones."""
     cluster.local("kill")
     with open(os.path.join(node["data_dir"], "lines-0", f"{0:020}.log"), "r+b") as segment:
         for _ in range(5):
@@ -177,7 +177,25 @@ def truncation():
         segment.truncate(segment.tell())
     cluster.local("start")
     send(WORDS, 10)
+
+
+def truncation():
+    started(partitions=1, lines=10).stop()
+    reuse_offsets()
     Job().exits(1, "lines-0 was truncated to offset 5 after it had been read up to offset 10")
+
+
+def group_truncation():
+    """A consumer group resumes from its committed offset and leader epoch."""
+    def consume():
+        command = [options.millrace, "consume", "lines", "-G", "readers", "-e", "-f", "%o\\n", "-b", cluster.bootstrap]
+        return [int(line) for line in subprocess.run(command, stdout=subprocess.PIPE, timeout=60, check=True).stdout.split()]
+    create(1)
+    send(WORDS, 10)
+    assert consume() == list(range(10))
+    reuse_offsets()
+    offsets = consume()
+    assert offsets == list(range(5, 15)), offsets
 
 
 def small_batches():
@@ -209,6 +227,6 @@ def existing_topics():
 
 
 SCENARIOS = {"policies": policies, "deleted-topics": deleted_topics, "truncation": truncation,
-             "small-batches": small_batches, "existing-topics": existing_topics}
+             "group-truncation": group_truncation, "small-batches": small_batches, "existing-topics": existing_topics}
 SCENARIOS[options.scenario]()
 print(f"{options.scenario}: ok")
