@@ -137,7 +137,8 @@ struct CommandTests {
         // Which is tried last is chance.
         #expect(result.errors.contains(/^millrace: 127\.0\.0\.1:[12] is not reachable:/))
         let wrong = try await millrace("-b", "127.0.0.1:x", "topic", "list")
-        #expect(wrong.status == 64 && wrong.errors.contains("invalid bootstrap server '127.0.0.1:x'"))
+        #expect(wrong.status == 64)
+        #expect(wrong.errors.contains("invalid bootstrap server '127.0.0.1:x'"))
     }
 
     @Test func manualPagesAreWithoutFaultAndTellOfEveryVerb() async throws {

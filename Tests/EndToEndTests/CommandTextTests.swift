@@ -61,6 +61,17 @@ struct CommandTextTests {
         }
     }
 
+    @Test func storageFaultsChangeASimulation() async throws {
+        var summaries: Set<String> = []
+        for flags in [[], ["--storage-faults=lost-writes"], ["--storage-faults=power-cuts"]] {
+            let result = try await Program.run(
+                Program.millrace, ["simulate", "--seed", "1", "--seconds", "5"] + flags)
+            #expect(result.status == 0, "\(result)")
+            summaries.insert(result.output)
+        }
+        #expect(summaries.count == 3)
+    }
+
     @Test func docsLeavesOtherPagesAlone() async throws {
         let folder = try Program.temporaryFolder("reference")
         defer { try? FileManager.default.removeItem(at: folder) }

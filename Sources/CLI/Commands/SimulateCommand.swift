@@ -20,6 +20,10 @@ enum SimulateCommand {
             Flag("seconds", .integer(1...100_000), "Simulate N seconds (default: 60)"),
             Flag("nodes", .integer(1...9), "Simulate N nodes (default: chosen by the seed)"),
             Flag("transactions", "Include transactions and log compaction"),
+            Flag(
+                "storage-faults", .choice(StorageFaults.allCases.map(\.rawValue)),
+                "Add storage faults: lost-writes (a volume loses unsynced writes) or power-cuts "
+                    + "(all hosts lose power, with log.flush.interval.messages=1)"),
             Flag("break", .text("RULE"), "Inject this bug; \"list\" prints the available names"),
             Flag("trace", .file, "Write every simulated event to this file"),
         ], hasOutput: false, run: run)
@@ -60,8 +64,9 @@ enum SimulateCommand {
         do {
             let simulation = try Simulation(
                 seed: seed, nodes: invocation.integer("nodes"),
-                hasTransactions: invocation.has("transactions"), breaking: rules,
-                trace: invocation.has("trace") ? trace : nil)
+                hasTransactions: invocation.has("transactions"),
+                storageFaults: invocation.text("storage-faults").flatMap(StorageFaults.init),
+                breaking: rules, trace: invocation.has("trace") ? trace : nil)
             summary = simulation.run(seconds: invocation.integer("seconds") ?? 60)
         } catch {
             throw CLIError("\(error)")
