@@ -22,9 +22,9 @@ package final class CheckpointWriter: Sendable {
         self.log = log
     }
 
-    /// Notes a shard's part and writes all parts.
+    /// Records a shard's part and writes all parts.
     /// - Parameter number: grows with each of the shard's parts; one that is older than what was
-    ///   noted is passed over.
+    ///   recorded is skipped.
     /// - Returns: whether this part, or a newer one of the shard, is on disk.
     @discardableResult
     package func write(

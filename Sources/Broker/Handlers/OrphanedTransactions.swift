@@ -89,8 +89,8 @@ final class OrphanedTransactions {
             producer.transactionStart == suspect.start
         else { return }
         shard.log.warn(
-            "aborting an open transaction that no coordinator knows; its state or its marker was "
-                + "lost, probably in a power cut", code: "transaction.orphaned",
+            "aborting an orphaned transaction: no coordinator has a record of it; its state or "
+                + "its marker was probably lost in a power cut", code: "transaction.orphaned",
             about: partition.name,
             [
                 "partition": .text(partition.name), "producer_id": LogValue(producer.id),
@@ -99,7 +99,10 @@ final class OrphanedTransactions {
         var topic = WriteTxnMarkersRequest.Marker.Topic()
         (topic.name, topic.partitionIndexes) = (suspect.name.topic, [suspect.name.index])
         var marker = WriteTxnMarkersRequest.Marker()
-        (marker.producerId, marker.producerEpoch) = (producer.id, producer.epoch)
+        // The higher epoch fences a surviving producer, which could otherwise add more records and
+        // commit the remainder of the transaction.
+        marker.producerId = producer.id
+        marker.producerEpoch = Int16(clamping: Int(producer.epoch) + 1)
         (marker.transactionResult, marker.coordinatorEpoch) = (false, producer.coordinatorEpoch)
         marker.topics = [topic]
         var request = WriteTxnMarkersRequest()

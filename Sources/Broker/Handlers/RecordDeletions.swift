@@ -101,7 +101,7 @@ final class RecordDeletions {
         }
     }
 
-    /// The request's time is up.
+    /// Stops waiting for followers. The leader's own checkpoint is still awaited.
     func expire(_ id: UInt64, _ shard: Shard) {
         waiting[id]?.isExpired = true
         settle(id, shard)

@@ -296,7 +296,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         around.requestMemory.keep(bytes.count)
         let (inbox, appendTime) = (around.shards[index], around.metrics.appendTime)
         let directory = shard.identity.directory
-        around.disks.submit(lane: slot.index) {
+        around.disks.submit(lane: lane(of: slot)) {
             let (begin, sleeps) = (SystemClock.instant(), WritePace.threadSleeps())
             let fault = bytes.withUnsafeBytes { bytes in
                 Self.fault { () throws(FileFault) in try append.perform(bytes, in: directory) }
@@ -312,9 +312,12 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         }
     }
 
+    /// Slots are numbered per shard, so the shard's index spreads them over the disk threads.
+    private func lane(of slot: PartitionSlot) -> Int { slot.index + index }
+
     private func flush(_ job: FlushJob, _ slot: PartitionSlot) {
         let (inbox, time) = (around.shards[index], around.metrics.flushTime)
-        around.disks.submit(lane: slot.index) {
+        around.disks.submit(lane: lane(of: slot)) {
             let begin = SystemClock.instant()
             let fault = Self.fault { () throws(FileFault) in try job.perform() }
             time.record(UInt64(clamping: (SystemClock.instant() - begin).nanosecondsClamped))

@@ -21,7 +21,7 @@ final class SimulatedNode {
     private var bootCount = 1
     private var isOff = false
     /// Whether its logs may be shorter than the controller believes until it has opened them.
-    private(set) var wasDetached = false
+    var wasDetached = false
     /// Whether it is to run: a process that ends late is started again.
     private var isWanted = false
     /// What is wrong with the disk, until it is mended.

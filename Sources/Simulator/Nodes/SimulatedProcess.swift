@@ -66,6 +66,7 @@ final class SimulatedProcess {
     func serve(brokerEpoch: Int64) {
         self.brokerEpoch = brokerEpoch
         isServing = true
+        node.wasDetached = false
         let address = SocketAddress(host: host, port: SimulatedNode.clientPort)
         world.network.listen(at: address) { [unowned self] end in
             let index = Int.random(in: shards.indices, using: &world.random)

@@ -17,7 +17,15 @@ enum CleanedRange {
 
     /// Durably raises the stored offset.
     static func extend(to offset: Offset, in folder: LogFolder) throws(FileFault) {
-        guard try end(in: folder) < offset else { return }
+        if try end(in: folder) < offset { try store(offset, in: folder) }
+    }
+
+    /// Durably lowers the stored offset after the log was truncated.
+    static func limit(to offset: Offset, in folder: LogFolder) throws(FileFault) {
+        if try end(in: folder) > offset { try store(offset, in: folder) }
+    }
+
+    private static func store(_ offset: Offset, in folder: LogFolder) throws(FileFault) {
         try folder.fileSystem.replaceContents(
             folder.path(fileName), with: Array("\(offset.rawValue)\n".utf8))
     }

@@ -209,7 +209,10 @@ private final class PosixFile: OpenFile {
     func sync() throws(FileFault) {
         while fdatasync(number) != 0 {
             if errno == EINTR { continue }
-            throw FileFault(operation: "sync", path: path, code: errno)
+            let fault = FileFault(operation: "sync", path: path, code: errno)
+            // Linux marks the failed pages clean. Dropping them makes recovery read the disk.
+            _ = posix_fadvise(number, 0, 0, POSIX_FADV_DONTNEED)
+            throw fault
         }
     }
 }

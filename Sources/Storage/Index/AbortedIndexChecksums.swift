@@ -5,10 +5,12 @@ import MillraceRecords
 ///
 /// Kafka's format has no checksum, and a missing or shortened index looks like one with fewer
 /// aborted transactions. A mismatch only causes a rebuild, so this file is not synced.
-struct AbortedIndexChecksums: Equatable {
+struct AbortedIndexChecksums {
     private static let fileName = "millrace-aborted"
 
     private var bySegment: [Offset: UInt32] = [:]
+    /// Whether the file holds a checksum that was invalidated.
+    private var isFileStale = false
 
     init() {}
 
@@ -41,7 +43,9 @@ struct AbortedIndexChecksums: Equatable {
     }
 
     /// Forgets the checksum of a segment whose index has changed.
-    mutating func invalidate(_ base: Offset) { bySegment[base] = nil }
+    mutating func invalidate(_ base: Offset) {
+        if bySegment.removeValue(forKey: base) != nil { isFileStale = true }
+    }
 
     /// Adds the missing checksums, drops those of removed segments, and writes the file.
     /// - Parameter changed: a segment whose index may differ from its known checksum.
@@ -58,8 +62,8 @@ struct AbortedIndexChecksums: Equatable {
                 current[base] = try Self.index(of: base, in: folder).map(Self.checksum)
             }
         }
-        guard current != bySegment else { return nil }
-        bySegment = current
+        guard current != bySegment || isFileStale else { return nil }
+        (bySegment, isFileStale) = (current, false)
         let lines = current.sorted { $0.key < $1.key }.map { "\($0.key.rawValue) \($0.value)\n" }
         let path = folder.path(Self.fileName)
         try folder.fileSystem.replaceContents(

@@ -22,7 +22,8 @@ extension PartitionLog {
     /// - Parameter settled: up to where nothing is undone any more.
     /// - Returns: nil if there is nothing to clean.
     package func dirt(now: Moment, settled: Offset) throws(StorageError) -> Dirt? {
-        guard config.compacts else { return nil }
+        // Cleaning across a hole would hide it before it is refilled.
+        guard config.compacts, holeAtOpening == nil else { return nil }
         let time = clock.trusted(now)
         let first = max(cleanedOffset, segments[0].baseOffset)
         let settled = min(flushedOffset, settled)

@@ -263,7 +263,7 @@ extension PartitionLog {
         flushedOffset = min(flushedOffset, end)
         (cleanedOffset, horizonsEnd) = (min(cleanedOffset, end), min(horizonsEnd, end))
         startOffset = min(startOffset, end)
-        noteCut(to: end)
+        try noteCut(to: end)
         if epochs.truncateEnd(to: end) { areEpochsUnsaved = true }
         if !keepsProducers { try reloadProducers(now: now) }
     }
@@ -299,10 +299,10 @@ extension PartitionLog {
         }
     }
 
-    private func noteCut(to end: Offset) {
+    private func noteCut(to end: Offset) throws(StorageError) {
         isCleaningVoid = true
-        guard isFlushing else { return }
-        cutDuringFlush = min(cutDuringFlush ?? end, end)
+        if isFlushing { cutDuringFlush = min(cutDuringFlush ?? end, end) }
+        try folder.guarded { () throws(FileFault) in try CleanedRange.limit(to: end, in: folder) }
     }
 
     private func position(
@@ -345,7 +345,7 @@ extension PartitionLog {
         (flushedOffset, cleanedOffset, horizonsEnd) = (offset, offset, offset)
         flushedSegment = offset
         unflushedSince = nil
-        noteCut(to: offset)
+        try noteCut(to: offset)
         tail.removeAll()
         producerStates.removeAll()
         epochs = LeaderEpochs()

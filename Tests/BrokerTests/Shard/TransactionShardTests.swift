@@ -104,6 +104,7 @@ import Testing
         }
         harness.pass(.seconds(10))
         #expect(partition.lastStableOffset == Offset(fate == "lost" ? 2 : 0))
+        #expect(partition.producers.map(\.epoch) == [fate == "lost" ? 1 : 0])
     }
 
     @Test(arguments: [1, 3]) func idsOfAllPartitionsAnswerOneConnection(shards: Int) throws {

@@ -142,7 +142,7 @@ def delete():
 
 
 def orphan():
-    """A transaction whose coordinator state was lost is aborted, and a live one is not."""
+    """A transaction whose coordinator state was lost is aborted, and live ones are not."""
     cluster = start(3, {"flush.messages": "1"}, ["transaction.state.log.num.partitions=3"])
 
     def begin(name):
@@ -153,17 +153,17 @@ def orphan():
         assert producer.flush(30) == 0
         return producer
 
-    lost = begin("lost")
+    producers = {name: begin(name) for name in ("txn-a", "txn-b", "txn-c")}  # one per coordinator
     cluster.local("kill")
-    del lost
-    for path in glob.glob(os.path.join(options.dir, "cluster", "**", "__transaction_state-*", "*.log"), recursive=True):
-        os.truncate(path, 0)
+    for path in glob.glob(f"{options.dir}/**/__transaction_state-*/*.log", recursive=True):
+        with open(path, "r+b") as file:
+            if b"txn-a" in file.read():
+                file.truncate(0)
     cluster.local("start")
-    cluster.wait_until_in_sync("t", 3)
-    live = begin("live")
     wait_for(cluster, lambda: any("transaction.orphaned" in line for line in cluster.lines()), "the abort")
-    live.commit_transaction(30)
-    assert keys(cluster, 1) == ["live"], cluster.logs()
+    for name in ("txn-b", "txn-c"):
+        producers[name].commit_transaction(60)
+    assert keys(cluster, 2) == ["txn-b", "txn-c"], cluster.logs()
 
 
 {"sync": sync, "tail": tail, "hole": hole, "delete": delete, "orphan": orphan}[options.scenario]()
