@@ -47,6 +47,7 @@ package final class Simulation {
         histories = Histories(world)
         // Chosen without a draw: the other seeds do what they always did.
         if hasTransactions, seed % 8 == 6 { world.plan.faults.lastLonger() }
+        world.plan.delaysMarkers = hasTransactions && seed % 16 == 5
         let runsJob = runsJob ?? (seed % 5 == 3) && !hasTransactions
         load = try Load(world, histories, runsJob: runsJob)
         ledger = hasTransactions ? Ledger(world) : nil

@@ -30,6 +30,8 @@ struct Plan {
     var faults: FaultPlan
     var workload = Workload.records
     var storageFaults: StorageFaults?
+    /// Whether some transaction markers are delayed beyond their request timeout.
+    var delaysMarkers = false
 
     static let ms: Int64 = 1_000_000
 
