@@ -39,7 +39,7 @@ package struct BrokerConfigView: Sendable {
         for texts in [ofBroker, ofAllBrokers] {
             guard let text = texts[name] else { continue }
             // Else the next source.
-            if let value = try? ConfigTable.broker[name]?.parse(text) { return value }
+            if let value = try? ConfigTable.broker[name]?.parseDynamic(text) { return value }
         }
         return fixed.value(name)
     }

@@ -9,11 +9,7 @@ extension NodeSettings {
         package var bootstrap: [Address]
         package var fetchTimeout: Duration
         package var electionTimeout: Duration
-        package var electionBackoffMax: Duration
         package var requestTimeout: Duration
-        package var retryBackoff: Duration
-        package var fetchBytesMax: Int
-        package var fetchSnapshotBytesMax: Int
         package var snapshotAfterBytes: Int64
         package var snapshotAfter: Duration?
         package var heartbeatInterval: Duration
@@ -48,7 +44,8 @@ extension NodeSettings.Quorum {
         for text in config.list("controller.quorum.voters") {
             let voter = try NodeSettings.StaticVoter(text)
             if voters.contains(where: { $0.id == voter.id }) {
-                throw ConfigError("controller.quorum.voters: \(voter.id.rawValue) is there twice")
+                throw ConfigError(
+                    "controller.quorum.voters: node \(voter.id.rawValue) is listed more than once")
             }
             voters.append(voter)
         }
@@ -58,11 +55,7 @@ extension NodeSettings.Quorum {
         }
         fetchTimeout = config.milliseconds("controller.quorum.fetch.timeout.ms")
         electionTimeout = config.milliseconds("controller.quorum.election.timeout.ms")
-        electionBackoffMax = config.milliseconds("controller.quorum.election.backoff.max.ms")
         requestTimeout = config.milliseconds("controller.quorum.request.timeout.ms")
-        retryBackoff = config.milliseconds("controller.quorum.retry.backoff.ms")
-        fetchBytesMax = config.int("controller.quorum.fetch.max.bytes")
-        fetchSnapshotBytesMax = config.int("controller.quorum.fetch.snapshot.max.bytes")
         snapshotAfterBytes =
             config.integer("metadata.log.max.record.bytes.between.snapshots") ?? 20 << 20
         let interval = config.int("metadata.log.max.snapshot.interval.ms")
@@ -70,27 +63,17 @@ extension NodeSettings.Quorum {
         heartbeatInterval = config.milliseconds("broker.heartbeat.interval.ms")
         sessionTimeout = config.milliseconds("broker.session.timeout.ms")
         shutsDownControlled = config.boolean("controlled.shutdown.enable")
-        if heartbeatInterval <= .zero || heartbeatInterval >= sessionTimeout {
-            throw ConfigError(
-                "broker.heartbeat.interval.ms must be greater than 0 and less than "
-                    + "broker.session.timeout.ms")
-        }
     }
 }
 
 extension NodeSettings.Replication {
-    init(_ config: ServerConfig) throws(ConfigError) {
+    init(_ config: ServerConfig) {
         lagMax = config.milliseconds("replica.lag.time.max.ms")
         fetchWaitMax = config.milliseconds("replica.fetch.wait.max.ms")
         fetchBytesMin = config.int("replica.fetch.min.bytes")
         fetchBytesMax = config.int("replica.fetch.max.bytes")
         fetchResponseBytesMax = config.int("replica.fetch.response.max.bytes")
         fetchBackoff = config.milliseconds("replica.fetch.backoff.ms")
-        if fetchWaitMax > lagMax {
-            throw ConfigError(
-                "replica.fetch.wait.max.ms should always be less than or equal to "
-                    + "replica.lag.time.max.ms to prevent frequent changes in ISR")
-        }
     }
 }
 

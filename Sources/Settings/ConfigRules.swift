@@ -50,9 +50,10 @@ package struct ConfigRules: Sendable {
         ofBroker overrides: [String: String], former: [String: String] = [:], forAll: Bool
     ) -> String? {
         for (name, text) in overrides.sorted(by: { $0.key < $1.key }) where former[name] != text {
-            let base = Self.withoutListener(name)
+            let base = ListenerKey(name).name
             guard let key = ConfigTable.broker[base] ?? ConfigTable.throttles[base] else {
-                continue
+                guard SecurityRequests.resemblesSecurityKey(name) else { continue }
+                return "\(SecretText.name(name)) cannot be enforced: unknown security setting"
             }
             // Kafka's table has these as dynamic; a node opens its listeners when it starts.
             let isFixed = ["listeners", "listener.security.protocol.map"].contains(name)
@@ -63,7 +64,12 @@ package struct ConfigRules: Sendable {
                 return "Cannot update these configs at default cluster level: Set(\(name))"
             }
             do throws(ConfigError) {
-                _ = try key.parse(text)
+                try SecretText.check(text, of: key)
+                let value = try key.parseDynamic(text)
+                if let reason = SecurityRequests.unsupported(base, value.text) {
+                    return "\(name) cannot be enforced: \(reason)"
+                }
+                if base == "ssl.enabled.protocols" { _ = try TLSProtocols(value.text) }
                 if name == ConnectionLimits.overridesKey {
                     _ = try ConnectionLimits.overrides(text)
                 }
@@ -91,12 +97,6 @@ package struct ConfigRules: Sendable {
         let exceptions = overrides[name] ?? other?.text
         guard exceptions?.trimmed.isEmpty ?? true else { return nil }
         return "\(each) can be set to zero only if \(name) property is set."
-    }
-
-    private static func withoutListener(_ name: String) -> String {
-        let parts = name.split(separator: ".", maxSplits: 3)
-        return parts.count == 4 && parts[0] == "listener" && parts[1] == "name"
-            ? String(parts[3]) : name
     }
 
     /// Checks all settings of a group, together with the node's limits for them.

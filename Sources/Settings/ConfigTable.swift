@@ -48,7 +48,7 @@ package struct ConfigKey: Sendable {
     package var isSensitive: Bool { type == .password }
     /// The documentation that clients and the reference show.
     package var shownDocumentation: String {
-        documentation ?? "Accepted as Kafka does; this version does not use it."
+        documentation ?? "Accepted for compatibility with Kafka; has no effect in this version."
     }
 }
 

@@ -68,8 +68,9 @@ extension ConfigKey {
             }
             value = .number(number)
         case .list: value = .list(Self.elements(of: trimmed))
-        case .string, .class: value = .text(trimmed)
-        case .password: value = .text(text)
+        case .string, .class, .password:
+            let isProtocol = name == "security.protocol" || name == "security.inter.broker.protocol"
+            value = .text(isProtocol ? trimmed.uppercased() : trimmed)
         }
         try check(value)
         return value
@@ -94,9 +95,7 @@ extension ConfigKey {
 
     private func check(_ value: ConfigValue) throws(ConfigError) {
         switch value {
-        case .integer(let integer):
-            try check(Double(integer), shown: String(integer), integer)
-            try checkTime(integer)
+        case .integer(let integer): try check(Double(integer), shown: String(integer), integer)
         case .number(let number): try check(number, shown: value.text, nil)
         case .text(let text): try checkText(text)
         case .list(let elements): try checkList(elements)
@@ -104,23 +103,20 @@ extension ConfigKey {
         }
     }
 
-    /// What Kafka asks of a node's times beside their ranges. Nobody means to delete all at once.
-    private func checkTime(_ time: Int64) throws(ConfigError) {
+    /// Reads and checks a value that is set at run time. Kafka's limits on retention and roll
+    /// times apply here; a static value outside them is ignored with a warning instead.
+    func parseDynamic(_ text: String) throws(ConfigError) -> ConfigValue {
+        let value = try parse(text)
+        guard case .integer(let time) = value else { return value }
         switch name {
-        case "log.retention.ms": try checkRetention(time)
-        case "log.roll.ms":
-            guard time < 1 else { return }
+        case "log.retention.ms" where time == 0:
+            throw ConfigError("\(name) must be unlimited (-1) or, greater than or equal to 1")
+        case "log.roll.ms" where time < 1:
             throw ConfigError("\(name) must be greater than or equal to 1")
-        case "log.roll.jitter.ms":
-            guard time < 0 else { return }
+        case "log.roll.jitter.ms" where time < 0:
             throw ConfigError("\(name) must be greater than or equal to 0")
-        default: break
+        default: return value
         }
-    }
-
-    func checkRetention(_ time: Int64) throws(ConfigError) {
-        guard time == 0 else { return }
-        throw ConfigError("\(name) must be unlimited (-1) or, greater than or equal to 1")
     }
 
     /// `[low,...]`, `[low,...,high]`, and `[low,...,high] or other`.

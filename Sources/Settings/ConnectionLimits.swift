@@ -27,6 +27,13 @@ package struct ConnectionLimits: Hashable, Sendable {
         return .list(entries.filter { (try? overrides($0)) != nil })
     }
 
+    /// Whether an override is `name:count` with something other than an IP address as the name.
+    static func namesHost(_ entry: String) -> Bool {
+        guard let colon = entry.lastIndex(of: ":") else { return false }
+        return Int(entry[entry.index(after: colon)...]) != nil
+            && !isAddress(String(entry[..<colon]))
+    }
+
     /// Reads `address:count,…`.
     static func overrides(_ text: String) throws(ConfigError) -> [String: Int] {
         var limits: [String: Int] = [:]
@@ -38,7 +45,7 @@ package struct ConnectionLimits: Hashable, Sendable {
             // Kafka looks names up. To pass one over could lock out whom it is to let in.
             guard isAddress(address) else {
                 throw ConfigError(
-                    "\(overridesKey): \(address) is no IP address; names are not looked up")
+                    "\(overridesKey): \(address) is not an IP address; host names are not resolved")
             }
             limits[address] = limit
         }

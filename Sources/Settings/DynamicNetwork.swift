@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// What of the network follows the cluster's metadata while the node runs.
 package struct DynamicNetwork: Sendable, Equatable {
     package var limits: ConnectionLimits
@@ -45,6 +47,19 @@ package struct CertificateCheck {
         change(&values)
         let changed = BrokerConfigView(
             fixed: view.fixed, ofBroker: values, ofAllBrokers: view.ofAllBrokers)
+        let audit = ListenerAudit(view: changed, listeners: listeners)
+        for (key, text) in values.sorted(by: { $0.key < $1.key }) where view.ofBroker[key] != text {
+            guard let row = ConfigTable.broker[ListenerKey(key).name] else { continue }
+            do throws(ConfigError) {
+                try SecretText.check(text, of: row)
+                guard let finding = audit.finding(key, text.trimmed), finding.isFatal else {
+                    continue
+                }
+                throw ConfigError(finding.message)
+            } catch {
+                return "Validation of dynamic config update failed: \(error.description)"
+            }
+        }
         for listener in listeners where listener.securityProtocol == .ssl {
             // nil: what is stored cannot be used; it was taken under other rules.
             let before = try? view.tls(of: listener)

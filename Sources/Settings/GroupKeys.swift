@@ -8,30 +8,31 @@ enum GroupKeys {
         group.coordinator.background.threads|int|2|read-only|[1,...]|high
         group.coordinator.append.linger.ms|int|-1|read-only|[-1,...]|medium
         offsets.commit.timeout.ms|int|5000|read-only|[1,...]|high
-          Least time that other replicas have to confirm who tells stable offsets.
+          Minimum time an OffsetFetch with `require_stable` waits for the replicas to confirm that
+          the coordinator is still the leader. Unlike in Kafka, it does not limit offset commits.
         offsets.load.buffer.size|int|5242880|read-only|[1,...]|high
         offsets.topic.replication.factor|short|3|read-only|[1,...]|high
-          Replicas of __consumer_offsets.
+          Replication factor of `__consumer_offsets`.
         offsets.topic.num.partitions|int|50|read-only|[1,...]|high
-          Partitions of __consumer_offsets, fixed when it is created.
+          Partition count of `__consumer_offsets`. It applies only when the topic is created.
         offsets.topic.segment.bytes|int|104857600|read-only|[1,...]|high
-          Segment size of __consumer_offsets.
+          Segment size of `__consumer_offsets`.
         offsets.topic.compression.codec|int|0|read-only|-|high
         group.coordinator.cached.buffer.max.bytes|int|1048588|cluster-wide|[524288,...]|medium
         offset.metadata.max.bytes|int|4096|read-only|-|high
-          The longest metadata text of a committed offset.
+          Maximum size of the metadata string of a committed offset.
         offsets.retention.minutes|int|10080|read-only|[1,...]|high
-          How long offsets outlive their group's last member.
+          Time that committed offsets are kept after their group becomes empty.
         offsets.retention.check.interval.ms|long|600000|read-only|[1,...]|high
-          Time between two looks for expired offsets.
+          Interval between checks for expired offsets.
         group.min.session.timeout.ms|int|6000|read-only|-|medium
-          The shortest session time-out that a classic group member may ask for.
+          Minimum session timeout that a member of a classic group can request.
         group.max.session.timeout.ms|int|1800000|read-only|-|medium
-          The longest session time-out that a classic group member may ask for.
+          Maximum session timeout that a member of a classic group can request.
         group.initial.rebalance.delay.ms|int|3000|read-only|-|medium
-          How long an empty group waits for more members before its first rebalance.
+          Time an empty group waits for more members before its first rebalance.
         group.max.size|int|2147483647|read-only|[1,...]|medium
-          The most members of a classic group.
+          Maximum number of members in a classic group.
         group.consumer.session.timeout.ms|int|45000|read-only|[1,...]|medium
         group.consumer.min.session.timeout.ms|int|45000|read-only|[1,...]|medium
         group.consumer.max.session.timeout.ms|int|60000|read-only|[1,...]|medium
@@ -100,25 +101,25 @@ enum GroupKeys {
         internal
         share.coordinator.cached.buffer.max.bytes|int|1048588|cluster-wide|[524288,...]|medium
         transaction.state.log.min.isr|int|2|read-only|[1,...]|high
-          Replicas of __transaction_state that must have a change before it counts.
+          `min.insync.replicas` of `__transaction_state`.
         transaction.state.log.load.buffer.size|int|5242880|read-only|[1,...]|high
         transaction.state.log.replication.factor|short|3|read-only|[1,...]|high
-          Replicas of __transaction_state.
+          Replication factor of `__transaction_state`.
         transaction.state.log.num.partitions|int|50|read-only|[1,...]|high
-          Partitions of __transaction_state, fixed when it is created.
+          Partition count of `__transaction_state`. It applies only when the topic is created.
         transaction.state.log.segment.bytes|int|104857600|read-only|[1,...]|high
-          Segment size of __transaction_state.
+          Segment size of `__transaction_state`.
         transaction.partition.verification.enable|boolean|true|cluster-wide|-|low
         transactional.id.expiration.ms|int|604800000|read-only|[1,...]|high
-          How long a transactional id is known after its last transaction.
+          Time after its last transaction at which a transactional id expires.
         transaction.max.timeout.ms|int|900000|read-only|[1,...]|high
-          The longest time-out that a producer may ask for its transactions.
+          Maximum transaction timeout that a producer can request.
         transaction.abort.timed.out.transaction.cleanup.interval.ms|int|10000|read-only|[1,...]|\#
         low
-          Time between two looks for transactions that take too long.
+          Interval between checks for transactions that have timed out.
         transaction.remove.expired.transaction.cleanup.interval.ms|int|3600000|read-only|[1,...\#
         ]|low
-          Time between two looks for transactional ids that nobody uses.
+          Interval between checks for expired transactional ids.
         transaction.two.phase.commit.enable|boolean|false|read-only|-|low
         add.partitions.to.txn.retry.backoff.max.ms|int|100|read-only|[0,...]|high
         add.partitions.to.txn.retry.backoff.ms|int|20|read-only|[1,...]|high

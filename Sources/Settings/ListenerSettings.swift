@@ -90,16 +90,13 @@ struct Endpoint: Equatable {
         if host.hasPrefix("["), host.hasSuffix("]") {
             host = String(host.dropFirst().dropLast())
         } else if host.contains(":") {
-            throw ConfigError("\(key): \(text): an IPv6 address stands in brackets, as [::1]:9092")
+            throw ConfigError("\(key): \(text): put an IPv6 address in brackets, as in [::1]:9092")
         }
         return (host, port)
     }
 }
 
 extension ListenerSettings {
-    /// Whether no host is given: listening on all addresses.
-    package var isWildcard: Bool { Self.isWildcard(host) }
-
     static func isWildcard(_ host: String) -> Bool { ["", "0.0.0.0", "::"].contains(host) }
 
     /// All listeners of a node, from `listeners`, `advertised.listeners`, the protocol map and the
@@ -118,7 +115,7 @@ extension ListenerSettings {
                         + "\(endpoint.host). Use a routable IP address.")
             }
             if advertised.updateValue(endpoint, forKey: endpoint.name) != nil {
-                throw ConfigError("advertised.listeners: \(endpoint.name) stands there twice")
+                throw ConfigError("advertised.listeners: \(endpoint.name) is listed more than once")
             }
         }
         var listeners: [ListenerSettings] = []
@@ -127,7 +124,7 @@ extension ListenerSettings {
             guard let securityProtocol = protocols[endpoint.name] else {
                 throw ConfigError(
                     "listeners: no security protocol defined for listener \(endpoint.name); "
-                        + "listener.security.protocol.map names one")
+                        + "add it to listener.security.protocol.map")
             }
             let told = advertised.removeValue(forKey: endpoint.name)
             let ownHost = isWildcard(endpoint.host) ? nil : endpoint.host
@@ -143,7 +140,7 @@ extension ListenerSettings {
                     }))
         }
         if let left = advertised.keys.min() {
-            throw ConfigError("advertised.listeners: \(left) is none of the listeners")
+            throw ConfigError("advertised.listeners: \(left) is not defined in listeners")
         }
         try checkDistinct(listeners)
         try check(listeners, for: roles)
@@ -193,7 +190,7 @@ extension ListenerSettings {
                 .map { String($0).trimmed.uppercased() }
             guard parts.count == 2, let value = SecurityProtocol(rawValue: parts[1]) else {
                 let known = SecurityProtocol.allCases.map(\.rawValue).joined(separator: ", ")
-                throw ConfigError("\(key): \(entry) is not NAME:PROTOCOL, one of \(known)")
+                throw ConfigError("\(key): \(entry) is not NAME:PROTOCOL with one of \(known)")
             }
             map[parts[0]] = value
         }
@@ -220,12 +217,18 @@ extension TLSSettings {
         case .plaintext: return nil
         case .saslPlaintext, .saslSSL:
             throw ConfigError(
-                "listener \(listener): \(securityProtocol.rawValue) is not served by this version")
+                "listener \(listener): \(securityProtocol.rawValue) is not supported: use SSL, "
+                    + "with ssl.client.auth=required to authenticate clients")
         case .ssl: break
         }
         func value(_ key: String) -> String? {
             let text = setting(key)?.text
             return text?.isEmpty == true ? nil : text
+        }
+        // Values stored by earlier releases have not been checked for pasted keys.
+        for key in SecurityRequests.identityKeys.union(SecurityRequests.trustKeys).sorted() {
+            guard let row = ConfigTable.broker[key], let text = value(key) else { continue }
+            try SecretText.check(text, of: row)
         }
         let (chain, key) = try certificate(listener, value)
         return TLSSettings(
@@ -233,7 +236,7 @@ extension TLSSettings {
             authorities: try authorities(listener, value),
             clientAuthentication: value("ssl.client.auth").flatMap(ClientAuthentication.init)
                 ?? .none,
-            protocols: ConfigKey.elements(of: value("ssl.enabled.protocols") ?? ""),
+            protocols: try TLSProtocols(value("ssl.enabled.protocols") ?? "").enabled,
             cipherSuites: ConfigKey.elements(of: value("ssl.cipher.suites") ?? ""),
             checksHostNames: value("ssl.endpoint.identification.algorithm") != nil)
     }
@@ -244,8 +247,8 @@ extension TLSSettings {
         if let file = value("millrace.ssl.certificate.file") {
             guard let key = value("millrace.ssl.key.file") else {
                 throw ConfigError(
-                    "listener \(listener): millrace.ssl.certificate.file wants "
-                        + "millrace.ssl.key.file too")
+                    "listener \(listener): millrace.ssl.certificate.file requires "
+                        + "millrace.ssl.key.file")
             }
             return (.file(file), .file(key))
         }
@@ -282,6 +285,6 @@ extension TLSSettings {
         _ type: String, _ listener: String, _ key: String
     ) throws(ConfigError) {
         if type.uppercased() == "PEM" { return }
-        throw ConfigError("listener \(listener): \(key)=\(type) is not served: set it to PEM")
+        throw ConfigError("listener \(listener): \(key)=\(type) is not supported: set it to PEM")
     }
 }

@@ -39,83 +39,88 @@ enum LogKeys {
         remote.fetch.max.wait.ms|int|500|cluster-wide|[1,...]|medium
         remote.list.offsets.request.timeout.ms|long|30000|cluster-wide|[1,...]|medium
         log.cleaner.threads|int|1|cluster-wide|[0,...]|medium
-          How many logs are compacted at a time, at most one of each shard.
+          Number of logs compacted concurrently, at most one per shard (broker event loop).
         log.cleaner.io.max.bytes.per.second|double|1.7976931348623157E308|cluster-wide|-|medium
-          What compaction may read and write a second.
+          Maximum combined read and write rate of compaction.
         log.cleaner.dedupe.buffer.size|long|134217728|cluster-wide|-|medium
-          Memory for the keys of the logs that are compacted, 16 bytes for each key.
+          Total memory for compaction's key tables. Each key takes 16 bytes.
         log.cleaner.io.buffer.size|int|524288|cluster-wide|[0,...]|medium
         log.cleaner.io.buffer.load.factor|double|0.9|cluster-wide|-|medium
         log.cleaner.backoff.ms|long|15000|cluster-wide|[0,...]|medium
-          Time that the cleaner sleeps when there is nothing to clean.
+          Time to wait when no log needs compaction. Values below 100 are treated as 100.
         log.cleaner.min.cleanable.ratio|double|0.5|cluster-wide|[0,...,1]|medium
-          Share of uncleaned bytes above which a log is compacted.
+          Fraction of uncompacted bytes above which a log is compacted.
         log.cleaner.enable|boolean|true|read-only|-|medium
-          Whether logs are compacted.
+          Whether compaction runs.
         log.cleaner.delete.retention.ms|long|86400000|cluster-wide|[0,...]|medium
-          How long tombstones stay in a compacted topic, at least.
+          Minimum time that tombstones and transaction markers remain in a compacted topic.
         log.cleaner.min.compaction.lag.ms|long|0|cluster-wide|[0,...]|medium
-          Age below which a record is not compacted.
+          Minimum age of a record before it can be compacted.
         log.cleaner.max.compaction.lag.ms|long|9223372036854775807|cluster-wide|[1,...]|medium
-          Age above which a record is compacted whatever the dirty ratio.
+          Age at which a record becomes eligible for compaction regardless of the dirty ratio.
         log.dir|list|/tmp/kafka-logs|read-only|-|high
-          The data directory, where log.dirs is not set.
+          Data directory, if `log.dirs` is not set.
         log.dirs|list|null|read-only|-|high
-          The data directory; this version uses one.
+          Data directory. This version supports exactly one.
         cordoned.log.dirs|list||per-broker|-|medium
         log.segment.bytes|int|1073741824|cluster-wide|[1048576,...]|high
-          Size at which a segment is closed and a new one begun.
+          Size at which a new log segment is started.
         log.roll.ms|long|null|cluster-wide|-|high
-          Age at which a segment is closed, in milliseconds.
+          Age at which a new log segment is started.
         log.roll.hours|int|168|read-only|[1,...]|high
-          Age at which a segment is closed, in hours, where log.roll.ms is not set.
+          Age at which a new log segment is started, if `log.roll.ms` is not set.
         log.roll.jitter.ms|long|null|cluster-wide|-|high
-          The most that is taken off log.roll.ms at random, so that segments do not roll
-          together.
+          Maximum random time subtracted from the roll age, so that segments do not roll together.
         log.roll.jitter.hours|int|0|read-only|[0,...]|high
-          The same as log.roll.jitter.ms, in hours.
+          Maximum random time subtracted from the roll age, if `log.roll.jitter.ms` is not set.
         log.retention.ms|long|null|cluster-wide|-|high
-          How long closed segments are kept, in milliseconds; -1: for ever.
+          Time that records are kept before their segment is deleted. -1 means no limit.
         log.retention.minutes|int|null|read-only|-|high
-          How long closed segments are kept, in minutes, where log.retention.ms is not set.
+          Retention time, if `log.retention.ms` is not set.
         log.retention.hours|int|168|read-only|-|high
-          How long closed segments are kept, in hours, where neither of the others is set.
+          Retention time, if neither `log.retention.ms` nor `log.retention.minutes` is set.
         log.retention.bytes|long|-1|cluster-wide|-|high
-          Size of a partition above which its oldest segments go; -1: no limit.
+          Partition size above which the oldest segments are deleted. -1 means no limit.
         log.retention.check.interval.ms|long|300000|read-only|[1,...]|medium
-          Time between two looks for segments to delete.
+          Interval between checks for segments to delete.
         log.cleanup.policy|list|delete|cluster-wide|[compact, delete]|medium
-          What happens to old segments: delete, compact, or both.
+          Default cleanup policy of topics: `delete`, `compact` or both.
         log.index.size.max.bytes|int|10485760|cluster-wide|[4,...]|medium
-          The largest offset or time index of a segment.
+          Maximum size of a segment's offset index or time index.
         log.index.interval.bytes|int|4096|cluster-wide|[0,...]|medium
-          Bytes of log between two entries of the indexes.
+          Bytes of log data between index entries.
         log.flush.interval.messages|long|9223372036854775807|cluster-wide|[1,...]|high
-          Records after which a partition is flushed to disk; 1 flushes before acknowledging.
+          Number of records after which a partition is synced to disk. With 1, an acknowledgement
+          means that the record is synced on the leader and, with `acks=all`, on all in-sync
+          replicas.
         log.segment.delete.delay.ms|long|60000|cluster-wide|[0,...]|high
-          Time between a file's renaming to .deleted and its removal.
+          Time between renaming a segment to `.deleted` and removing it.
         log.flush.scheduler.interval.ms|long|9223372036854775807|read-only|-|high
-          Time between two looks for partitions to flush.
+          Time after which unsynced records are synced to disk, if `log.flush.interval.ms` is not
+          set.
         log.flush.interval.ms|long|null|cluster-wide|-|high
-          Time after which a partition with unflushed records is flushed.
+          Time after which unsynced records are synced to disk.
         log.flush.offset.checkpoint.interval.ms|int|60000|read-only|[0,...]|high
-          Time between two writes of the recovery point checkpoint.
+          Interval between writes of the recovery point checkpoint. Values below 100 are treated as
+          100.
         log.flush.start.offset.checkpoint.interval.ms|int|60000|read-only|[0,...]|high
-          Time between two writes of the log start offset checkpoint.
+          Interval between writes of the log start offset checkpoint. Values below 100 are treated
+          as 100.
         log.preallocate|boolean|false|cluster-wide|-|medium
         num.recovery.threads.per.data.dir|int|2|cluster-wide|[1,...]|high
         log.message.timestamp.type|string|CreateTime|cluster-wide|[CreateTime, LogAppendTime]|\#
         medium
-          Whether records bear the producer's time or that of the append.
+          Whether records keep the producer's timestamp (`CreateTime`) or get the broker's
+          (`LogAppendTime`).
         log.message.timestamp.before.max.ms|long|9223372036854775807|cluster-wide|[0,...]|medium
-          How far a record's timestamp may lie behind the node's clock.
+          Maximum time by which a record's timestamp can precede the broker's clock.
         log.message.timestamp.after.max.ms|long|3600000|cluster-wide|[0,...]|medium
-          How far a record's timestamp may lie ahead of the node's clock.
+          Maximum time by which a record's timestamp can exceed the broker's clock.
         log.dir.failure.timeout.ms|long|30000|read-only|[1,...]|low
         log.initial.task.delay.ms|long|30000|read-only|[0,...]|internal
-          Time after the start until the log's periodic work begins.
+          Delay between startup and the first retention check.
         producer.id.expiration.ms|int|86400000|cluster-wide|[1,...]|low
-          A producer's sequence state is forgotten after this long without a batch.
+          Time without writes after which a partition discards a producer's sequence state.
         producer.id.expiration.check.interval.ms|int|600000|read-only|[1,...]|internal
         """#
 }

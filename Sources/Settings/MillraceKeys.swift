@@ -3,40 +3,48 @@
 enum MillraceKeys {
     static let rows = #"""
         millrace.shards|int|0|read-only|[0,...,64]|high
-          Event loops of the data plane; 0: one on up to two processors, else all but one, at
-          most 8.
+          Number of shards (broker event loops). 0 selects one shard with up to two processors, and
+          otherwise one less than the processor count, at most 8.
         millrace.http.listener|string|:9644|read-only|-|medium
-          Where health and metrics are served by HTTP, as host:port; empty: nowhere.
+          Address of the HTTP endpoints for health and metrics, as `host:port`. An empty value
+          disables them.
         millrace.storage.format|boolean|false|read-only|-|medium
-          Whether an empty data directory is formatted at the start: with a new cluster id on a
-          sole node, else with millrace.cluster.id and as nobody who votes.
+          Whether an empty data directory is formatted at startup. A single node creates a new
+          cluster. A node of a larger cluster requires `millrace.cluster.id` and is not formatted as
+          a voter.
         millrace.cluster.id|string|null|read-only|non-empty string|medium
-          Id of the cluster that millrace.storage.format formats an empty data directory for.
+          Cluster id that `millrace.storage.format` writes. The node does not start with a data
+          directory of another cluster.
         millrace.log.level|string|info|read-only|(case insensitive) [trace, debug, info, warn,\#
          error, fatal]|low
-          Least level of the lines that this node logs.
+          Minimum level of log messages.
         millrace.log.format|string|auto|read-only|[auto, text, json]|low
-          Form of log lines; auto is text on a terminal and JSON elsewhere.
+          Log format. `auto` selects text on a terminal and JSON otherwise.
         millrace.fetch.verify|boolean|false|read-only|-|medium
-          Whether each fetch checks the CRC of what it sends.
+          Whether the broker checks the CRC of every batch before it sends it. A fetch stops before
+          a corrupt batch, and a fetch at that batch fails with CORRUPT_MESSAGE. This costs an extra
+          read of all fetched data.
         millrace.metrics.topics|list||read-only|-|low
-          Topics whose partitions have metrics of their own.
+          Topics for which `/metrics` reports offsets, size and replication state per partition.
+          Samples are taken once a second, for at most 1000 partitions per node.
         millrace.ssl.certificate.file|string|null|read-only|-|high
-          A PEM file with the certificate chain, leaf first; watched, and taken up when it
-          changes.
+          PEM file with the certificate chain, leaf first. It is reloaded when it changes, and takes
+          precedence over the `ssl.keystore` settings.
         millrace.ssl.key.file|string|null|read-only|-|high
-          A PEM file with the private key of millrace.ssl.certificate.file.
+          PEM file with the private key for `millrace.ssl.certificate.file`.
         millrace.ssl.ca.file|string|null|read-only|-|high
-          A PEM file with the authorities that clients' certificates are checked against.
+          PEM file with the CA certificates that verify clients and other nodes. Use it instead of
+          the `ssl.truststore` settings.
         millrace.connection.unsent.max.bytes|int|8388608|read-only|[65536,...]|medium
-          Unsent bytes of one connection above which no more of its requests are read.
+          Unsent response bytes above which the node stops reading requests from a connection.
         millrace.request.decoded.max.bytes|int|134217728|read-only|[1048576,...]|low
-          What the lists of one request may take in memory; a request that needs more closes its
+          Maximum memory for the arrays of one decoded request. A request that needs more closes the
           connection.
         millrace.batch.inflated.max.bytes|int|67108864|read-only|[1048576,...,268435456]|low
-          What one compressed batch of a producer may hold once it is inflated; one that holds
-          more is refused with MESSAGE_TOO_LARGE.
+          Maximum decompressed size of a produced batch. A larger batch is rejected with
+          MESSAGE_TOO_LARGE.
         millrace.disk.threads|int|4|read-only|[1,...,64]|medium
-          Threads that flush, delete and read what is not in memory.
+          Number of threads for blocking disk work, such as syncs, checkpoints and file deletion.
+          Fetches do not use them.
         """#
 }

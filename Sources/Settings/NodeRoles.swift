@@ -22,7 +22,7 @@ extension NodeSettings {
         /// `host:port`, with an IPv6 address in brackets.
         package init(_ text: String, key: String) throws(ConfigError) {
             (host, port) = try Endpoint.hostAndPort(text, key: key)
-            if host.isEmpty { throw ConfigError("\(key): \(text) has no host") }
+            if host.isEmpty { throw ConfigError("\(key): \(text) has no host: use host:port") }
         }
 
         package var description: String {
@@ -74,7 +74,9 @@ extension NodeSettings {
     static func roles(_ config: ServerConfig) throws(ConfigError) -> Roles {
         guard let given = config.explicit["process.roles"] else { return [.broker, .controller] }
         let names = ConfigKey.elements(of: given.text)
-        if names.isEmpty { throw ConfigError("process.roles is empty: broker, controller or both") }
+        if names.isEmpty {
+            throw ConfigError("process.roles is empty: set it to broker, controller or both")
+        }
         if Set(names).count < names.count {
             throw ConfigError("Duplicate role names found in `process.roles`: \(given.text)")
         }
@@ -123,10 +125,13 @@ extension NodeSettings {
     }
 
     /// The link to controllers, by the first of `controller.listener.names`; nil if there is none.
-    static func controllerLink(_ config: ServerConfig) throws(ConfigError) -> Link? {
-        guard let name = config.list("controller.listener.names").first?.uppercased() else {
-            return nil
-        }
+    /// - Parameter listeners: those of a single-node cluster, which uses the first that it opens.
+    static func controllerLink(
+        _ config: ServerConfig, listeners: [ListenerSettings]
+    ) throws(ConfigError) -> Link? {
+        let names = config.list("controller.listener.names").map { $0.uppercased() }
+        let opened = names.first { name in listeners.contains { $0.name == name } }
+        guard let name = opened ?? names.first else { return nil }
         guard let kind = try ListenerSettings.protocolMap(config)[name] else {
             throw ConfigError(
                 "Controller listener with name \(name) defined in controller.listener.names not "

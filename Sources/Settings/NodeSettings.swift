@@ -47,8 +47,6 @@ package struct NodeSettings: Sendable {
         package var initialDelay: Duration
         package var recoveryPointInterval: Duration
         package var startOffsetInterval: Duration
-        package var producerExpiration: Duration
-        package var flushCheckInterval: Duration
         /// `log.cleaner.enable`
         package var cleans: Bool
         package var cleaningInterval: Duration
@@ -66,7 +64,10 @@ package struct NodeSettings: Sendable {
     package var controller: Link?
     /// Absolute or relative paths, without repetition.
     package var logDirectories: [String]
+    /// The entry of `logDirectories` that holds the metadata log.
     package var metadataDirectory: String
+    /// `metadata.log.dir`, if it is not one of `logDirectories`. Nothing is stored there.
+    package var ignoredMetadataDirectory: String?
     package var formatsEmptyDirectory: Bool
     /// Of the cluster that an empty directory is formatted for; nil: a sole node draws one.
     package var clusterID: String?
@@ -111,12 +112,6 @@ package struct NodeSettings: Sendable {
     package init(_ config: ServerConfig) throws(ConfigError) {
         self.config = config
         warnings = config.warnings
-        // The first of them holds.
-        for name in ["log.retention.ms", "log.retention.minutes", "log.retention.hours"] {
-            guard case .integer(let time)? = config.explicit[name] else { continue }
-            try ConfigTable.broker[name]?.checkRetention(time)
-            break
-        }
         nodeID = try Self.nodeID(config)
         roles = try Self.roles(config)
         rack = config.text("broker.rack")
@@ -124,7 +119,9 @@ package struct NodeSettings: Sendable {
         interBroker = try Self.interBroker(config, listeners)
         interBrokerListener = interBroker?.listener ?? ""
         logDirectories = try Self.directories(config)
-        metadataDirectory = config.text("metadata.log.dir") ?? logDirectories.first ?? ""
+        let separate = config.text("metadata.log.dir").flatMap { $0.isEmpty ? nil : $0 }
+        metadataDirectory = logDirectories.first { $0 == separate } ?? logDirectories[0]
+        ignoredMetadataDirectory = separate == metadataDirectory ? nil : separate
         formatsEmptyDirectory = config.boolean("millrace.storage.format")
         clusterID = config.text("millrace.cluster.id")
         shards = config.int("millrace.shards")
@@ -152,18 +149,19 @@ package struct NodeSettings: Sendable {
         transactions = Transactions(config)
         logWork = LogWork(config)
         quorum = try Quorum(config)
-        replication = try Replication(config)
+        replication = Replication(config)
         elections = Elections(config)
         try checkRoles()
         if !isSole || listeners.contains(where: \.isController) {
-            controller = try Self.controllerLink(config)
+            controller = try Self.controllerLink(config, listeners: isSole ? listeners : [])
         }
+        try audit()
     }
 
     private static func nodeID(_ config: ServerConfig) throws(ConfigError) -> NodeID {
         let old = config.explicit["broker.id"]
         guard let given = config.explicit["node.id"] ?? old, case .integer(let id) = given, id >= 0
-        else { throw ConfigError("node.id is missing: the id of this node, 0 or more") }
+        else { throw ConfigError("node.id is missing: set it to a unique id, 0 or greater") }
         if let old, old != given {
             throw ConfigError("You must set `node.id` to the same value as `broker.id`.")
         }
@@ -178,7 +176,9 @@ package struct NodeSettings: Sendable {
         if let name = config.text("inter.broker.listener.name") {
             found = clients.first { $0.name == name.uppercased() }
             if found == nil, !clients.isEmpty {
-                throw ConfigError("inter.broker.listener.name=\(name) is none of the listeners")
+                throw ConfigError(
+                    "inter.broker.listener.name=\(name) is not a broker listener: use one of "
+                        + clients.map(\.name).joined(separator: ", "))
             }
         } else {
             let wanted = config.text("security.inter.broker.protocol")
@@ -194,11 +194,11 @@ package struct NodeSettings: Sendable {
         var directories: [String] = []
         for directory in config.list(given) where !directory.isEmpty {
             if directories.contains(directory) {
-                throw ConfigError("\(given): \(directory) stands there twice")
+                throw ConfigError("\(given): \(directory) is listed more than once")
             }
             directories.append(directory)
         }
-        if directories.isEmpty { throw ConfigError("log.dirs is empty: where is the data?") }
+        if directories.isEmpty { throw ConfigError("\(given) is empty: set a data directory") }
         return directories
     }
 
@@ -272,8 +272,6 @@ extension NodeSettings.LogWork {
             least, config.milliseconds("log.flush.offset.checkpoint.interval.ms"))
         startOffsetInterval = max(
             least, config.milliseconds("log.flush.start.offset.checkpoint.interval.ms"))
-        producerExpiration = config.milliseconds("producer.id.expiration.ms")
-        flushCheckInterval = config.milliseconds("log.flush.scheduler.interval.ms")
         cleans = config.boolean("log.cleaner.enable")
         cleaningInterval = max(least, config.milliseconds("log.cleaner.backoff.ms"))
     }

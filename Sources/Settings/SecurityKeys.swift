@@ -10,40 +10,42 @@ enum SecurityKeys {
         principal.builder.class|class|org.apache.kafka.common.security.authenticator.\#
         DefaultKafkaPrincipalBuilder|per-broker|-|medium
         ssl.client.auth|string|none|per-broker|[required, requested, none]|medium
-          Whether a client must, may or does not show a certificate.
+          Whether a client certificate is `required`, `requested` (optional) or not requested
+          (`none`).
         ssl.principal.mapping.rules|string|DEFAULT|read-only|-|low
         ssl.allow.dn.changes|boolean|false|read-only|-|low
         ssl.allow.san.changes|boolean|false|read-only|-|low
         ssl.protocol|string|TLSv1.3|per-broker|-|medium
         ssl.provider|string|null|per-broker|-|medium
         ssl.enabled.protocols|list|TLSv1.2,TLSv1.3|per-broker|-|medium
-          Versions of TLS that are spoken: TLSv1.2, TLSv1.3.
+          Enabled TLS versions: `TLSv1.2`, `TLSv1.3` or both. Older versions in the list are ignored
+          with a warning. An unknown name stops the start.
         ssl.keystore.type|string|JKS|per-broker|-|medium
-          Kind of the key store: PEM (JKS and PKCS12 are not served).
+          Format of the key store. It must be set to `PEM`; JKS and PKCS12 are not supported.
         ssl.keystore.location|string|null|per-broker|-|medium
-          A PEM file with the private key and its certificate chain.
+          PEM file with the private key and its certificate chain.
         ssl.keystore.password|password|null|per-broker|-|medium
-          Not used with PEM: ssl.key.password is.
         ssl.key.password|password|null|per-broker|-|medium
-          Password of the private key.
+          Password of an encrypted private key.
         ssl.keystore.key|password|null|per-broker|-|medium
-          The private key itself, in PEM.
+          Private key as PEM text. It requires `ssl.keystore.certificate.chain`.
         ssl.keystore.certificate.chain|password|null|per-broker|-|medium
-          The certificate chain itself, in PEM, leaf first.
+          Certificate chain as PEM text, leaf first.
         ssl.truststore.type|string|JKS|per-broker|-|medium
-          Kind of the trust store: PEM.
+          Format of the trust store. It must be set to `PEM`.
         ssl.truststore.location|string|null|per-broker|-|medium
-          A PEM file with the authorities that clients' certificates are checked against.
+          PEM file with the CA certificates that verify clients and other nodes.
         ssl.truststore.password|password|null|per-broker|-|medium
         ssl.truststore.certificates|password|null|per-broker|-|medium
-          The authorities themselves, in PEM.
+          CA certificates as PEM text.
         ssl.keymanager.algorithm|string|SunX509|per-broker|-|medium
         ssl.trustmanager.algorithm|string|PKIX|per-broker|-|medium
         ssl.endpoint.identification.algorithm|string|https|per-broker|-|low
-          Whether links to other nodes check the host's name in its certificate: https, or empty.
+          `https` verifies the host name in the certificates of other nodes. An empty value disables
+          that check.
         ssl.secure.random.implementation|string|null|per-broker|-|low
         ssl.cipher.suites|list||per-broker|-|medium
-          Cipher suites that are offered; empty leaves them to the library.
+          Enabled cipher suites, by IANA or OpenSSL name. An empty value uses OpenSSL's defaults.
         ssl.engine.factory.class|class|null|per-broker|-|low
         sasl.mechanism.inter.broker.protocol|string|GSSAPI|per-broker|-|medium
         sasl.enabled.mechanisms|list|GSSAPI|per-broker|-|medium

@@ -4,20 +4,13 @@ internal import MillraceBase
 /// node, checked key by key. The file is overridden by the environment, both by flags.
 package struct ServerConfig: Sendable {
     /// What was given, by key; what was not is the table's default.
-    package private(set) var explicit: [String: ConfigValue] = [:]
+    package internal(set) var explicit: [String: ConfigValue] = [:]
     /// What was given as `listener.name.NAME.key`, by listener in lower case.
     package private(set) var ofListeners: [String: [String: ConfigValue]] = [:]
     /// Lines to log at the start.
-    package private(set) var warnings: [String] = []
-
-    private static let listenerPrefix = "listener.name."
-    private static let environmentPrefix = "MILLRACE_"
-    /// Variables that the command line reads itself.
-    private static let variablesOfTools: Set = [
-        "MILLRACE_BOOTSTRAP_SERVER", "MILLRACE_CA", "MILLRACE_CERT", "MILLRACE_KEY",
-        "MILLRACE_PROFILE", "MILLRACE_BIN",
-        "MILLRACE_SOAK_MINUTES",
-    ]
+    package internal(set) var warnings: [String] = []
+    /// The warning about `KAFKA_` variables, if there is one. It can explain a missing setting.
+    package private(set) var kafkaVariablesWarning: String?
 
     /// Reads all sources.
     /// - Parameters:
@@ -28,98 +21,39 @@ package struct ServerConfig: Sendable {
         file: (name: String, text: String)? = nil, environment: [String: String] = [:],
         overrides: [String] = []
     ) throws(ConfigError) {
-        var unused: [String] = []
-        if let file {
-            let properties: [Property]
-            do {
-                properties = try PropertiesFile.parse(file.text)
-            } catch {
-                throw ConfigError("\(file.name): \(error)")
+        var given = try GivenSetting.all(in: file, warnings: &warnings)
+        given += try Self.settings(in: environment, warnings: &warnings)
+        given += try GivenSetting.all(overrides: overrides)
+        var unused: Set<String> = []
+        for setting in given {
+            let key = ListenerKey(setting.key)
+            guard let row = ConfigTable.broker[key.name] else {
+                throw setting.unknown(in: .broker)
             }
-            for property in properties {
-                let origin = "\(file.name):\(property.line)"
-                try set(property.key, property.value, origin, &unused)
+            let value = try setting.parsed(as: row, warnings: &warnings)
+            if row.documentation == nil { unused.insert(setting.key) }
+            if let listener = key.listener {
+                ofListeners[listener, default: [:]][key.name] = value
+            } else {
+                explicit[key.name] = value
             }
-        }
-        try read(environment, &unused)
-        for text in overrides {
-            guard let mark = text.firstIndex(of: "="), mark > text.startIndex else {
-                throw ConfigError("--override \(text): wants key=value")
-            }
-            let key = String(text[..<mark]).trimmed
-            try set(key, String(text[text.index(after: mark)...]), "--override \(key)", &unused)
         }
         if !unused.isEmpty {
-            let names = Set(unused).sorted().joined(separator: ", ")
+            let names = unused.sorted().joined(separator: ", ")
             warnings.append("accepted, but not used by this version: \(names)")
         }
+        kafkaVariablesWarning = try ignoredKafkaVariables(in: environment)
+        if let kafkaVariablesWarning { warnings.append(kafkaVariablesWarning) }
+        resolveIgnoredValues()
     }
 
-    private mutating func read(
-        _ environment: [String: String], _ unused: inout [String]
-    ) throws(ConfigError) {
-        let variables = environment.filter {
-            $0.key.hasPrefix(Self.environmentPrefix) && !Self.variablesOfTools.contains($0.key)
+    /// Every key that was given, with its listener prefix and its value, sorted by key.
+    package var given: [(key: String, value: ConfigValue)] {
+        var all = explicit
+        for (listener, values) in ofListeners {
+            for (name, value) in values { all["\(ListenerKey.prefix)\(listener).\(name)"] = value }
         }
-        if variables.isEmpty { return }
-        var names: [String: String] = [:]
-        for key in ConfigTable.broker.keys { names[Self.variable(for: key.name)] = key.name }
-        for (variable, value) in variables.sorted(by: { $0.key < $1.key }) {
-            if let key = names[variable] ?? Self.listenerKey(of: variable, names) {
-                try set(key, value, "environment variable \(variable)", &unused)
-            } else {
-                warnings.append("environment variable \(variable) names no setting: ignored")
-            }
-        }
-    }
-
-    private static func variable(for key: String) -> String {
-        environmentPrefix + String(key.uppercased().map { $0 == "." ? "_" : $0 })
-    }
-
-    /// `MILLRACE_LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH` is listener.name.internal.ssl.client.auth.
-    private static func listenerKey(of variable: String, _ names: [String: String]) -> String? {
-        let prefix = "MILLRACE_LISTENER_NAME_"
-        guard variable.hasPrefix(prefix) else { return nil }
-        let rest = variable.dropFirst(prefix.count)
-        for index in rest.indices where rest[index] == "_" && index != rest.startIndex {
-            let suffix = rest[rest.index(after: index)...]
-            if let key = names["MILLRACE_\(suffix)"] {
-                return "\(listenerPrefix)\(rest[..<index].lowercased()).\(key)"
-            }
-        }
-        return nil
-    }
-
-    private mutating func set(
-        _ key: String, _ text: String, _ origin: String, _ unused: inout [String]
-    ) throws(ConfigError) {
-        var (name, listener) = (key, String?.none)
-        if key.hasPrefix(Self.listenerPrefix) {
-            let rest = key.dropFirst(Self.listenerPrefix.count)
-            if let dot = rest.firstIndex(of: ".") {
-                listener = rest[..<dot].lowercased()
-                name = String(rest[rest.index(after: dot)...])
-            }
-        }
-        guard let row = ConfigTable.broker[name] else {
-            let nearest = ConfigTable.broker.nearestName(to: name)
-            let hint = nearest.map { "; the nearest is \($0)" } ?? ""
-            throw ConfigError("\(origin): unknown setting \(key)\(hint)")
-        }
-        let value: ConfigValue
-        do {
-            value = try row.parse(text)
-        } catch {
-            let shown = row.isSensitive ? "a value that is not valid for \(name)" : "\(error)"
-            throw ConfigError("\(origin): \(shown)")
-        }
-        if row.documentation == nil { unused.append(key) }
-        if let listener {
-            ofListeners[listener, default: [:]][name] = value
-        } else {
-            explicit[name] = value
-        }
+        return all.sorted { $0.key < $1.key }
     }
 
     /// The static value of a setting: what was given, else the default; nil where there is none.

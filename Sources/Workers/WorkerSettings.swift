@@ -34,26 +34,33 @@ package struct WorkerSettings: Sendable {
     package var http: NodeSettings.Address?
     package var logLevel: LogLevel
     package var logFormat: LogFormat?
+    /// Lines to log at the start.
+    package var warnings: [String] = []
 
     /// - Parameters:
     ///   - file: the file's name, for messages, and its text.
     ///   - overrides: `key=value` of the flags, over the file.
+    ///   - environment: only checked for variables that spell a setting; they do not apply.
     package init(
-        file: (name: String, text: String)?, overrides: [String]
+        file: (name: String, text: String)?, overrides: [String],
+        environment: [String: String] = [:]
     ) throws(ConfigError) {
-        let values = try Self.values(file, overrides)
+        var warnings: [String] = []
+        let values = try Self.values(file, overrides, &warnings)
         func text(_ key: String) -> String? {
             let text = values[key]?.text ?? WorkerKeys.table[key]?.defaultValue
             return text == "" ? nil : text
         }
         func number(_ key: String) -> Int { text(key).flatMap { Int($0) } ?? 0 }
         name = text("millrace.worker.name") ?? Self.hostName
-        if let problem = JobRecord.problem(ofName: name) {
+        if JobRecord.problem(ofName: name) != nil {
             throw ConfigError(
-                "millrace.worker.name: "
-                    + problem.replacing("a job's name", with: "a worker's name"))
+                "millrace.worker.name: '\(name)' is not valid: a worker's name has 1 to 200 "
+                    + "letters, digits, '.', '_' or '-', and does not start with '.', '-' or '__'")
         }
-        bootstrap = text("bootstrap.servers") ?? ""
+        let servers = try BootstrapServers(
+            text("bootstrap.servers") ?? "", key: "bootstrap.servers")
+        bootstrap = servers.addresses
         directory = text("millrace.worker.dir") ?? ""
         own = Files(
             authority: text("millrace.ssl.ca.file"),
@@ -62,17 +69,13 @@ package struct WorkerSettings: Sendable {
             authority: text("millrace.worker.job.ca.file") ?? own.authority,
             certificate: text("millrace.worker.job.certificate.file"),
             key: text("millrace.worker.job.key.file"))
-        for (files, prefix) in [(own, "millrace.ssl"), (ofJobs, "millrace.worker.job")]
-        where (files.certificate == nil) != (files.key == nil) {
-            throw ConfigError("\(prefix).certificate.file and \(prefix).key.file belong together")
-        }
-        hasTLS = text("security.protocol") == "SSL"
-        allowsUnsigned = text("millrace.worker.allow.unsigned") == "true"
-        if !allowsUnsigned, own.authority == nil {
+        if servers.requiresTLS, values["security.protocol"]?.text == "PLAINTEXT" {
             throw ConfigError(
-                "millrace.ssl.ca.file is needed: jobs are signed by whom it certifies "
-                    + "(millrace.worker.allow.unsigned=true runs what anybody submits)")
+                "bootstrap.servers has an SSL:// address, but security.protocol is PLAINTEXT: set "
+                    + "security.protocol=SSL")
         }
+        hasTLS = servers.requiresTLS || text("security.protocol") == "SSL"
+        allowsUnsigned = text("millrace.worker.allow.unsigned") == "true"
         user = text("millrace.worker.user")
         memoryMax = number("millrace.worker.memory.max.bytes")
         processors = number("millrace.worker.processors")
@@ -80,6 +83,62 @@ package struct WorkerSettings: Sendable {
         http = try Self.address(text("millrace.http.listener"))
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         logFormat = ["text": .text, "json": .json][text("millrace.log.format") ?? ""]
+        self.warnings = warnings
+        try checkSecurity()
+        for key in values.keys.sorted() where key.hasSuffix(".file") || key.hasSuffix(".dir") {
+            if let warning = try PathSyntax.check(text(key) ?? "", key: key) {
+                self.warnings.append(warning)
+            }
+        }
+        try check(environment, against: text)
+    }
+
+    /// Rejects security settings that are incomplete or would have no effect.
+    private func checkSecurity() throws(ConfigError) {
+        for (files, prefix) in [(own, "millrace.ssl"), (ofJobs, "millrace.worker.job")] {
+            if (files.certificate == nil) != (files.key == nil) {
+                throw ConfigError(
+                    "\(prefix).certificate.file and \(prefix).key.file must be set together")
+            }
+            let kind = files.certificate != nil ? "certificate" : "ca"
+            guard !hasTLS, files.certificate != nil || files.authority != own.authority else {
+                continue
+            }
+            throw ConfigError(
+                "\(prefix).\(kind).file cannot be enforced without TLS: set "
+                    + "security.protocol=SSL, or remove the setting")
+        }
+        if !allowsUnsigned, own.authority == nil {
+            throw ConfigError(
+                "millrace.ssl.ca.file is required to verify job signatures: set it, or set "
+                    + "millrace.worker.allow.unsigned=true to run jobs from any submitter")
+        }
+    }
+
+    /// Reports variables that spell a setting with another value than the one in force.
+    private mutating func check(
+        _ environment: [String: String], against text: (String) -> String?
+    ) throws(ConfigError) {
+        for key in WorkerKeys.table.keys {
+            let spelling = ServerConfig.spelling(of: key.name)
+            let own = key.name.hasPrefix("millrace.") ? [spelling] : []
+            for variable in ["MILLRACE_\(spelling)", "KAFKA_\(spelling)"] + own {
+                guard let given = environment[variable] else { continue }
+                let value = (try? key.parse(given))?.text ?? given
+                let isProtocol = key.name == "security.protocol"
+                let inForce = isProtocol && hasTLS ? "SSL" : text(key.name) ?? ""
+                if value == inForce { continue }
+                let message =
+                    "environment variable \(variable) is not applied, because a worker does not "
+                    + "read settings from the environment: set \(key.name) in worker.properties"
+                let asksForSecurity =
+                    isProtocol && value != "PLAINTEXT" || key.name.hasSuffix(".file")
+                    || key.name == "millrace.worker.user"
+                    || key.name == "millrace.worker.allow.unsigned" && value == "false"
+                if asksForSecurity, !value.isEmpty { throw ConfigError(message) }
+                warnings.append(message)
+            }
+        }
     }
 
     /// How this worker speaks to the brokers.
@@ -92,33 +151,16 @@ package struct WorkerSettings: Sendable {
     }
 
     private static func values(
-        _ file: (name: String, text: String)?, _ overrides: [String]
+        _ file: (name: String, text: String)?, _ overrides: [String], _ warnings: inout [String]
     ) throws(ConfigError) -> [String: ConfigValue] {
-        var given: [(origin: String, key: String, value: String)] = []
-        if let file {
-            do throws(ConfigError) {
-                for property in try PropertiesFile.parse(file.text) {
-                    given.append(("\(file.name):\(property.line)", property.key, property.value))
-                }
-            } catch { throw ConfigError("\(file.name): \(error)") }
-        }
-        for text in overrides {
-            let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard parts.count == 2 else {
-                throw ConfigError("--override \(text): wants key=value")
-            }
-            given.append(("--override \(parts[0])", String(parts[0]), String(parts[1])))
-        }
+        var given = try GivenSetting.all(in: file, warnings: &warnings)
+        given += try GivenSetting.all(overrides: overrides)
         var values: [String: ConfigValue] = [:]
-        for (origin, key, value) in given {
-            guard let row = WorkerKeys.table[key] else {
-                let nearest = WorkerKeys.table.nearestName(to: key)
-                let hint = nearest.map { "; the nearest is \($0)" } ?? ""
-                throw ConfigError("\(origin): unknown setting \(key)\(hint)")
+        for setting in given {
+            guard let row = WorkerKeys.table[setting.key] else {
+                throw setting.unknown(in: WorkerKeys.table)
             }
-            do throws(ConfigError) { values[key] = try row.parse(value) } catch {
-                throw ConfigError("\(origin): \(error)")
-            }
+            values[setting.key] = try setting.parsed(as: row, warnings: &warnings)
         }
         return values
     }
@@ -129,7 +171,7 @@ package struct WorkerSettings: Sendable {
         guard let text else { return nil }
         guard let colon = text.lastIndex(of: ":"),
             let port = UInt16(text[text.index(after: colon)...])
-        else { throw ConfigError("millrace.http.listener: '\(text)' is no host:port") }
+        else { throw ConfigError("millrace.http.listener: '\(text)' is not a valid host:port") }
         let host = text[..<colon].filter { $0 != "[" && $0 != "]" }
         return NodeSettings.Address(host: host, port: port)
     }
@@ -148,44 +190,47 @@ package enum WorkerKeys {
 
     private static let rows = #"""
         bootstrap.servers|string|localhost:9092|read-only|non-empty string|high
-          Brokers that are asked first, as host:port,...
+          Brokers for the initial connection, as a comma-separated list of `host:port`. The prefix
+          `SSL://` enables TLS.
         security.protocol|string|PLAINTEXT|read-only|[PLAINTEXT, SSL]|high
-          How the worker and its jobs speak to the brokers.
+          Protocol that the worker and its jobs use to connect to brokers.
         millrace.ssl.ca.file|string||read-only|-|high
-          A PEM file with the authorities that certify brokers, and those who may submit jobs.
+          PEM file with the CA certificates that verify brokers and job signatures.
         millrace.ssl.certificate.file|string||read-only|-|high
-          A PEM file with the worker's certificate chain, where brokers ask for one.
+          PEM file with the worker's certificate chain, for brokers that require a client
+          certificate.
         millrace.ssl.key.file|string||read-only|-|high
-          A PEM file with the private key of millrace.ssl.certificate.file.
+          PEM file with the private key for `millrace.ssl.certificate.file`.
         millrace.worker.name|string||read-only|-|medium
-          What the worker is called; the host's name if it is empty.
+          Name of the worker. The default is the host name.
         millrace.worker.dir|string|/var/lib/millrace-worker|read-only|non-empty string|medium
-          Where executables are kept, and processes have their folders.
+          Directory for job executables and the working directories of job processes.
         millrace.worker.allow.unsigned|boolean|false|read-only|-|high
-          Whether jobs run that nobody signed: whoever can write to the cluster can then run
-          programs here.
+          Whether unsigned jobs run. With `true`, anyone who can write to the cluster can run
+          programs on this host.
         millrace.worker.user|string||read-only|-|high
-          Whose rights jobs have. If it is empty and the worker runs as root: millrace-job, or
-          nobody where there is no such user.
+          User that jobs run as. If it is empty and the worker runs as root, jobs run as
+          `millrace-job`, or as `nobody` if that user does not exist.
         millrace.worker.memory.max.bytes|long|2147483648|read-only|[0,...]|medium
-          Private memory of one process of a job; 0: no limit.
+          Maximum private memory of one job process. 0 means no limit.
         millrace.worker.processors|int|0|read-only|[0,...]|medium
-          On how many processors one process of a job may run; 0: all.
+          Number of processors that one job process can use. 0 means all.
         millrace.worker.cleaning.interval.ms|long|600000|read-only|[100,...]|low
-          How often one of the workers looks for executables in the cluster that no job names; they
-          are removed at the second look.
+          Interval between checks for stored executables that no job uses. An executable is deleted
+          when two consecutive checks find it unused.
         millrace.worker.job.ca.file|string||read-only|-|medium
-          What jobs are given as millrace.ssl.ca.file, if it is another file.
+          PEM file with the CA certificates that jobs use to verify brokers. The default is
+          `millrace.ssl.ca.file`.
         millrace.worker.job.certificate.file|string||read-only|-|medium
-          A certificate that jobs show to brokers that ask for one. They can read it and its key.
+          PEM file with the client certificate of jobs. Every job can read it and its key.
         millrace.worker.job.key.file|string||read-only|-|medium
-          A PEM file with the private key of millrace.worker.job.certificate.file.
+          PEM file with the private key for `millrace.worker.job.certificate.file`.
         millrace.http.listener|string|:9645|read-only|-|medium
-          Where metrics are served by HTTP, as host:port; empty: nowhere.
+          Address of the HTTP metrics endpoint, as `host:port`. An empty value disables it.
         millrace.log.level|string|info|read-only|(case insensitive) [trace, debug, info, warn,\#
          error, fatal]|low
-          Least level of the lines that this worker logs.
+          Minimum level of log messages.
         millrace.log.format|string|auto|read-only|[auto, text, json]|low
-          Form of log lines; auto is text on a terminal and JSON elsewhere.
+          Log format. `auto` selects text on a terminal and JSON otherwise.
         """#
 }

@@ -61,7 +61,8 @@ struct StorageCommandTests {
         #expect(info.status == 2 && info.output.contains("Not a directory"), "\(info)")
         let data = folder.path + "/data"
         isRefused(
-            try await storage("format", data: data, "--cluster-id", "a b"), ["no id"], status: 64)
+            try await storage("format", data: data, "--cluster-id", "a b"), ["valid cluster id"],
+            status: 64)
         isRefused(
             try await storage("format", data: data, "--cluster"), ["--cluster-id"], status: 64)
         isRefused(

@@ -11,13 +11,13 @@ import Testing
 
 /// A first format that is broken off: the next one finishes it.
 struct FormatTests {
-    /// Metadata in a directory of its own, so that there are two to format.
+    /// Two directories to format, with the metadata log in the second.
     private func settings() throws -> NodeSettings {
         try NodeSettings(
             try ServerConfig(
                 file: nil, environment: [:],
                 overrides: [
-                    "process.roles=broker,controller", "node.id=1", "log.dirs=/data/a",
+                    "process.roles=broker,controller", "node.id=1", "log.dirs=/data/a,/data/b",
                     "metadata.log.dir=/data/b", "listeners=PLAINTEXT://127.0.0.1:0",
                 ]))
     }
@@ -198,10 +198,10 @@ struct FormatVotersTests {
         let voters = try InitialVoter.list("2@a:1:\(directory)", listener: "C")
         let cases: [(settings: [String], format: StorageCommand.Format, reason: String)] = [
             ([quorum], .init(), "must specify one of the following"),
-            ([quorum], .init(controllers: .voters(voters)), "none of the initial controllers"),
+            ([quorum], .init(controllers: .voters(voters)), "is not in --initial-controllers"),
             (
                 ["controller.quorum.voters=1@a:1,2@b:1"], .init(controllers: .standalone()),
-                "names the voters"
+                "cannot be combined with"
             ),
         ]
         for (more, format, reason) in cases {

@@ -63,7 +63,7 @@ import Testing
         health.started()
         #expect(get(pages, "/livez").status == 503)
         #expect(
-            text(get(pages, "/healthz", verbose: true)).contains("loop shard-0: no turn for 11"))
+            text(get(pages, "/healthz", verbose: true)).contains("loop shard-0: stalled for 11"))
     }
 
     @Test func otherPathsAndMethodsAreRefused() {

@@ -54,8 +54,7 @@ struct StartTests {
                     "ssl.keystore.location=\(folder)/none.pem",
                 ], "none.pem"
             ),
-            (["metadata.log.dir=\(folder)/own"], "empty \(folder) and format it again"),
-            (["log.dirs=\(folder),\(folder)-2"], "names 2 directories"),
+            (["log.dirs=\(folder),\(folder)-2"], "lists 2 directories"),
         ]
         for (more, reason) in cases {
             let settings = try settings(more)

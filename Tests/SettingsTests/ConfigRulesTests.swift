@@ -111,7 +111,8 @@ import Testing
         // A name would let nobody in.
         let named = limits.merging(["max.connections.per.ip.overrides": "localhost:5"]) { $1 }
         #expect(
-            rules.refusal(ofBroker: named, forAll: true)?.contains("localhost is no IP") == true)
+            rules.refusal(ofBroker: named, forAll: true)?.contains("localhost is not an IP")
+                == true)
         let rest = ["max.connections.per.ip": "0"]
         #expect(rules.refusal(ofBroker: rest, former: limits, forAll: true) != nil)
         // What an earlier version took holds up no other change.
@@ -140,6 +141,6 @@ import Testing
             ])
         let network = try DynamicNetwork(view, [])
         #expect(network.limits.total == 90 && network.limits.overrides == ["10.0.0.9": 7])
-        #expect(network.problem?.description.contains("host is no IP address") == true)
+        #expect(network.problem?.description.contains("host is not an IP address") == true)
     }
 }

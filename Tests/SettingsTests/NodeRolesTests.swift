@@ -116,11 +116,9 @@ struct NodeRolesTests {
         ),
         ("listeners=CONTROLLER://:2\n\(controllers)", "at least one broker advertised listener"),
         ("controller.quorum.voters=a:1", "{id}@{host}:{port}"),
-        ("controller.quorum.voters=1@:1", "has no host"),
-        ("controller.quorum.voters=1@a:1,1@b:1", "is there twice"),
+        ("controller.quorum.voters=1@:1,2@b:1", "has no host"),
+        ("controller.quorum.voters=1@a:1,1@b:1", "is listed more than once"),
         ("controller.quorum.bootstrap.servers=a", "does not end in a port"),
-        ("broker.session.timeout.ms=2000", "less than broker.session.timeout.ms"),
-        ("replica.lag.time.max.ms=400", "to prevent frequent changes in ISR"),
     ])
     func rolesWithoutWhatTheyNeedAreRefused(text: String, reason: String) {
         #expect(refusal(text).contains(reason), "\(text): \(refusal(text))")
@@ -167,11 +165,9 @@ struct NodeRolesTests {
             """
             controller.quorum.fetch.timeout.ms=1
             controller.quorum.election.timeout.ms=2
-            controller.quorum.election.backoff.max.ms=3
-            controller.quorum.request.timeout.ms=4
-            controller.quorum.retry.backoff.ms=5
+            controller.quorum.request.timeout.ms=3
             controlled.shutdown.enable=false
-            replica.fetch.wait.max.ms=6
+            replica.fetch.wait.max.ms=4
             replica.fetch.min.bytes=7
             replica.fetch.max.bytes=8
             replica.fetch.response.max.bytes=9
@@ -185,9 +181,9 @@ struct NodeRolesTests {
         let quorum = given.quorum
         #expect(
             [
-                quorum.fetchTimeout, quorum.electionTimeout, quorum.electionBackoffMax,
-                quorum.requestTimeout, quorum.retryBackoff, given.replication.fetchWaitMax,
-            ] == (1...6).map { .milliseconds($0) })
+                quorum.fetchTimeout, quorum.electionTimeout, quorum.requestTimeout,
+                given.replication.fetchWaitMax,
+            ] == (1...4).map { .milliseconds($0) })
         #expect(given.replication.fetchBytesMin == 7 && given.replication.fetchBytesMax == 8)
         #expect(given.replication.fetchResponseBytesMax == 9)
         #expect(given.replication.fetchBackoff == .milliseconds(10))

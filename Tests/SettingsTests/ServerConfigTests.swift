@@ -64,8 +64,8 @@ import Testing
         #expect(
             refusal("node.id=1\nlog.retenton.ms=5\n")
                 == "server.properties:2: unknown setting log.retenton.ms; "
-                + "the nearest is log.retention.ms")
-        #expect(refusal("zzzzzzzz=1")?.contains("nearest") == false)
+                + "did you mean log.retention.ms?")
+        #expect(refusal("zzzzzzzz=1")?.hasSuffix("unknown setting zzzzzzzz") == true)
     }
 
     @Test func anIllTypedValueIsRefusedWithItsLine() {
@@ -96,7 +96,8 @@ import Testing
         #expect(config.value("ssl.client.auth", listener: "OUTSIDE")?.text == "required")
         #expect(config.value("ssl.client.auth", listener: "INSIDE")?.text == "none")
         #expect(
-            config.warnings == ["environment variable MILLRACE_NO_SUCH names no setting: ignored"])
+            config.warnings
+                == ["environment variable MILLRACE_NO_SUCH matches no setting and is ignored"])
         #expect(throws: ConfigError.self) { try ServerConfig(overrides: ["nothing"]) }
     }
 
@@ -149,7 +150,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("listeners=PLAINTEXT://::1:9092", "stands in brackets"),
+        ("listeners=PLAINTEXT://::1:9092", "address in brackets"),
         ("listeners=PLAINTEXT://:99999", "does not end in a port"),
         ("listeners=nonsense", "is not NAME://host:port"),
         ("listeners=ODD://:1", "no security protocol defined"),
@@ -159,14 +160,14 @@ import Testing
             "a different port"
         ),
         ("listeners=SSL://:1", "TLS needs a certificate"),
-        ("listeners=SSL://:1\nssl.keystore.location=/x.jks", "ssl.keystore.type=JKS is not served"),
-        ("listeners=SASL_SSL://:1", "SASL_SSL is not served"),
+        ("listeners=SSL://:1\nssl.keystore.location=/x.jks", "keystore.type=JKS is not supported"),
+        ("listeners=SASL_SSL://:1", "SASL_SSL is not supported"),
         ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "nonroutable meta-address"),
-        ("advertised.listeners=OTHER://a:1", "OTHER is none of the listeners"),
-        ("log.dirs=/a,/a", "stands there twice"),
+        ("advertised.listeners=OTHER://a:1", "OTHER is not defined in listeners"),
+        ("log.dirs=/a,/a", "is listed more than once"),
         ("broker.id=7", "same value as `broker.id`"),
-        ("inter.broker.listener.name=X", "none of the listeners"),
-        ("max.connections.per.ip.overrides=[::1]:5,a.example:5", "a.example is no IP address"),
+        ("inter.broker.listener.name=X", "is not a broker listener"),
+        ("max.connections.per.ip.overrides=[::1]:5,a.example", "a.example is not address:count"),
     ])
     func settingsThatDoNotGoTogetherAreRefused(text: String, reason: String) {
         #expect(refusal("node.id=1\nlog.dirs=/d\n\(text)")?.contains(reason) == true)

@@ -89,7 +89,7 @@ final class FetchRequests {
     ) {
         let (connection, settings) = (context.connection, shard.identity.settings)
         shard.log.warn(
-            "a follower's fetch came to a listener for clients and gets nothing: brokers need the "
+            "rejected a follower fetch on a client listener: all brokers must have the "
                 + "same inter.broker.listener.name", code: "replica.listener",
             about: connection.clientHost,
             [
@@ -311,8 +311,7 @@ final class FetchRequests {
         let limit = min(item.bytesMax, bytesMax)
         guard limit > 0 || minOneBatch else { return outcome }
         do throws(StorageError) {
-            outcome.slice = try partition.read(
-                from: item.offset, maxBytes: limit, minOneBatch: minOneBatch, as: seen)
+            try fill(&outcome, from: partition, at: item.offset, limit, minOneBatch, seen, shard)
             if reader == .committedOnly, let slice = outcome.slice {
                 outcome.aborted = try partition.abortedTransactions(in: slice, from: item.offset)
             }
@@ -321,6 +320,30 @@ final class FetchRequests {
             return FetchOutcome(errorCode: error.errorCode.rawValue)
         }
         return outcome
+    }
+
+    /// Reads records into the outcome. With `millrace.fetch.verify` they end before the first
+    /// damaged batch, and the outcome becomes CORRUPT_MESSAGE if that leaves none.
+    private func fill(
+        _ outcome: inout FetchOutcome, from partition: Partition, at offset: Offset,
+        _ bytesMax: Int, _ minOneBatch: Bool, _ reader: LogReader, _ shard: Shard
+    ) throws(StorageError) {
+        outcome.slice = try partition.read(
+            from: offset, maxBytes: bytesMax, minOneBatch: minOneBatch, as: reader)
+        guard shard.identity.settings.verifiesFetch, let slice = outcome.slice,
+            let damage = try FetchVerification.firstDamage(in: slice)
+        else { return }
+        shard.log.error(
+            "a stored batch is corrupt and is not sent: restore the partition from another "
+                + "replica, or move consumers past the offset", code: "fetch.corrupt",
+            about: partition.name,
+            ["partition": .text(partition.name), "offset": LogValue(damage.offset.rawValue)])
+        guard damage.intactBytes > 0 else {
+            outcome = FetchOutcome(errorCode: ErrorCode.corruptMessage.rawValue)
+            return
+        }
+        outcome.slice = try partition.read(
+            from: offset, maxBytes: damage.intactBytes, minOneBatch: false, as: reader)
     }
 
     /// Reads for another shard's connection.

@@ -38,35 +38,35 @@ package final class ClusterMetrics: Sendable {
         func elections(_ kind: String) -> Counter {
             registry.counter(
                 "millrace_controller_elections_total",
-                help: "Leaders of partitions that this node had elected as active controller.",
+                help: "Partition leader elections held by this node as active controller.",
                 [("kind", kind)])
         }
         (cleanElections, uncleanElections) = (elections("clean"), elections("unclean"))
         gauge("millrace_controller_active", "1 on the active controller, 0 on others.") {
             $0.leading == nil ? 0 : 1
         }
-        gauge("millrace_quorum_epoch", "Epoch of the quorum of controllers.") {
+        gauge("millrace_quorum_epoch", "Current epoch of the controller quorum.") {
             Int64($0.epoch.rawValue)
         }
         gauge(
             "millrace_metadata_apply_lag_records",
-            "Committed metadata that this node has not taken up."
+            "Committed metadata records that this node has not applied yet."
         ) { $0.applyLag }
-        count("millrace_replication_partitions", "Partitions of which this node has a replica.") {
+        count("millrace_replication_partitions", "Partitions with a replica on this node.") {
             $0.replicas
         }
         count("millrace_replication_leaders", "Partitions that this node leads.") { $0.led }
         count(
             "millrace_replication_under_replicated_partitions",
-            "Partitions that this node leads, of which a replica is not in sync."
+            "Partitions that this node leads with at least one replica outside the ISR."
         ) { $0.underReplicated }
         count(
             "millrace_replication_below_minimum_partitions",
-            "Partitions that this node leads with fewer than min.insync.replicas."
+            "Partitions that this node leads with an ISR smaller than min.insync.replicas."
         ) { $0.belowMinimum }
         registry.gauge(
             "millrace_controller_offline_partitions",
-            help: "Partitions without a leader, as the active controller sees them."
+            help: "Partitions without a leader; reported by the active controller."
         ) { [weak self] in
             guard let self, let status else { return nil }
             return status.leading == nil ? 0 : counts.map { Double($0.withoutLeader) }
@@ -102,7 +102,7 @@ package final class ClusterMetrics: Sendable {
         for node in new {
             registry.gauge(
                 "millrace_quorum_lag_records",
-                help: "Entries of the metadata log that a node lacks; on the active controller.",
+                help: "A node's lag on the metadata log; reported by the active controller.",
                 [("node", "\(node.rawValue)")]
             ) { [weak self] in
                 self?.status?.leading?.lags.first { $0.node == node }.map { Double($0.entries) }
@@ -144,24 +144,24 @@ package final class ClusterMetrics: Sendable {
 
     /// Why no controller is heard; nil if one is.
     package var controllerProblem: String? {
-        guard let status else { return "the metadata log is being read" }
+        guard let status else { return "loading the metadata log" }
         guard !status.hasController else { return nil }
-        return "none is active: more than half of the controllers must run and reach each other"
+        return "no active controller: a majority of the voters must be running and connected"
     }
 
     /// Why clients are not served yet; nil once they are.
     package var startProblem: String? {
         guard let status, !status.isServing else { return nil }
         return status.isRegistered
-            ? "the logs are being opened"
-            : "the active controller has not taken this broker in: see the log"
+            ? "loading the partition logs"
+            : "not registered with the active controller: see the log"
     }
 
     /// What is wrong with the partitions that this node leads; nil if nothing is.
     package var partitionsProblem: String? {
         guard let counts, counts.underReplicated > 0 else { return nil }
         let below = counts.belowMinimum
-        return "\(counts.underReplicated) of \(counts.led) that are led here lack a replica in sync"
-            + (below > 0 ? ", \(below) of them refuse acks=all" : "")
+        return "\(counts.underReplicated) of \(counts.led) partitions led here are under-replicated"
+            + (below > 0 ? "; \(below) of them reject acks=all" : "")
     }
 }

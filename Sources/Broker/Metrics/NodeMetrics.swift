@@ -13,26 +13,29 @@ package final class NodeMetrics: Sendable {
     package let metadataCommitTime: Histogram
     /// Requests to other nodes that were not answered.
     package let peerFailures: Counter
+    /// The gauges of `millrace.metrics.topics`.
+    package let partitions: PartitionMetrics
 
     package init(registry: MetricsRegistry = MetricsRegistry()) {
         self.registry = registry
+        partitions = PartitionMetrics(registry)
         flushTime = registry.latency(
-            "millrace_storage_flush_seconds", help: "Time of an fdatasync of a log.")
+            "millrace_storage_flush_seconds", help: "Duration of a log fdatasync.")
         appendTime = registry.latency(
             "millrace_storage_append_seconds",
-            help: "Time from the staging of an append to its being written.")
+            help: "Time from queuing an append until it is written.")
         metadataCommitTime = registry.latency(
             "millrace_metadata_commit_seconds",
-            help: "Time from the append of a metadata change to its commit.")
+            help: "Time from appending a metadata change until it is committed.")
         peerFailures = registry.counter(
             "millrace_net_peer_requests_failed_total",
-            help: "Requests to other nodes that were not answered.")
+            help: "Requests to other nodes that got no response.")
     }
 
     /// A gauge of bytes that one part of the node holds, read when it is asked for.
     package func memory(owner: String, reading: @escaping @Sendable () -> Double?) {
         registry.gauge(
-            "millrace_node_memory_bytes", help: "Memory held, by owner.", [("owner", owner)],
+            "millrace_node_memory_bytes", help: "Memory in use, by owner.", [("owner", owner)],
             reading: reading)
     }
 
@@ -42,7 +45,7 @@ package final class NodeMetrics: Sendable {
     ) {
         registry.gauge(
             "millrace_net_certificate_expiry_timestamp_seconds",
-            help: "When the certificate of a listener expires, in seconds since 1970.",
+            help: "Expiry time of a listener's certificate, as a Unix timestamp.",
             [("listener", listener)], reading: reading)
     }
 
@@ -93,35 +96,35 @@ package final class ShardMetrics {
             apis[Int(key)] = API(
                 name: name,
                 requests: registry.counter(
-                    "millrace_broker_requests_total", help: "Requests answered, by API.",
+                    "millrace_broker_requests_total", help: "Requests completed, by API.",
                     [("api", name)]
                 ).cell(),
                 latency: registry.latency(
                     "millrace_broker_request_seconds",
-                    help: "Time from a request's last byte to its answer, by API.",
+                    help: "Time from receiving a request to its response, by API.",
                     [("api", name)]
                 ).cell())
         }
         bytesIn = registry.counter(
-            "millrace_broker_received_bytes_total", help: "Bytes of requests."
+            "millrace_broker_received_bytes_total", help: "Request bytes received."
         ).cell()
         bytesOut = registry.counter(
-            "millrace_broker_sent_bytes_total", help: "Bytes of answers."
+            "millrace_broker_sent_bytes_total", help: "Response bytes sent, including records."
         ).cell()
         recordsIn = registry.counter(
-            "millrace_broker_records_appended_total", help: "Records taken from producers."
+            "millrace_broker_records_appended_total", help: "Records appended by producers."
         ).cell()
         shrinks = registry.counter(
             "millrace_replication_isr_shrinks_total",
-            help: "Replicas that fell out of sync, of partitions that this node leads."
+            help: "Replicas removed from the ISR of partitions that this node leads."
         ).cell()
         expansions = registry.counter(
             "millrace_replication_isr_expansions_total",
-            help: "Replicas that came in sync again, of partitions that this node leads."
+            help: "Replicas added to the ISR of partitions that this node leads."
         ).cell()
         transactionTimeouts = registry.counter(
             "millrace_transactions_timed_out_total",
-            help: "Transactions that this node's coordinators aborted since they took too long."
+            help: "Transactions that this node aborted after their timeout."
         ).cell()
     }
 
@@ -142,7 +145,7 @@ package final class ShardMetrics {
         let gauge =
             transactions[state]
             ?? registry.gauge(
-                "millrace_transactions", help: "Transactional ids coordinated here, by state.",
+                "millrace_transactions", help: "Transactional ids on this node, by state.",
                 [("state", state.name)])
         gauge.add(count)
         transactions[state] = gauge
@@ -156,7 +159,7 @@ package final class ShardMetrics {
                 known?.gauge
                 ?? registry.gauge(
                     "millrace_replication_follower_lag_records",
-                    help: "Records that a follower lacks of partitions that this node leads.",
+                    help: "A follower's total lag on the partitions that this node leads.",
                     [("follower", "\(node.rawValue)")])
             let records = new[node] ?? 0
             gauge.add(Int(records - (known?.records ?? 0)))
@@ -172,7 +175,7 @@ package final class ShardMetrics {
         if let counter = errors[Int(api)][errorCode] { return counter.add() }
         let code = errors[Int(api)].count < Self.errorsMax ? errorCode : -1
         let counter = registry.counter(
-            "millrace_broker_errors_total", help: "Errors answered, by API and Kafka's code.",
+            "millrace_broker_errors_total", help: "Error responses, by API and Kafka error code.",
             [("api", entry.name), ("error", String(code))])
         counter.add()
         errors[Int(api)][errorCode] = counter

@@ -2,6 +2,7 @@ internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 internal import Server
+internal import Settings
 
 /// The clients that a command has opened.
 final class ConnectedClients {
@@ -38,9 +39,15 @@ extension Invocation {
         let second = has("profile") ? profile["bootstrap.server"] ?? variable : variable
         let bootstrap =
             text("bootstrap-server") ?? second ?? profile["bootstrap.server"] ?? "localhost:9092"
+        let servers: BootstrapServers
+        do throws(ConfigError) {
+            servers = try BootstrapServers(bootstrap, key: "bootstrap server")
+        } catch {
+            throw .usage(error.description)
+        }
         var settings: ClientSettings
         do throws(ClientError) {
-            settings = try ClientSettings(bootstrap: bootstrap)
+            settings = try ClientSettings(bootstrap: servers.addresses)
         } catch {
             throw CLIError(error)
         }
@@ -55,9 +62,16 @@ extension Invocation {
             text("cert") ?? (own ? environment["MILLRACE_CERT"] : nil) ?? profile["cert"]
         let key = text("key") ?? (own ? environment["MILLRACE_KEY"] : nil) ?? profile["key"]
         guard (certificate == nil) == (key == nil) else {
-            throw .usage("--cert and --key belong together")
+            throw .usage("--cert and --key must be given together")
         }
-        if ca != nil || certificate != nil || has("tls") || profile["tls"] == "true" {
+        for (flag, path) in [("ca", ca), ("cert", certificate), ("key", key)]
+        where path.map(SecretText.isKeyMaterial) == true {
+            throw .usage(
+                "--\(flag) or MILLRACE_\(flag.uppercased()) contains a key or certificate (not "
+                    + "shown): save it in a file and give the file's path")
+        }
+        let asksForTLS = has("tls") || profile["tls"] == "true" || servers.requiresTLS
+        if ca != nil || certificate != nil || asksForTLS {
             settings.useTLS(authority: ca, certificate: certificate, key: key)
         }
         return settings
@@ -91,8 +105,6 @@ func exitCode(of error: ErrorCode) -> ExitCode {
 
 /// Settings of a connection by name: `NAME.bootstrap.server=…` in profiles.properties.
 enum Profile {
-    static let keys = ["bootstrap.server", "ca", "cert", "key", "tls"]
-
     /// The profile's settings; none if no profile is asked for.
     static func load(
         named name: String?, _ environment: [String: String]
@@ -101,37 +113,24 @@ enum Profile {
         let home = environment["HOME"] ?? ""
         let folder = environment["XDG_CONFIG_HOME"] ?? "\(home)/.config"
         let path = "\(folder)/millrace/profiles.properties"
-        guard let text = LocalCluster.text(of: path) else {
-            throw CLIError("profile \(name): \(path) does not exist", .usage)
+        let file: (name: String, text: String)
+        do throws(CommandError) {
+            file = try SettingsLoader.file(at: path)
+        } catch {
+            throw CLIError("profile \(name): \(error.description)", .usage)
         }
-        var found: [String: String] = [:]
-        var names: [String] = []
-        for line in text.split(separator: "\n") where !line.hasPrefix("#") {
-            let parts = line.split(separator: "=", maxSplits: 1).map(trimmed)
-            guard parts.count == 2 else { continue }
-            guard keys.contains(where: { parts[0].hasSuffix("." + $0) }) else {
-                throw CLIError(
-                    "\(path): \(parts[0]) is no setting of a profile: those are NAME."
-                        + keys.joined(separator: ", NAME."), .usage)
-            }
-            for key in keys where parts[0].hasSuffix("." + key) {
-                let owner = String(parts[0].dropLast(key.count + 1))
-                if owner == name { found[key] = parts[1] }
-                if !names.contains(owner) { names.append(owner) }
-            }
+        let profiles: Profiles
+        do throws(ConfigError) {
+            profiles = try Profiles(file: file)
+            if let error = profiles.errors[name] { throw error }
+        } catch {
+            throw CLIError(error.description, .usage)
         }
-        guard !found.isEmpty else {
-            throw CLIError(
-                "\(path) has no profile \(name)" + NearestName.hint(name, in: names), .usage)
+        for warning in profiles.warnings { Terminal.note("millrace: warning: \(warning)") }
+        guard let found = profiles.values[name], !found.isEmpty else {
+            let hint = NearestName.hint(name, in: profiles.values.keys.sorted())
+            throw CLIError("\(path) has no profile \(name)\(hint)", .usage)
         }
         return found
-    }
-
-    private static func trimmed(_ text: Substring) -> String {
-        var text = text.drop { $0 == " " || $0 == "\t" }
-        while let last = text.last, last == " " || last == "\t" || last == "\r" {
-            text.removeLast()
-        }
-        return String(text)
     }
 }

@@ -29,7 +29,8 @@ package struct InitialVoter: Sendable, Hashable {
             let voter = try InitialVoter(String(entry), listener: listener)
             guard !voters.contains(where: { $0.id == voter.id }) else {
                 throw CommandError(
-                    "--initial-controllers: \(voter.id.rawValue) is there twice", exitCode: 64)
+                    "--initial-controllers: node \(voter.id.rawValue) is listed more than once",
+                    exitCode: 64)
             }
             voters.append(voter)
         }

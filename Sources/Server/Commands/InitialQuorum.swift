@@ -30,8 +30,8 @@ struct InitialQuorum {
         case .standalone?, .voters?:
             if isStatic {
                 throw CommandError(
-                    "controller.quorum.voters names the voters: leave it out, or leave out "
-                        + "--standalone and --initial-controllers", exitCode: 64)
+                    "controller.quorum.voters cannot be combined with --standalone or "
+                        + "--initial-controllers: remove the setting or the flag", exitCode: 64)
             }
             guard isController else { break }
             if case .voters(let voters)? = format.controllers {
@@ -53,13 +53,13 @@ struct InitialQuorum {
     ) throws(CommandError) -> Uuid {
         guard let own = voters.first(where: { $0.id == node }) else {
             throw CommandError(
-                "node \(node.rawValue) is none of the initial controllers: it joins a cluster that "
-                    + "is there with --no-initial-controllers", exitCode: 64)
+                "node \(node.rawValue) is not in --initial-controllers: add it, or use "
+                    + "--no-initial-controllers to join an existing cluster", exitCode: 64)
         }
         if let wanted, wanted != own.directoryID {
             throw CommandError(
-                "--directory-id \(wanted) is not what --initial-controllers gives node "
-                    + "\(node.rawValue): \(own.directoryID)", exitCode: 64)
+                "--directory-id \(wanted) differs from the id that --initial-controllers gives "
+                    + "node \(node.rawValue): \(own.directoryID)", exitCode: 64)
         }
         return own.directoryID
     }
@@ -76,7 +76,7 @@ struct InitialQuorum {
         }
         if endpoints.isEmpty {
             throw CommandError(
-                "--standalone wants a listener of controller.listener.names among the listeners",
+                "--standalone requires listeners to include one of controller.listener.names",
                 exitCode: 64)
         }
         return InitialVoter(id: settings.nodeID, directoryID: directory, endpoints: endpoints)

@@ -16,23 +16,33 @@ package enum SettingsLoader {
         path: String?, environment: [String: String], overrides: [String]
     ) throws(CommandError) -> NodeSettings {
         var file: (name: String, text: String)?
-        if let path {
-            let contents: [UInt8]?
-            do throws(FileFault) {
-                contents = try PosixFileSystem().contents(path, max: fileBytesMax)
-            } catch {
-                throw CommandError(error.description)
-            }
-            guard let contents else { throw CommandError("\(path) does not exist") }
-            file = (path, String(decoding: contents, as: UTF8.self))
-        }
+        if let path { file = try self.file(at: path) }
         do throws(ConfigError) {
-            let config = try ServerConfig(
-                file: file, environment: environment, overrides: overrides)
-            return try NodeSettings(config)
+            return try settings(
+                from: ServerConfig(file: file, environment: environment, overrides: overrides))
         } catch {
             throw CommandError(error.description)
         }
+    }
+
+    /// Reads and decodes any settings file: of a server, of a worker, or the profiles.
+    package static func file(at path: String) throws(CommandError) -> (name: String, text: String) {
+        func failure() -> CommandError {
+            CommandError(
+                errno == ENOENT
+                    ? "\(path) does not exist"
+                    : "cannot read \(path): \(String(cString: strerror(errno)))")
+        }
+        // Read to the end instead of by size: the path may be a pipe.
+        guard let file = fopen(path, "re") else { throw failure() }
+        defer { fclose(file) }
+        var bytes = [UInt8](repeating: 0, count: fileBytesMax + 1)
+        let count = fread(&bytes, 1, fileBytesMax + 1, file)
+        guard ferror(file) == 0 else { throw failure() }
+        guard count <= fileBytesMax else {
+            throw CommandError("\(path) is not a settings file: it is larger than 1 MiB")
+        }
+        return (path, PropertiesParser.text(of: Array(bytes[..<count])))
     }
 
     /// The process's environment.

@@ -43,7 +43,7 @@ package enum StorageCommand {
         fileSystem: any FileSystem = PosixFileSystem()
     ) throws(CommandError) -> [DirectoryInfo] {
         var found: [String: DirectoryIdentity] = [:]
-        for path in directories(of: settings) {
+        for path in settings.logDirectories {
             do throws(StorageError) {
                 found[path] = try LogDirectory.identity(path, fileSystem: fileSystem)
             } catch {
@@ -58,7 +58,7 @@ package enum StorageCommand {
         let bootstrap = try bootstrap()
         var generator = SystemRandomNumberGenerator()
         var formatted: [DirectoryInfo] = []
-        for path in directories(of: settings) where found[path] == nil {
+        for path in settings.logDirectories where found[path] == nil {
             let hasMetadata = path == settings.metadataDirectory
             let identity = DirectoryIdentity(
                 clusterID: cluster, nodeID: settings.nodeID,
@@ -113,7 +113,7 @@ package enum StorageCommand {
         _ settings: NodeSettings, fileSystem: any FileSystem = PosixFileSystem()
     ) throws(CommandError) {
         var isFormatted = true
-        for path in directories(of: settings) {
+        for path in settings.logDirectories {
             do throws(FileFault) {
                 guard try fileSystem.attributes(path) != nil else {
                     isFormatted = false
@@ -129,8 +129,8 @@ package enum StorageCommand {
         if isFormatted { return }
         if !settings.isSole, settings.clusterID == nil {
             throw CommandError(
-                "millrace.storage.format wants millrace.cluster.id on a node of a larger cluster: "
-                    + "the id that its other nodes have")
+                "millrace.storage.format requires millrace.cluster.id in a multi-node cluster: "
+                    + "set it to the cluster id of the other nodes")
         }
         // One of several may have been formatted before the rest was broken off.
         _ = try format(
@@ -161,7 +161,7 @@ package enum StorageCommand {
     package static func info(
         _ settings: NodeSettings, fileSystem: any FileSystem = PosixFileSystem()
     ) -> [DirectoryInfo] {
-        directories(of: settings).map { path in
+        settings.logDirectories.map { path in
             do throws(StorageError) {
                 guard let identity = try LogDirectory.identity(path, fileSystem: fileSystem) else {
                     return DirectoryInfo(path: path, identity: nil, problem: "not formatted")
@@ -184,18 +184,14 @@ package enum StorageCommand {
         return .random(using: &generator)
     }
 
-    private static func directories(of settings: NodeSettings) -> [String] {
-        let metadata = settings.metadataDirectory
-        return settings.logDirectories
-            + (settings.logDirectories.contains(metadata) ? [] : [metadata])
-    }
-
     /// Kafka takes any text for a cluster's id, but writes 22 characters of base64url; a text that
     /// would not survive `meta.properties` is refused.
     private static func checked(_ clusterID: String) throws(CommandError) -> String {
         let isPlain = clusterID.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F && $0 != 0x5C }
         if clusterID.isEmpty || clusterID.utf8.count > 200 || !isPlain {
-            throw CommandError("\(clusterID) is no id of a cluster", exitCode: 64)
+            throw CommandError(
+                "'\(clusterID)' is not a valid cluster id: use 1 to 200 printable ASCII characters "
+                    + "without spaces or backslashes", exitCode: 64)
         }
         return clusterID
     }

@@ -47,7 +47,8 @@ extension NodeListeners {
         self.init(settings, ports: ports) { listener in
             let address = AdvertisedAddress.ofThisMachine()
             log.warn(
-                "listener has no advertised name: set advertised.listeners",
+                "listener has no advertised host; using an interface address: set "
+                    + "advertised.listeners",
                 code: "listener.advertised",
                 ["listener": .text(listener), "address": .text(address)])
             return address

@@ -1,6 +1,7 @@
 package import Broker
 package import MillraceBase
 internal import MillraceNet
+package import Settings
 internal import Storage
 internal import Synchronization
 
@@ -29,14 +30,17 @@ package final class ControlRunner: Sendable {
         var metrics: NodeMetrics?
         var cluster: ClusterMetrics?
         var health: NodeHealth?
+        var audit: DynamicSettingsAudit?
         var log: Log
 
         package init(
             post: @escaping @Sendable (Int, ShardMessage) -> Void,
             onServing: @escaping @Sendable () -> Void,
             onFailure: @escaping @Sendable () -> Void = {}, metrics: NodeMetrics? = nil,
-            cluster: ClusterMetrics? = nil, health: NodeHealth? = nil, log: Log
+            cluster: ClusterMetrics? = nil, health: NodeHealth? = nil,
+            audit: DynamicSettingsAudit? = nil, log: Log
         ) {
+            self.audit = audit
             (self.post, self.onServing, self.onFailure) = (post, onServing, onFailure)
             (self.metrics, self.cluster, self.health, self.log) = (metrics, cluster, health, log)
         }
@@ -146,6 +150,10 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     private var timer: (deadline: Instant, id: LoopTimerID)?
     private var statusAt = Instant.zero
     private static let statusInterval = Duration.milliseconds(500)
+    private var audit: DynamicSettingsAudit?
+    private var auditAt = Instant.zero
+    /// Long enough that the rate limit of the log code never drops a report.
+    private static let auditInterval = Duration.milliseconds(1500)
 
     init(
         loop: EventLoop, waker: Waker, control: ControlLoop, inbox: Mailbox<ControlInput>,
@@ -154,6 +162,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     ) {
         (self.loop, self.waker, self.control, self.inbox) = (loop, waker, control, inbox)
         (self.disk, self.around, self.state) = (disk, around, state)
+        audit = around.audit
         loop.delegate = self
         loop.attach(inbox) { [unowned self] inputs in for input in inputs { receive(input) } }
         links = PeerLinks(
@@ -194,6 +203,12 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
         if let cluster = around.cluster, loop.now >= statusAt {
             statusAt = loop.now + Self.statusInterval
             cluster.update(control.status)
+        }
+        if audit != nil, loop.now >= auditAt {
+            auditAt = loop.now + Self.auditInterval
+            if let findings = audit?.newFindings(in: control.status.image), !findings.isEmpty {
+                around.log.warn(findings.joined(separator: "; "), code: "config.ignored")
+            }
         }
         let deadline = control.deadline
         if let timer {

@@ -77,7 +77,7 @@ package final class NodeHealth: Sendable {
                 checks.append(
                     Check(
                         name: "loop \(loop)",
-                        problem: hangs ? "no turn for \((now - last).components.seconds) s" : nil,
+                        problem: hangs ? "stalled for \((now - last).components.seconds) s" : nil,
                         isNeededToServe: true))
             }
             for (name, isNeeded, reading) in state.watched {
@@ -85,7 +85,7 @@ package final class NodeHealth: Sendable {
             }
             if state.stopping {
                 checks.append(
-                    Check(name: "running", problem: "the node stops", isNeededToServe: true))
+                    Check(name: "running", problem: "shutting down", isNeededToServe: true))
             }
             return checks.sorted { $0.name < $1.name }
         }

@@ -14,10 +14,10 @@ package struct NodePages: Sendable {
     /// Answers a request; on the HTTP thread.
     package func answer(_ request: HTTPRequest) -> HTTPResponse {
         guard request.method == "GET" || request.method == "HEAD" else {
-            return HTTPResponse(status: 405, text: "only GET is served\n")
+            return HTTPResponse(status: 405, text: "only GET and HEAD are supported\n")
         }
         switch request.path {
-        case "/livez": return status(health.isAlive, good: "alive", bad: "a loop hangs")
+        case "/livez": return status(health.isAlive, good: "alive", bad: "event loop stalled")
         case "/readyz": return status(health.isReady, good: "ready", bad: "not ready")
         case "/healthz": return healthz(verbose: request.queryValue("verbose") != nil)
         case "/metrics":
@@ -26,7 +26,7 @@ package struct NodePages: Sendable {
                 text: registry.prometheusText())
         case "/":
             return HTTPResponse(text: "millrace: /livez /readyz /healthz?verbose /metrics\n")
-        default: return HTTPResponse(status: 404, text: "there is no \(request.path)\n")
+        default: return HTTPResponse(status: 404, text: "not found: \(request.path)\n")
         }
     }
 

@@ -50,7 +50,7 @@ struct NodeParts {
 
     /// What mends an address that cannot be listened on.
     private static func remedy(for error: NetError, setting: String) -> String {
-        if case .addressInUse = error { return "end that process, or change \(setting)" }
+        if case .addressInUse = error { return "stop that process, or change \(setting)" }
         return "change \(setting)"
     }
 
@@ -94,12 +94,14 @@ struct NodeParts {
                 for box in boxes { box.post(.serve(clients)) }
             },
             onFailure: {
-                health.report("metadata", problem: "it cannot be used: restart the node")
+                health.report("metadata", problem: "the metadata log is unusable: restart the node")
                 for box in boxes { box.post(.stopServing) }
-            }, metrics: metrics, cluster: cluster, health: health, log: sink.logger("control"))
+            }, metrics: metrics, cluster: cluster, health: health,
+            audit: DynamicSettingsAudit(settings), log: sink.logger("control"))
         // Ports and certificates are there: what comes now opens logs.
         do throws(StorageError) {
             try directory.begin()
+            try directory.trackLogEnds()
         } catch {
             throw CommandError(error.description)
         }
@@ -182,7 +184,8 @@ struct NodeParts {
                 do throws(NetError) {
                     loop = try EventLoop(waker: waker, log: netLog)
                 } catch {
-                    netLog.error("no event loop", ["cause": .text(error.description)])
+                    netLog.error(
+                        "failed to create an event loop", ["cause": .text(error.description)])
                     health.report("shard-\(index)", problem: error.description)
                     return around.stopped(false)
                 }
@@ -196,8 +199,19 @@ struct NodeParts {
                     loop: loop, waker: waker, shard: shard, inbox: around.shards[index],
                     around: around)
                 health.follow(loop, as: "shard-\(index)")
+                if !identity.settings.topicsWithMetrics.isEmpty {
+                    Self.sample(shard, into: metrics.partitions, on: loop)
+                }
                 runner.run()
             }
+        }
+    }
+
+    /// Samples the shard's partition metrics once a second, on its thread.
+    private static func sample(_ shard: Shard, into metrics: PartitionMetrics, on loop: EventLoop) {
+        metrics.sample(shard)
+        loop.schedule(at: loop.now + .seconds(1)) { [weak loop, weak shard] in
+            if let loop, let shard { sample(shard, into: metrics, on: loop) }
         }
     }
 
@@ -207,9 +221,9 @@ struct NodeParts {
         max(64, min(16_384, descriptorsMax / 2 / shards))
     }
 
-    /// The other half, but for small files and this node's own connections to others.
+    /// The other half, less a reserve for small files, outgoing connections and HTTP connections.
     private static var connectionsMax: Int {
-        max(64, descriptorsMax / 2 - min(1024, descriptorsMax / 8))
+        max(64, descriptorsMax / 2 - min(1024, descriptorsMax / 8) - HTTPConnectionLimit.standard)
     }
 
     /// Clients that take all that they may must not cut the node off from the others: where these
@@ -269,10 +283,10 @@ struct NodeParts {
                 guard let holder, let tls = network.tls[name] else { continue }
                 do throws(NetError) {
                     guard try holder.replace(MillraceNet.TLSSettings(tls)) else { continue }
-                    log.info("TLS settings taken up", ["listener": .text(name)])
+                    log.info("TLS settings reloaded", ["listener": .text(name)])
                 } catch {
                     log.error(
-                        "changed TLS settings are not taken up, the earlier ones stay",
+                        "failed to reload the TLS settings; the previous ones remain in use",
                         code: "net.certificate",
                         ["listener": .text(name), "cause": .text(error.description)])
                 }
@@ -358,7 +372,7 @@ struct NodeParts {
             !certificate.namesNotCovered(of: [host]).isEmpty
         else { return }
         sink.logger("net").warn(
-            "the certificate does not name the advertised host: clients will refuse it",
+            "the certificate does not include the advertised host name; clients will reject it",
             code: "net.certificate.name",
             ["listener": .text(listener.name), "host": .text(host)])
     }
@@ -367,7 +381,8 @@ struct NodeParts {
         guard let (host, port) = settings.http else { return nil }
         let pages = NodePages(health: health, registry: metrics.registry)
         do throws(NetError) {
-            return try HTTPServer(host: host, port: port) { pages.answer($0) }
+            let limit = HTTPConnectionLimit(log: sink.logger("net"), metrics: metrics.registry)
+            return try HTTPServer(host: host, port: port, limit: limit) { pages.answer($0) }
         } catch {
             throw CommandError(
                 "millrace.http.listener: \(error.description): "
@@ -390,13 +405,13 @@ extension ConnectionLimits {
 extension NodeMetrics {
     /// Shows what the network counts.
     fileprivate func observe(_ counters: NetCounters) {
-        registry.gauge("millrace_net_connections", help: "Connections open now.") {
+        registry.gauge("millrace_net_connections", help: "Open connections.") {
             Double(counters.connectionsOpen.value)
         }
         let counts: [(name: String, help: String, counter: NetCounter)] = [
             ("connections_accepted_total", "Connections accepted.", counters.connectionsAccepted),
             (
-                "connections_refused_total", "Connections closed at once because of a limit.",
+                "connections_refused_total", "Connections rejected by a connection limit.",
                 counters.connectionsRefused
             ),
             ("tls_handshakes_failed_total", "Failed TLS handshakes.", counters.handshakesFailed),

@@ -35,7 +35,7 @@ package final class NodeProcess: Sendable {
     package init(_ settings: NodeSettings, sink: LogSink) throws(CommandError) {
         let log = sink.logger("node")
         self.log = log
-        for warning in settings.warnings { log.warn(warning, code: "config.warning") }
+        log.warn(settings: settings.warnings)
         _ = ProcessLimits.raiseDescriptorLimit()
         health = NodeHealth(clock: { SystemClock.instant() })
         health.report("metadata", problem: "not loaded yet")
@@ -77,14 +77,8 @@ package final class NodeProcess: Sendable {
     ) throws(CommandError) -> LogDirectory {
         guard settings.logDirectories.count == 1, let path = settings.logDirectories.first else {
             throw CommandError(
-                "log.dirs names \(settings.logDirectories.count) directories; "
-                    + "this version uses one: name one")
-        }
-        guard settings.metadataDirectory == path else {
-            throw CommandError(
-                "metadata.log.dir is \(settings.metadataDirectory); this version keeps the "
-                    + "metadata in log.dirs: leave it out; if this node has never run, empty "
-                    + "\(path) and format it again")
+                "log.dirs lists \(settings.logDirectories.count) directories, but this version "
+                    + "supports only one")
         }
         if settings.formatsEmptyDirectory { try StorageCommand.formatIfEmpty(settings) }
         do throws(StorageError) {
@@ -116,7 +110,7 @@ package final class NodeProcess: Sendable {
         disks.stop()
         http?.stop()
         guard stops.areClean else {
-            log.error("the logs could not be closed: the next start recovers them")
+            log.error("failed to close the logs; the next start will recover them")
             return false
         }
         do throws(StorageError) {
@@ -124,7 +118,7 @@ package final class NodeProcess: Sendable {
             log.info("node stopped")
             return true
         } catch {
-            log.error("no clean stop", ["cause": .text(error.description)])
+            log.error("failed to record a clean shutdown", ["cause": .text(error.description)])
             return false
         }
     }

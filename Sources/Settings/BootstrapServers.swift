@@ -1,0 +1,26 @@
+internal import MillraceBase
+
+/// A list of bootstrap addresses. As in Kafka, each may have a scheme: `SSL://host:9093`.
+package struct BootstrapServers: Sendable, Equatable {
+    /// The list without schemes.
+    package var addresses: String
+    /// Whether any address has the scheme `SSL://`.
+    package var requiresTLS: Bool
+
+    /// - Parameter key: the setting or flag, for messages.
+    /// - Throws: for a SASL scheme, which cannot be honoured.
+    package init(_ text: String, key: String) throws(ConfigError) {
+        var schemes: [String] = []
+        addresses = text.split(separator: ",").map { entry in
+            guard let mark = entry.firstRange(of: "://") else { return String(entry).trimmed }
+            schemes.append(entry[..<mark.lowerBound].uppercased().trimmed)
+            return String(entry[mark.upperBound...]).trimmed
+        }.joined(separator: ",")
+        if let scheme = schemes.first(where: { $0.hasPrefix("SASL") }) {
+            throw ConfigError(
+                "\(key): \(scheme):// is not supported because this version has no SASL: use an "
+                    + "SSL listener")
+        }
+        requiresTLS = schemes.contains { $0 == "SSL" || $0 == "TLS" }
+    }
+}

@@ -1,0 +1,116 @@
+internal import MillraceBase
+
+/// A key and value from a file, an environment variable or a flag, before validation.
+package struct GivenSetting: Sendable {
+    package var key: String
+    package var value: String
+    /// The source, for messages: `server.properties:3`, or the variable or flag.
+    package var origin: String
+    /// Whether the previous line sets a secret. This line may then be the rest of that secret.
+    var followsSecret = false
+
+    /// Reads a properties file and adds a warning for each duplicate key.
+    package static func all(
+        in file: (name: String, text: String)?, warnings: inout [String]
+    ) throws(ConfigError) -> [GivenSetting] {
+        guard let file else { return [] }
+        let properties: [Property]
+        do {
+            properties = try PropertiesFile.parse(file.text)
+        } catch {
+            throw ConfigError("\(file.name): \(error)")
+        }
+        var settings: [GivenSetting] = []
+        var lines: [String: Int] = [:]
+        var followsSecret = false
+        for property in properties {
+            let setting = GivenSetting(
+                key: property.key, value: property.value, origin: "\(file.name):\(property.line)",
+                followsSecret: followsSecret)
+            let name = ListenerKey(property.key)
+            if let earlier = lines.updateValue(property.line, forKey: name.description) {
+                warnings.append(
+                    "\(file.name): \(setting.printableKey) is set on lines \(earlier) and "
+                        + "\(property.line); line \(property.line) applies")
+            }
+            followsSecret =
+                ConfigTable.broker[name.name]?.isSensitive == true
+                || SecretText.isKeyMaterial(property.value)
+            settings.append(setting)
+        }
+        return settings
+    }
+
+    /// Reads the `key=value` arguments of `--override`.
+    package static func all(overrides: [String]) throws(ConfigError) -> [GivenSetting] {
+        var settings: [GivenSetting] = []
+        for text in overrides {
+            guard let mark = text.firstIndex(of: "="), mark > text.startIndex else {
+                throw ConfigError("--override requires KEY=VALUE, but got \(SecretText.name(text))")
+            }
+            let key = String(text[..<mark]).trimmed
+            settings.append(
+                GivenSetting(
+                    key: key, value: String(text[text.index(after: mark)...]),
+                    origin: "--override \(SecretText.name(key))"))
+        }
+        return settings
+    }
+
+    /// The key, or a placeholder if the text may be part of a password or private key.
+    package var printableKey: String {
+        let name = ListenerKey(key).name
+        let isMistyped = ConfigTable.broker.nearestName(to: name) != nil && name.contains(".")
+        // A line without a value is more often a wrapped secret than a setting.
+        let isSuspect = followsSecret || value.isEmpty && !key.contains(".")
+        return isSuspect && !isMistyped ? SecretText.placeholder : SecretText.name(key)
+    }
+
+    /// The error for a key that `table` does not have.
+    package func unknown(in table: ConfigTable) -> ConfigError {
+        let shown = printableKey
+        var hint = table.nearestName(to: ListenerKey(key).name).map { "; did you mean \($0)?" }
+        if hint == nil, shown == SecretText.placeholder {
+            hint =
+                "; write each setting as key=value, and end a line with \\ to continue its value"
+        }
+        return ConfigError("\(origin): unknown setting \(shown)\(hint ?? "")")
+    }
+
+    /// Validates the value. Errors never quote a password or private key.
+    package func parsed(as row: ConfigKey, warnings: inout [String]) throws(ConfigError)
+        -> ConfigValue
+    {
+        let hasComment = !row.isSensitive && (value.contains(" #") || value.contains("\t#"))
+        let advice = "a # after a value does not start a comment: move the comment to its own line"
+        let parsed: ConfigValue
+        do throws(ConfigError) {
+            try SecretText.check(value, of: row)
+            parsed = try row.parse(value)
+        } catch {
+            throw ConfigError("\(origin): \(error)\(hasComment ? "; \(advice)" : "")")
+        }
+        if hasComment { warnings.append("\(origin): \(key): \(advice)") }
+        return parsed
+    }
+}
+
+/// A broker setting's key, split into the optional `listener.name.NAME.` prefix and the rest.
+struct ListenerKey: Hashable, CustomStringConvertible {
+    static let prefix = "listener.name."
+
+    /// In lower case; nil without a prefix.
+    var listener: String?
+    var name: String
+
+    init(_ key: String) {
+        let rest = key.dropFirst(Self.prefix.count)
+        if key.hasPrefix(Self.prefix), let dot = rest.firstIndex(of: ".") {
+            (listener, name) = (rest[..<dot].lowercased(), String(rest[rest.index(after: dot)...]))
+        } else {
+            (listener, name) = (nil, key)
+        }
+    }
+
+    var description: String { listener.map { "\(Self.prefix)\($0).\(name)" } ?? name }
+}

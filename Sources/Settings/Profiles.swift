@@ -1,0 +1,40 @@
+/// The connection profiles of the command line: `NAME.bootstrap.server=…` in profiles.properties.
+package struct Profiles: Sendable {
+    package static let keys = ["bootstrap.server", "ca", "cert", "key", "tls"]
+
+    /// Values by profile name and key. `tls` is `true` or `false`, in lower case.
+    package private(set) var values: [String: [String: String]] = [:]
+    /// Problems that do not stop a command.
+    package private(set) var warnings: [String] = []
+    /// Invalid values by profile name. They stop only the commands that use that profile.
+    package private(set) var errors: [String: ConfigError] = [:]
+
+    package init(file: (name: String, text: String)) throws(ConfigError) {
+        for setting in try GivenSetting.all(in: file, warnings: &warnings) {
+            guard let key = Self.keys.first(where: { setting.key.hasSuffix("." + $0) }) else {
+                let message =
+                    "\(setting.origin): \(setting.printableKey) is not a profile setting: use "
+                    + Self.keys.map { "NAME.\($0)" }.joined(separator: ", ")
+                guard setting.value.isEmpty else { throw ConfigError(message) }
+                warnings.append(message)
+                continue
+            }
+            let name = String(setting.key.dropLast(key.count + 1))
+            var value = setting.value
+            if SecretText.isKeyMaterial(value) {
+                throw ConfigError(
+                    "\(setting.origin): \(setting.key) contains a key or certificate (not shown): "
+                        + "save it in a file and give the file's path")
+            }
+            if key == "tls" {
+                value = value.lowercased()
+                if value != "true", value != "false" {
+                    errors[name] = ConfigError(
+                        "\(setting.origin): \(setting.key) must be true or false, not "
+                            + "'\(setting.value)'")
+                }
+            }
+            values[name, default: [:]][key] = value.isEmpty ? nil : value
+        }
+    }
+}

@@ -1,0 +1,92 @@
+internal import MillraceBase
+
+// Settings in environment variables: MILLRACE_ variables apply, KAFKA_ variables are reported.
+extension ServerConfig {
+    private static let prefix = "MILLRACE_"
+    /// Variables that the command line reads itself.
+    private static let variablesOfTools: Set = [
+        "MILLRACE_BOOTSTRAP_SERVER", "MILLRACE_CA", "MILLRACE_CERT", "MILLRACE_KEY",
+        "MILLRACE_PROFILE", "MILLRACE_BIN", "MILLRACE_SOAK_MINUTES",
+    ]
+    /// Setting names by their spelling in a variable, without the prefix.
+    private static let names = Dictionary(
+        ConfigTable.broker.keys.map { (spelling(of: $0.name), $0.name) },
+        uniquingKeysWith: { first, _ in first })
+
+    /// `log.dirs` is `LOG_DIRS`.
+    package static func spelling(of key: String) -> String {
+        String(key.uppercased().map { $0 == "." ? "_" : $0 })
+    }
+
+    /// `LISTENER_NAME_INTERNAL_SSL_CLIENT_AUTH` is listener.name.internal.ssl.client.auth.
+    private static func key(spelled spelling: Substring) -> String? {
+        if let name = names[String(spelling)] { return name }
+        let start = "LISTENER_NAME_"
+        guard spelling.hasPrefix(start) else { return nil }
+        let rest = spelling.dropFirst(start.count)
+        for index in rest.indices where rest[index] == "_" && index != rest.startIndex {
+            if let name = names[String(rest[rest.index(after: index)...])] {
+                return "\(ListenerKey.prefix)\(rest[..<index].lowercased()).\(name)"
+            }
+        }
+        return nil
+    }
+
+    /// Returns the settings in `MILLRACE_` variables.
+    /// - Throws: for a variable that looks like a misspelled security setting.
+    static func settings(
+        in environment: [String: String], warnings: inout [String]
+    ) throws(ConfigError) -> [GivenSetting] {
+        var settings: [GivenSetting] = []
+        for (variable, value) in environment.sorted(by: { $0.key < $1.key })
+        where variable.hasPrefix(prefix) && !variablesOfTools.contains(variable) {
+            let (origin, spelling) = (
+                "environment variable \(variable)", variable.dropFirst(prefix.count)
+            )
+            if let key = key(spelled: spelling) {
+                settings.append(GivenSetting(key: key, value: value, origin: origin))
+                continue
+            }
+            let dotted = String(spelling.lowercased().map { $0 == "_" ? "." : $0 })
+            let own = ConfigTable.broker["millrace.\(dotted)"]?.name
+            let hint = (own ?? ConfigTable.broker.nearestName(to: dotted)).map {
+                "; did you mean \(prefix)\(Self.spelling(of: $0))?"
+            }
+            // Kubernetes defines NAME_SERVICE_HOST, NAME_PORT and the like for each service.
+            let isService = dotted.contains("service.") || dotted.contains(".port")
+            if !isService, SecurityRequests.resemblesSecurityKey(dotted) {
+                throw ConfigError(
+                    "\(origin) looks like a security setting but matches none: correct or unset "
+                        + "it\(hint ?? "")")
+            }
+            warnings.append("\(origin) matches no setting and is ignored\(hint ?? "")")
+        }
+        return settings
+    }
+
+    /// Returns a message that lists the `KAFKA_` variables that spell a setting, which Kafka's
+    /// container images would apply. A variable that repeats the value in force is left out.
+    /// - Throws: if one of them asks for security.
+    func ignoredKafkaVariables(in environment: [String: String]) throws(ConfigError) -> String? {
+        var renames: [String] = []
+        for (variable, text) in environment.sorted(by: { $0.key < $1.key }) {
+            guard let start = ["KAFKA_CFG_", "KAFKA_"].first(where: { variable.hasPrefix($0) }),
+                let key = Self.key(spelled: variable.dropFirst(start.count)).map({ ListenerKey($0) }
+                )
+            else { continue }
+            let inForce = key.listener.map { value(key.name, listener: $0) } ?? value(key.name)
+            let parsed = try? ConfigTable.broker[key.name]?.parse(text)
+            if parsed != nil, parsed == inForce { continue }
+            let replacement = Self.prefix + variable.dropFirst(start.count)
+            if SecurityRequests.asksForSecurity(key.name, text.trimmed) {
+                throw ConfigError(
+                    "environment variable \(variable) sets the security setting \(key), but KAFKA_ "
+                        + "variables are not applied: rename it to \(replacement), or unset it")
+            }
+            renames.append("\(variable) to \(replacement)")
+        }
+        if renames.isEmpty { return nil }
+        return "KAFKA_ environment variables are not applied: rename "
+            + renames.joined(separator: ", ")
+    }
+}
