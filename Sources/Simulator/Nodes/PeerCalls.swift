@@ -54,8 +54,16 @@ final class PeerCalls: LinkOwner {
             $0.storeBytes(of: correlation.bigEndian, toByteOffset: 4, as: Int32.self)
         }
         links[number] = link
-        thread.world.network.send(frame, from: link.end)
-        thread.after(call.timeout.nanosecondsClamped) { [unowned self] in
+        var timeout = call.timeout.nanosecondsClamped
+        let world = thread.world
+        if call.channel == .markers, world.plan.delaysMarkers, world.random.next() % 32 == 0 {
+            // The request times out, and could arrive after its retry has succeeded.
+            timeout = 10 * Plan.ms
+            let delay = Plan.ms * Int64.random(in: 50...500, using: &world.random)
+            world.network.stall(link.end, for: delay)
+        }
+        world.network.send(frame, from: link.end)
+        thread.after(timeout) { [unowned self] in
             // What is behind a late answer would wait as long.
             guard links[number]?.calls.contains(where: { $0.correlation == correlation }) == true
             else { return }

@@ -22,11 +22,6 @@ extension Disturbances {
         where world.random.next() % 256 == 0 && world.plan.faults.isAmbush(using: &world.random):
             strike(world.nodes[host], after: 0)
             return time(in: 50...1000)
-        // A marker arrives after its request timed out and the retry succeeded.
-        case .writeTxnMarkers
-        where world.plan.delaysMarkers && world.timeline.now < 10_000 * Plan.ms
-            && world.random.next() % 16 == 0:
-            return time(in: 31_000...33_000)
         // The end of a transaction is told before all have the decision, and who decided falls.
         case .writeTxnMarkers where world.plan.faults.isAmbush(using: &world.random):
             let peers = world.nodes.filter { $0.host != host }

@@ -96,6 +96,12 @@ final class Network {
         send(.frame(frame), to: peer)
     }
 
+    /// Delays everything that is sent from this end next.
+    func stall(_ end: LinkEnd, for time: Int64) {
+        guard let peer = end.peer else { return }
+        peer.lastArrival = max(peer.lastArrival, world.timeline.now + time)
+    }
+
     /// The owner closes its end, and hears no more of it; what it has sent arrives before.
     func close(_ end: LinkEnd) {
         guard end.isOpen else { return }

@@ -76,6 +76,7 @@ struct Plan {
     /// From now on every frame arrives, and writes are quick.
     mutating func calm() {
         (stallsPerMillion, breaksPerMillion, slowWritesPerMille) = (0, 0, 0)
+        delaysMarkers = false
     }
 
     /// Whether a connection ends instead of bringing a frame.
