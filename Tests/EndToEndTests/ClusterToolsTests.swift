@@ -164,7 +164,7 @@ struct ClusterToolsTests {
         #expect(try await cluster.page("/readyz", of: 2) == "ready\n")
         let health = try await cluster.page("/healthz?verbose", of: 2)
         #expect(health.contains("[+] controller: ok\n[+] log directory"), "\(health)")
-        #expect(health.contains("led here lack a replica in sync\n"), "\(health)")
+        #expect(health.contains("partitions led here are under-replicated\n"), "\(health)")
     }
 
     /// The partition whose first replica is on a node, from what `topic describe` says.

@@ -208,7 +208,7 @@ struct CommandTests {
         try Data("lab.bootstrap.servers=127.0.0.1:3\n".utf8)
             .write(to: folder.appending(path: "profiles.properties"))
         let unknown = try await millrace("--profile", "lab", "topic", "list", environment: own)
-        #expect(unknown.errors.contains("lab.bootstrap.servers is no setting of a profile"))
+        #expect(unknown.errors.contains("lab.bootstrap.servers is not a profile setting"))
         let variable = try await millrace(
             "topic", "list", environment: ["MILLRACE_BOOTSTRAP_SERVER": "127.0.0.1:4"])
         #expect(variable.errors.contains("127.0.0.1:4 is not reachable"))

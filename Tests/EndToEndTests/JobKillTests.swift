@@ -16,10 +16,19 @@ struct JobKillTests {
     }
 
     @Test(arguments: [1, 3])
-    func wordsAreCountedOnceThoughProcessesAreKilledTenTimes(processes: Int) async throws {
+    func wordsAreCountedOnceThoughProcessesAreKilled(processes: Int) async throws {
+        try await countWords(processes: processes, kills: 2)
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"), arguments: [1, 3])
+    func soakWordsAreCountedOnceThoughProcessesAreKilledTenTimes(processes: Int) async throws {
+        try await countWords(processes: processes, kills: 10)
+    }
+
+    private func countWords(processes: Int, kills: Int) async throws {
         let node = try await LocalNode.start(tls: false)
         do {
-            try await run(node, processes: processes, kills: 10)
+            try await run(node, processes: processes, kills: kills)
         } catch {
             await node.remove()
             throw error
@@ -29,7 +38,8 @@ struct JobKillTests {
 
     /// A windowed count by key on a pool of workers: workers, the job's processes and nodes die.
     @Test func windowsAreCountedOnceWhoeverIsKilled() async throws {
-        try await Story.run("windowed_job.py", timeout: .seconds(300))
+        try await Story.run(
+            "windowed_job.py", ["--records", "60000", "--kills", "3"], timeout: .seconds(300))
     }
 
     @Test func aJobFollowsItsTopicsAndIsWatched() async throws {

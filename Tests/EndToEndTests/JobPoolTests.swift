@@ -94,7 +94,7 @@ struct JobPoolTests {
             let program = Program.beside("WordCount").path
             let submitted = try await job(node, "submit", program, "--processes", "2")
             #expect(submitted.status == 0, "\(submitted.errors)")
-            #expect(submitted.errors.contains("runs on worker-"))
+            #expect(submitted.errors.contains("running on worker-"))
             try await wait(for: "WordCount", node) { $0.workers.map(\.running) == [1, 1] }
             let again = try await job(node, "submit", program)
             #expect(

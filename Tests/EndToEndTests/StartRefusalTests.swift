@@ -68,7 +68,7 @@ struct StartRefusalTests {
         let text = try String(contentsOfFile: file, encoding: .utf8)
         try text.replacingOccurrences(of: "version=1", with: "version=2")
             .write(toFile: file, atomically: true, encoding: .utf8)
-        try await refuses(ground, [:], ["version 2", "this program knows 1"])
+        try await refuses(ground, [:], ["version 2", "only version 1 is supported"])
     }
 
     @Test func portsAndDirectoriesOfALivingNodeAreRefused() async throws {
@@ -116,9 +116,9 @@ struct StartRefusalTests {
         let noise = try ground.write("no certificate\n", to: "noise.crt")
         for (certificate, key, words) in [
             ("\(ground.root)/old.crt", "old", ["CN=old", "expired at"]),
-            ("\(ground.root)/good.crt", "other", ["other.key", "does not belong", "CN=good"]),
+            ("\(ground.root)/good.crt", "other", ["other.key", "does not match", "CN=good"]),
             ("\(ground.root)/none.crt", "good", ["none.crt", "No such file"]),
-            (noise, "good", ["noise.crt", "holds no certificate"]),
+            (noise, "good", ["noise.crt", "contains no PEM certificate"]),
         ] {
             try await refuses(
                 ground,

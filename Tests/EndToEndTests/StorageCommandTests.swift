@@ -41,7 +41,7 @@ struct StorageCommandTests {
         let info = try await storage("info", data: data)
         #expect(info.status == 0 && info.output.contains(id), "\(info)")
 
-        isRefused(try await storage("format", data: data), [data, "is formatted already"])
+        isRefused(try await storage("format", data: data), [data, "is already formatted"])
         let again = try await storage("format", data: data, "--ignore-formatted")
         #expect(again.status == 0, "\(again)")
         isRefused(
@@ -67,7 +67,7 @@ struct StorageCommandTests {
             try await storage("format", data: data, "--cluster"), ["--cluster-id"], status: 64)
         isRefused(
             try await Program.run(Program.millrace, ["storage", "random-uuid", "x"]),
-            ["one argument too many"], status: 64)
+            ["unexpected argument"], status: 64)
         isRefused(
             try await storage("format", data: data, "--config", folder.path + "/none.properties"),
             ["none.properties does not exist"])

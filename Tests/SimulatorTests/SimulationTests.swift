@@ -63,7 +63,8 @@ import Testing
     private static let noticedFrom: [String: UInt64] = [
         "controller.compareLastEpochOnly": 10, "node.openEarly": 17,
         "replicas.keepProducersOfCut": 51, "transactions.markUndecided": 15,
-        "node.deliverGivenUp": 720_550, "node.trustOldMetadata": 326,
+        "replicas.keepCompactedHoles": 8,
+        "node.deliverGivenUp": 5, "node.trustOldMetadata": 326,
         "transactions.tellUnproved": 68,
         "transactions.takeLateMarkers": 11, "transactions.trustOvertaken": 77,
     ]
@@ -82,7 +83,7 @@ import Testing
     }
 
     /// Clients write transactions, some of them too late, and logs are cleaned all the time.
-    @Test(arguments: [1, 4, 7, 9, 10, 15] as [UInt64])
+    @Test(arguments: [1, 4, 5, 7, 9, 10, 15] as [UInt64])
     func transactionsKeepTheirPromises(seed: UInt64) throws {
         try keepTransactions(seed: seed, seconds: 30)
     }

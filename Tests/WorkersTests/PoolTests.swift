@@ -154,9 +154,9 @@ struct WorkerSettingsTests {
         #expect(refusal("").contains("millrace.ssl.ca.file"), "nobody runs everybody's by default")
         #expect(refusal(unsigned + "millrace.worker.usr=x").contains("w:2: unknown setting"))
         #expect(refusal(unsigned + "millrace.worker.processors=-1").hasPrefix("w:2:"))
-        #expect(refusal(unsigned + "millrace.http.listener=9645").contains("no host:port"))
+        #expect(refusal(unsigned + "millrace.http.listener=9645").contains("not a valid host:port"))
         #expect(refusal(unsigned + "millrace.worker.name=a b").contains("worker's name"))
-        #expect(refusal(unsigned + "millrace.worker.job.key.file=k").contains("belong together"))
+        #expect(refusal(unsigned + "millrace.worker.job.key.file=k").contains("be set together"))
     }
 }
 

@@ -29,6 +29,7 @@ enum WorkerCommand {
         for number in [SIGTERM, SIGINT] { sigaddset(&signals, number) }
         pthread_sigmask(SIG_BLOCK, &signals, nil)
         let sink = LogSink(level: settings.logLevel, format: settings.logFormat)
+        sink.logger("worker").warn(settings: settings.warnings)
         let worker: WorkerProcess
         do throws(PoolError) {
             worker = try WorkerProcess(settings, log: sink.logger("worker"))
@@ -54,13 +55,14 @@ enum WorkerCommand {
     private static func load(_ invocation: Invocation) throws(CLIError) -> WorkerSettings {
         var file: (name: String, text: String)?
         if let path = invocation.text("config") {
-            guard let text = LocalCluster.text(of: path) else {
-                throw CLIError("cannot read \(path); check the path and its permissions")
+            file = try LocalCommand.command { () throws(CommandError) in
+                try SettingsLoader.file(at: path)
             }
-            file = (path, text)
         }
         do throws(ConfigError) {
-            return try WorkerSettings(file: file, overrides: invocation.all("override"))
+            return try WorkerSettings(
+                file: file, overrides: invocation.all("override"),
+                environment: SettingsLoader.environment())
         } catch { throw CLIError(error.description) }
     }
 }

@@ -132,7 +132,8 @@ package final class LogDirectory: Sendable {
         if !wasStoppedCleanly, memory?.pageCount ?? 0 == 0 {
             try guarded { () throws(FileFault) in
                 // A node writes its checkpoints before it accepts the first record.
-                if try fileSystem.attributes(path + "/" + Self.recoveryFile) != nil { try noteLoss() }
+                let hasRun = try fileSystem.attributes(path + "/" + Self.recoveryFile) != nil
+                if hasRun { try noteLoss() }
             }
         }
         logEndTable.withLock { $0 = memory.map(LogEndTable.init) }

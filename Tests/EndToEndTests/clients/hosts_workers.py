@@ -171,7 +171,7 @@ try:
 
     hosts.run("ssh", "w1", "systemctl stop millrace-worker")
     last = hosts.log("w1").read_text(encoding="utf-8").splitlines()[-2:]
-    if "it ended with code 0" not in last[0] or "worker stopped" not in last[1]:
+    if "exited with code 0" not in last[0] or "worker stopped" not in last[1]:
         raise SystemExit(f"w1 has not handed over before it stopped: {last}")
     note(f"w1 has stopped: {words.counted():.1f} s")
     wait_for_processes(w2=2)

@@ -100,7 +100,7 @@ class Misfits:
 def twin(misfits):
     """Two processes with one id: the one that lives stays, the other is refused again and again, and says so once."""
     with misfits.stranger("twin") as (log, _):
-        misfits.wait_for_line(log, "broker.duplicate", "another node.id")
+        misfits.wait_for_line(log, "broker.duplicate", "unique node.id")
         misfits.produce()
         time.sleep(1)  # it asks ten times a second
         assert len(misfits.lines(log, "broker.duplicate")) == 1
@@ -138,12 +138,12 @@ def copied(misfits):
 def foreigner(misfits):
     """A node with data of another cluster is refused by ours, and both say why."""
     with misfits.stranger("foreigner", millrace_cluster_id="another", node_id="9") as (log, _):
-        misfits.wait_for_line(log, "quorum.cluster", "belong to another cluster")
+        misfits.wait_for_line(log, "quorum.cluster", "belongs to a different cluster")
         assert len(misfits.lines(log, "quorum.cluster")) <= 3, "once for each controller"
     assert any(misfits.lines(node["log_file"], "quorum.stranger") for node in misfits.nodes)
     with misfits.stranger("foreigner", node_id="9") as (log, process):
         assert process.wait(20) == 1, "data of another cluster than the settings say are refused"
-        misfits.wait_for_line(log, "cluster.id=another", "directory of its own")
+        misfits.wait_for_line(log, "cluster.id=another", "its own directory")
 
 
 def replaced(misfits):
@@ -157,7 +157,7 @@ def replaced(misfits):
         file.write(text)
     misfits.cluster.local("start", "--node", 3)
     misfits.wait_for_line(node["log_file"], "quorum.seat", "AAAAAAAAAAAAAAAAAAAAZA")
-    misfits.wait_for_line(node["log_file"], "votes for this node now")
+    misfits.wait_for_line(node["log_file"], "is now a voter")
     misfits.produce()
     misfits.check()
 
@@ -203,7 +203,7 @@ def names(misfits):
     address = f"{name}:{misfits.nodes[0]['ports'][1]}"
     with misfits.stranger("named", node_id="9", process_roles="broker", listeners="PLAINTEXT://127.0.0.1:0",
                           controller_quorum_bootstrap_servers=address) as (log, _):
-        misfits.wait_for_line(log, "net.link", name, "does not resolve")
+        misfits.wait_for_line(log, "net.link", name, "cannot resolve")
         misfits.set(f"name {name} 127.0.0.9")
         time.sleep(1)
         misfits.set(f"name {name} 127.0.0.1")
@@ -222,7 +222,7 @@ def clocks(misfits):
     producer = Producer(misfits.cluster.librdkafka())
     producer.produce(TOPIC, b"early", partition=led[0], on_delivery=lambda error, _: failures.append(error))
     assert producer.flush(30) == 0 and failures[0], "a record of five hours ahead is refused"
-    misfits.wait_for_line(misfits.nodes[1]["log_file"], "records.time", "set the clock")
+    misfits.wait_for_line(misfits.nodes[1]["log_file"], "records.time", "check the clocks")
     misfits.set()
     misfits.check()
 
