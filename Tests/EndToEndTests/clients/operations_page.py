@@ -32,7 +32,10 @@ def follow(heading, host="b"):
     for language, code in blocks:
         program = {"sh": ["sh", "-e"], "python": [sys.executable, "-"]}[language]
         code = code.replace("cluster/b", f"cluster/{host}").replace(f"@{addresses['b']}", f"@{addresses[host]}")
-        output += hosts.run(*program, input=code)
+        try:
+            output += hosts.run(*program, input=code)
+        except subprocess.TimeoutExpired as error:
+            raise SystemExit(f"the example under '{heading}' timed out: {error.output}\n{hosts.logs()}") from error
     return output
 
 
