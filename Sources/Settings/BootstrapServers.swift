@@ -8,7 +8,7 @@ package struct BootstrapServers: Sendable, Equatable {
     package var requiresTLS: Bool
 
     /// - Parameter key: the setting or flag, for messages.
-    /// - Throws: for a SASL scheme, which cannot be honoured.
+    /// - Throws: for a SASL scheme, and for an unknown one, which may be meant to ask for TLS.
     package init(_ text: String, key: String) throws(ConfigError) {
         var schemes: [String] = []
         addresses = text.split(separator: ",").map { entry in
@@ -20,6 +20,10 @@ package struct BootstrapServers: Sendable, Equatable {
             throw ConfigError(
                 "\(key): \(scheme):// is not supported because this version has no SASL: use an "
                     + "SSL listener")
+        }
+        if let scheme = schemes.first(where: { !["PLAINTEXT", "SSL", "TLS"].contains($0) }) {
+            throw ConfigError(
+                "\(key): unknown scheme \(scheme)://: use SSL://, PLAINTEXT:// or only host:port")
         }
         requiresTLS = schemes.contains { $0 == "SSL" || $0 == "TLS" }
     }

@@ -15,8 +15,10 @@ package struct Profiles: Sendable {
                 let message =
                     "\(setting.origin): \(setting.printableKey) is not a profile setting: use "
                     + Self.keys.map { "NAME.\($0)" }.joined(separator: ", ")
-                guard setting.value.isEmpty else { throw ConfigError(message) }
-                warnings.append(message)
+                // Earlier releases skipped headings and comments in other styles.
+                let isSetting = setting.key.contains(".") || Self.keys.contains(setting.key)
+                if isSetting, !setting.value.isEmpty { throw ConfigError(message) }
+                warnings.append(message + "; comments start with #")
                 continue
             }
             let name = String(setting.key.dropLast(key.count + 1))

@@ -46,7 +46,9 @@ package enum SecretText {
                 "\(row.name) contains a key or certificate (not shown): save it in a file and "
                     + "give the file's path\(inline)")
         }
-        if let name = sensitiveNames.first(where: { text.contains("\($0)=") }) {
+        if let name = sensitiveNames.first(where: { name in
+            ["=", ":", " ", "\t"].contains { text.contains(name + $0) }
+        }) {
             throw ConfigError(
                 "the value of \(row.name) includes the setting \(name) (not shown): put each "
                     + "setting on its own line, and check for a trailing backslash")

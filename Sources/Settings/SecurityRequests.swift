@@ -42,9 +42,11 @@ enum SecurityRequests {
     /// Whether an unknown key is probably a misspelled or unsupported security setting.
     static func resemblesSecurityKey(_ key: String) -> Bool {
         let name = key.hasPrefix("millrace.") ? String(key.dropFirst("millrace.".count)) : key
-        return ["ssl.", "sasl.", "security.", "authorizer."].contains {
-            name.hasPrefix($0) || ListenerKey(name).name.hasPrefix($0) || name.contains(".sasl.")
-        }
+        return ["ssl.", "sasl.", "security.", "authorizer.", "super.users", "allow.everyone."]
+            .contains {
+                name.hasPrefix($0) || ListenerKey(name).name.hasPrefix($0)
+                    || name.contains(".sasl.")
+            }
     }
 
     /// Whether the value limits which peers, protocol versions or ciphers a TLS listener accepts.

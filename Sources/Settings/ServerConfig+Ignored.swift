@@ -50,7 +50,10 @@ extension ServerConfig {
 
     private mutating func resolveIntervals() {
         let (heartbeat, session) = ("broker.heartbeat.interval.ms", "broker.session.timeout.ms")
-        if int(heartbeat) < 1 { ignore(heartbeat, because: "it must be at least 1") }
+        let quorum = ["election", "fetch", "request"].map { "controller.quorum.\($0).timeout.ms" }
+        for name in [heartbeat] + quorum where int(name) < 1 {
+            ignore(name, because: "it must be at least 1")
+        }
         if int(session) < 2 { ignore(session, because: "it must exceed \(heartbeat)") }
         if int(heartbeat) >= int(session) {
             replace(heartbeat, with: max(1, int(session) / 4), "it must be less than \(session)")

@@ -178,6 +178,15 @@ struct ProduceCommandTests {
         #expect(try await fixture.stored() == (1...20).map { "\($0)|" }.joined())
     }
 
+    @Test func anOversizedRecordIsReportedWithoutAcknowledgements() async throws {
+        let fixture = try await Fixture(config: "max.message.bytes=1000")
+        let sent = try await fixture.shell(
+            "{ seq 5; printf '%02000d\\n'; seq 6 10; } | millrace produce $t --acks 0")
+        #expect(sent.status == 1 && sent.errors.contains("line 6: the record is too large"))
+        let read = try await fixture.shell("millrace consume $t --offset earliest -c 10")
+        #expect(read.output == (1...10).map { "\($0)\n" }.joined())
+    }
+
     @Test func aMissingKeyDelimiterCausesAWarning() async throws {
         let fixture = try await Fixture()
         let sent = try await fixture.shell(#"printf 'k:1\nx\ny\n' | millrace produce $t -K :"#)

@@ -7,6 +7,12 @@ import Server
 
 /// The examples of deploy/config.
 struct ExampleSettingsTests {
+    @Test func packagedSingleNodeFileLoadsWithoutWarnings() throws {
+        let path = Program.root.appending(path: "deploy/config/server.properties").path
+        let settings = try SettingsLoader.load(path: path, environment: [:], overrides: [])
+        #expect(settings.isSole && settings.warnings == [])
+    }
+
     @Test func aClusterIsSetUpThereAsInitSetsItUp() throws {
         let folder = try Program.temporaryFolder("example")
         defer { try? FileManager.default.removeItem(at: folder) }

@@ -104,6 +104,7 @@ struct SettingEffectTests {
         ("", "broker.session.timeout.ms=2000"), ("", "broker.heartbeat.interval.ms=0"),
         ("", "replica.lag.time.max.ms=400"), ("", "process.roles=broker,controller,broker"),
         ("", "controller.quorum.voters=1@localhost"),
+        ("", "controller.quorum.election.timeout.ms=0"),
     ]
 
     @Test(arguments: ineffective)

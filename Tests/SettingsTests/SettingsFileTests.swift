@@ -69,9 +69,31 @@ struct SettingsFileTests {
     }
 
     @Test func aSchemeBeforeABootstrapAddressIsAccepted() throws {
-        let servers = try BootstrapServers("ssl://a:1, INTERNAL://[::1]:2,c:3", key: "k")
+        let servers = try BootstrapServers("ssl://a:1, TLS://[::1]:2,c:3", key: "k")
         #expect(servers.addresses == "a:1,[::1]:2,c:3" && servers.requiresTLS)
         #expect(try !BootstrapServers("PLAINTEXT://a:1", key: "k").requiresTLS)
-        #expect(throws: ConfigError.self) { try BootstrapServers("SASL_SSL://a:1", key: "k") }
+        for scheme in ["SASL_SSL", "SLL", "https"] {
+            #expect(throws: ConfigError.self) { try BootstrapServers("\(scheme)://a:1", key: "k") }
+        }
+    }
+
+    @Test(arguments: ["; staging cluster", "// my profiles", "[my profiles]"])
+    func aHeadingInAProfilesFileOnlyCausesAWarning(line: String) throws {
+        let profiles = try Profiles(file: ("f", "\(line)\np.tls=true\n"))
+        #expect(profiles.values["p"] == ["tls": "true"] && profiles.warnings.count == 1)
+    }
+
+    @Test(arguments: ["=", " = ", ": ", " "])
+    func aPasswordAfterAStrayBackslashIsNotQuoted(separator: String) throws {
+        let error = #expect(throws: ConfigError.self) {
+            try ServerConfig(overrides: ["num.partitions=1 ssl.key.password\(separator)hunter2"])
+        }
+        #expect(error?.description.contains("hunter") == false)
+    }
+
+    @Test(arguments: ["super.users", "allow.everyone.if.no.acl.found"])
+    func authorizationSettingsAreRejectedAtRunTime(name: String) throws {
+        let rules = ConfigRules(view: BrokerConfigView(fixed: try ServerConfig()))
+        #expect(rules.refusal(ofBroker: [name: "false"], forAll: false)?.contains(name) == true)
     }
 }

@@ -37,7 +37,7 @@ enum SimulateCommand {
         }
         let rules = broken.map { BrokenRules($0) } ?? BrokenRules()
         guard let rules else {
-            throw .usage("unknown injected bug \"\(broken ?? "")\"; see --break list")
+            throw .usage("unknown injected bug \"\(broken ?? "")\"; see --seed 1 --break list")
         }
         let trace = try invocation.text("trace").map { path throws(CLIError) in
             guard let file = fopen(path, "w") else {

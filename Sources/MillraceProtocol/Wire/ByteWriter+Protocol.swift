@@ -18,7 +18,7 @@ extension ByteWriter {
 
     package mutating func writeString(_ value: String, _ flexible: Bool) throws(CodecError) {
         let count = value.utf8.count
-        guard count <= Int(Int16.max) else { throw .unwritableField("a text of \(count) bytes") }
+        guard count <= Int(Int16.max) else { throw .unwritableField("a string of \(count) bytes") }
         if flexible { writeCompactLength(count) } else { writeInteger(Int16(count)) }
         writeText(value)
     }
@@ -51,7 +51,7 @@ extension ByteWriter {
         case .external(let count): noteSplice(count: count)
         case .frame(let range):
             guard let source, range.upperBound <= source.count else {
-                throw .unwritableField("records of a frame that is not at hand")
+                throw .unwritableField("records whose source frame is unavailable")
             }
             writeBytes(UnsafeRawBufferPointer(rebasing: source[range]))
         }

@@ -51,7 +51,7 @@ final class ReplicaHistory {
                 known.stateAt = image.end
             }
             if known.state == nil, !shard.isGiven(partition.id) {
-                world.violated("a removed replica is not served", "\(partition.name) on \(node)")
+                world.violated("a removed replica is closed", "\(partition.name) on \(node)")
             }
             if partition.isLeader { checkLives(partition, known) }
         }

@@ -111,8 +111,8 @@ final class SimulatedJob {
         let expected = histories.recordsByProducer(in: partitions)
         guard output.counts != expected else { return }
         world.violated(
-            "each record counts once in a job's result",
-            "\(output.counts.sorted { $0.key < $1.key }) where there are "
+            "a job counts each record exactly once",
+            "\(output.counts.sorted { $0.key < $1.key }), expected "
                 + "\(expected.sorted { $0.key < $1.key })")
     }
 }
@@ -161,16 +161,17 @@ final class SimulatedLane {
         case .send(let call, let target, let request):
             links.ask(request, of: target) { [weak self] answer in
                 self?.step(
-                    answer.map { .answered(call, $0) } ?? .failed(call, .unreachable("no answer")))
+                    answer.map { .answered(call, $0) }
+                        ?? .failed(call, .unreachable("no response")))
             }
             if isMortal, world.random.next() % 256 == 0 { end() }
         case .committed(let batch):
             world.record.detail("lane \(lane.number): \(batch.records) records, \(batch.offsets)")
         case .located, .lost, .renewed: break
-        case .truncated(let truncation): world.violated("a job goes on", "\(truncation)")
+        case .truncated(let truncation): world.violated("jobs do not stop", "\(truncation)")
         case .interrupted(let error): world.record.detail("lane \(lane.number): \(error)")
         case .released: end()
-        case .stopped(let failure): world.violated("a job goes on", "\(lane.number): \(failure)")
+        case .stopped(let failure): world.violated("jobs do not stop", "\(lane.number): \(failure)")
         }
     }
 
@@ -210,7 +211,7 @@ final class SimulatedCounts {
                 links.ask(request, of: target) { [weak self] answer in
                     self?.step(
                         answer.map { .answered(token, $0) }
-                            ?? .failed(token, .unreachable("no answer")))
+                            ?? .failed(token, .unreachable("no response")))
                 }
             case .fetched(let fetched):
                 take(fetched)
@@ -247,7 +248,7 @@ final class SimulatedCounts {
         let count = value.flatMap { Int(String(decoding: $0, as: UTF8.self)) } ?? -1
         if count <= counts[key] ?? 0 {
             world.violated(
-                "a job's result is made once",
+                "each job result is emitted exactly once",
                 "\(key): \(count) after \(counts[key] ?? 0) at \(offset.rawValue)")
         }
         counts[key] = count

@@ -16,6 +16,7 @@ enum ProduceCommand {
             All files are checked before the first record is sent. A record that is too large, or
             has no key on a compacted topic, is reported with its file and line; the other records
             are still sent, and the exit code is 1. Blank lines are skipped on a compacted topic.
+            With --acks 0 and compression, an oversized record and those after it can be lost.
 
               echo 'k1:hello' | millrace produce clicks -K : --header source=shell
               millrace produce clicks access.log --compression zstd
@@ -63,12 +64,13 @@ enum ProduceCommand {
         let configs = configs(of: topic, admin)
         invocation.disconnect()
         var settings = producerSettings(invocation)
-        if let limit = configs["max.message.bytes"].flatMap({ Int($0) }) {
+        let limit = configs["max.message.bytes"].flatMap { Int($0) }
+        if let limit {
             settings.batchBytes = max(1, min(settings.batchBytes, limit - batchHeaderBytes))
         }
         let count = try ProduceRun(
             options, isCompacted: configs["cleanup.policy"]?.contains("compact") ?? false,
-            client: try invocation.clientSettings(), settings: settings
+            batchBytesMax: limit, client: try invocation.clientSettings(), settings: settings
         ).send(sources)
         invocation.report(
             "sent \(counted(count, "record")) to \(topic)",

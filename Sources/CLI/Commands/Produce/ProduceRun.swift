@@ -1,5 +1,6 @@
 internal import MillraceClient
 internal import MillraceClientCore
+internal import MillraceRecords
 
 /// Sends the records of one `millrace produce` and reports each failure with its location.
 ///
@@ -12,6 +13,9 @@ final class ProduceRun {
     private let options: ProduceOptions
     private let isCompacted: Bool
     private let isAcknowledged: Bool
+    /// The topic's size limit, where only this command can enforce it: with acks=0, the broker
+    /// closes the connection at an oversized batch and the following records are lost.
+    private let uncheckedBytesMax: Int?
     private let producer: Producer
     private let log: DeliveryLog
     private var progress = Progress("sent")
@@ -32,12 +36,13 @@ final class ProduceRun {
     private var skipped = 0
 
     init(
-        _ options: ProduceOptions, isCompacted: Bool, client: ClientSettings,
+        _ options: ProduceOptions, isCompacted: Bool, batchBytesMax: Int?, client: ClientSettings,
         settings: ProducerSettings
     ) throws(CLIError) {
         let log = DeliveryLog()
         (self.options, self.isCompacted, self.log) = (options, isCompacted, log)
         isAcknowledged = settings.acks != 0
+        uncheckedBytesMax = settings.acks == 0 && settings.codec == .none ? batchBytesMax : nil
         producer = try blocking { () async throws(ClientError) in
             try await Producer.open(client, settings) { log.add($0) }
         }
@@ -107,6 +112,10 @@ final class ProduceRun {
             }
             return
         }
+        if let limit = uncheckedBytesMax, Self.batchBytes(of: record) > limit {
+            let cause = "the record is too large for the topic's max.message.bytes=\(limit)"
+            return reportFailure(of: 1, at: position, cause)
+        }
         if lacksDelimiter {
             withoutDelimiter += 1
             if withoutDelimiter == 1 {
@@ -117,6 +126,14 @@ final class ProduceRun {
         pending.append(record)
         labels.append(DeliveryLog.label(at: position))
         pendingBytes += bytes.count
+    }
+
+    /// An upper bound on the size of an uncompressed batch that holds only this record.
+    private static func batchBytes(of record: ProducerRecord) -> Int {
+        let headers = record.headers.reduce(0) {
+            $0 + $1.key.utf8.count + ($1.value?.count ?? 0) + 6
+        }
+        return 80 + (record.key?.count ?? 0) + (record.value?.count ?? 0) + headers
     }
 
     private func handOver() throws(CLIError) {
