@@ -1,6 +1,7 @@
 """Hosts of deploy/lab, and the cluster on them, for the scripts of this folder."""
 import os
 import pathlib
+import signal
 import subprocess
 import time
 
@@ -21,6 +22,8 @@ class Hosts:
 
     def __init__(self, program, folder, addresses, workers=None):
         self.folder, self.addresses, self.workers = folder, addresses, workers or {}
+        # The test runner blocks signals, and the shell's `wait` hangs while SIGCHLD is blocked.
+        signal.pthread_sigmask(signal.SIG_SETMASK, [])
         os.makedirs(f"{folder}/admin/bin")
         os.symlink(program, f"{folder}/admin/bin/millrace")
         self.environment = {**os.environ, "LAB": f"{folder}/lab",
