@@ -48,6 +48,8 @@ package final class Simulation {
         // Chosen without a draw: the other seeds do what they always did.
         if hasTransactions, seed % 8 == 6 { world.plan.faults.lastLonger() }
         world.plan.delaysMarkers = hasTransactions && seed % 16 == 5
+        world.plan.delaysVerifications = hasTransactions && seed % 16 == 12
+        if hasTransactions, seed % 16 == 13 { world.plan.faults.concentrate(on: .isolate) }
         let runsJob = runsJob ?? (seed % 5 == 3) && !hasTransactions
         load = try Load(world, histories, runsJob: runsJob)
         ledger = hasTransactions ? Ledger(world) : nil

@@ -62,11 +62,11 @@ import Testing
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
         "controller.compareLastEpochOnly": 10, "node.openEarly": 17,
-        "replicas.keepProducersOfCut": 51, "transactions.markUndecided": 15,
+        "replicas.keepProducersOfCut": 51, "transactions.markUndecided": 19,
         "replicas.keepCompactedHoles": 8,
         "node.deliverGivenUp": 5, "node.trustOldMetadata": 326,
-        "transactions.tellUnproved": 68,
-        "transactions.takeLateMarkers": 11, "transactions.trustOvertaken": 77,
+        "transactions.tellUnproved": 221,
+        "transactions.takeLateMarkers": 20, "transactions.trustOvertaken": 188,
     ]
 
     /// The others take more seeds. An answer of an earlier epoch that is appended harms no whole
@@ -83,7 +83,7 @@ import Testing
     }
 
     /// Clients write transactions, some of them too late, and logs are cleaned all the time.
-    @Test(arguments: [1, 4, 5, 7, 9, 10, 15] as [UInt64])
+    @Test(arguments: [1, 4, 5, 7, 9, 10, 12, 13, 15] as [UInt64])
     func transactionsKeepTheirPromises(seed: UInt64) throws {
         try keepTransactions(seed: seed, seconds: 30)
     }

@@ -60,7 +60,14 @@ final class PeerCalls: LinkOwner {
             // The request times out, and could arrive after its retry has succeeded.
             timeout = 10 * Plan.ms
             let delay = Plan.ms * Int64.random(in: 50...500, using: &world.random)
-            world.network.stall(link.end, for: delay)
+            world.network.stall(from: link.end, for: delay)
+        }
+        if call.channel == .transactions, world.plan.delaysVerifications,
+            world.random.next() % 32 == 0
+        {
+            // The producer gives up and aborts before the leader hears that it may append.
+            let delay = Plan.ms * Int64.random(in: 2_100...2_600, using: &world.random)
+            world.network.stall(towards: link.end, for: delay)
         }
         world.network.send(frame, from: link.end)
         thread.after(timeout) { [unowned self] in

@@ -51,6 +51,12 @@ struct FaultPlan {
     /// So that what was decided meanwhile is old when the fault is mended.
     mutating func lastLonger() { longest *= 5 }
 
+    /// Replaces the planned faults with frequent faults of one kind.
+    mutating func concentrate(on fault: Fault) {
+        (weights, every) = ([(fault, 1)], 2 * longest)
+        lastLonger()
+    }
+
     func isAmbush(using random: inout SeededGenerator) -> Bool {
         ambushPerCent > 0 && Int.random(in: 0..<100, using: &random) < ambushPerCent
     }

@@ -97,9 +97,13 @@ final class Network {
     }
 
     /// Delays everything that is sent from this end next.
-    func stall(_ end: LinkEnd, for time: Int64) {
-        guard let peer = end.peer else { return }
-        peer.lastArrival = max(peer.lastArrival, world.timeline.now + time)
+    func stall(from end: LinkEnd, for time: Int64) {
+        if let peer = end.peer { stall(towards: peer, for: time) }
+    }
+
+    /// Delays everything that is sent to this end next.
+    func stall(towards end: LinkEnd, for time: Int64) {
+        end.lastArrival = max(end.lastArrival, world.timeline.now + time)
     }
 
     /// The owner closes its end, and hears no more of it; what it has sent arrives before.

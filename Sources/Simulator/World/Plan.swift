@@ -32,6 +32,8 @@ struct Plan {
     var storageFaults: StorageFaults?
     /// Whether some transaction markers are delayed beyond their request timeout.
     var delaysMarkers = false
+    /// Whether some coordinator responses to partition leaders arrive after the transaction ended.
+    var delaysVerifications = false
 
     static let ms: Int64 = 1_000_000
 
@@ -76,7 +78,7 @@ struct Plan {
     /// From now on every frame arrives, and writes are quick.
     mutating func calm() {
         (stallsPerMillion, breaksPerMillion, slowWritesPerMille) = (0, 0, 0)
-        delaysMarkers = false
+        (delaysMarkers, delaysVerifications) = (false, false)
     }
 
     /// Whether a connection ends instead of bringing a frame.
