@@ -47,6 +47,7 @@ struct HTTPLimitTests {
         let server = try server(limit: 4)
         defer { server.stop() }
         let clients = try connect(server, 41)
+        defer { withExtendedLifetime(clients) {} }
         try get(on: clients[40])
         #expect(clients[..<37].allSatisfy { $0.isClosedByPeer() })
         for client in clients[37...] { try get(on: client) }
@@ -72,6 +73,7 @@ struct HTTPLimitTests {
         let server = try server(limit: 2)
         defer { server.stop() }
         let kept = try TestSocket(port: server.port)
+        defer { withExtendedLifetime(kept) {} }
         for request in ["GET / HTTP/1.0\r\n\r\n", "not HTTP\r\n\r\n", "GET / HT", ""] {
             let client = try TestSocket(port: server.port)
             try client.send(Array(request.utf8))
@@ -89,6 +91,7 @@ struct HTTPLimitTests {
         let reader = try TestSocket(port: server.port)
         try get("/large", on: reader)
         let idle = try connect(server, 20)
+        defer { withExtendedLifetime(idle) {} }
         try get(on: idle[19])
         #expect(try reader.receive(Self.largeBytes - 1).count == Self.largeBytes - 1)
     }
@@ -97,6 +100,7 @@ struct HTTPLimitTests {
         let server = try server(limit: 2)
         defer { server.stop() }
         let stalled = try connect(server, 2)
+        defer { withExtendedLifetime(stalled) {} }
         for client in stalled { try get("/large", on: client) }
         try get(on: try TestSocket(port: server.port))
         #expect(stalled[0].receiveAll().count < Self.largeBytes - 1)
@@ -107,6 +111,7 @@ struct HTTPLimitTests {
         let server = try server(limit: 2, tls: try fixture.holder())
         defer { server.stop() }
         let clients = try connect(server, 10)
+        defer { withExtendedLifetime(clients) {} }
         #expect(clients[..<8].allSatisfy { $0.isClosedByPeer() })
         #expect(value("connections_evicted_total") == 8)
     }
