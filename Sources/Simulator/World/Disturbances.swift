@@ -176,7 +176,8 @@ final class Disturbances {
 
     /// Whose disk was lost before may lose it again.
     private func mayLoseDisk(_ node: SimulatedNode) -> Bool {
-        mayCrash(node) && world.seats.renew(node.host)
+        // After a power cut of all hosts, a lost disk needs an election by an operator.
+        world.plan.storageFaults != .powerCuts && mayCrash(node) && world.seats.renew(node.host)
     }
 
     private func isBack(_ node: NodeID, since epoch: Int64, _ image: ClusterImage) -> Bool {
