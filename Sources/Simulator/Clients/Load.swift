@@ -121,7 +121,7 @@ final class Load {
 
     /// Whether something is not acknowledged yet, or not read.
     var isBehind: Bool {
-        producers.contains { !$0.waiting.isEmpty }
+        producers.contains { !$0.waiting.isEmpty } || job?.isBehind(histories) == true
             || histories.partitions.contains { partition in
                 let end = histories.acknowledgedEnd(of: partition)
                 return readers.contains { $0.offset(in: partition) < end }

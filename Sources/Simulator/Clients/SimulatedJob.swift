@@ -105,6 +105,12 @@ final class SimulatedJob {
         }
     }
 
+    /// Whether the output differs from the records that were produced.
+    func isBehind(_ histories: Histories) -> Bool {
+        let partitions = partitions.map { PartitionID(topic: $0.topic, index: $0.index) }
+        return output.counts != histories.recordsByProducer(in: partitions)
+    }
+
     /// All records count, and each once.
     func judge(_ histories: Histories) {
         let partitions = partitions.map { PartitionID(topic: $0.topic, index: $0.index) }

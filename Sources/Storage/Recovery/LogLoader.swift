@@ -128,6 +128,11 @@ struct LogLoader {
                     expected: "\(topicID.uuid)")
             }
             log.topicID = found
+            // A killed process may not have synced the id. If a power cut tore it, the records
+            // that were acknowledged as synced would be set aside as another topic's.
+            if config.flushMessages < .max, !folder.directory.wasStoppedCleanly {
+                log.unsyncedFiles.append(path)
+            }
         } else if let topicID {
             try folder.guarded { () throws(FileFault) in
                 try fileSystem.replaceContents(

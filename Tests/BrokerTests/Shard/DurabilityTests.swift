@@ -58,6 +58,15 @@ struct DurabilityTests {
         #expect(partition.highWatermark == Offset(1))
     }
 
+    @Test func topicIDIsSyncedWithTheFirstRecordAfterAKill() throws {
+        harness.makeTopic("t", ["flush.messages": "1"])
+        let next = try harness.restarted()
+        next.makeTopic("t", ["flush.messages": "1"])
+        #expect(try next.produce("t", ["a"]).errorCode == 0)
+        next.fileSystem.loseUnsyncedWrites { $0.hasPrefix("/data/t-0/") }
+        #expect(try next.fileSystem.contents("/data/t-0/partition.metadata")?.isEmpty == false)
+    }
+
     @Test func removingTheSettingReleasesWaitingProducers() throws {
         harness.makeTopic("t", ["flush.messages": "1"])
         try harness.sendProduce("t", ["a"], acks: 1)
