@@ -116,7 +116,7 @@ struct ClusterToolsTests {
 
     /// Sums over the nodes that live, and whether the controller tells of elections.
     private func lookAtMetrics(_ cluster: Cluster) async throws -> [Int] {
-        var (active, lacking, led, elected) = (0, 0, 0, 0)
+        var (active, lacking, led, elected, lagging) = (0, 0, 0, 0, 0)
         for node in 2...3 {
             let metrics = try await cluster.page("/metrics", of: node)
             #expect(try await Promtool.refusal(of: metrics) == nil)
@@ -133,13 +133,13 @@ struct ClusterToolsTests {
             #expect(try value("millrace_replication_isr_shrinks_total") > 0)
             #expect(try value("millrace_replication_isr_expansions_total") >= 0)
             if try value("millrace_controller_active") == 1 {
-                #expect(try value("millrace_quorum_lag_records{node=\"1\"}") > 0)
+                lagging = min(try value("millrace_quorum_lag_records{node=\"1\"}"), 1)
                 let elections = "millrace_controller_elections_total"
                 elected = min(try value("\(elections){kind=\"clean\"}"), 1)
                 #expect(try value("\(elections){kind=\"unclean\"}") == 0)
             }
         }
-        return [active, led, lacking, elected]
+        return [active, led, lacking, elected, lagging]
     }
 
     /// While node 1 is dead.
@@ -147,13 +147,13 @@ struct ClusterToolsTests {
         // Gauges are set twice a second.
         let end = ContinuousClock.now + .seconds(20)
         var sums = try await lookAtMetrics(cluster)
-        while sums != [1, 3, 3, 1], .now < end {
+        while sums != [1, 3, 3, 1, 1], .now < end {
             try await Task.sleep(for: .milliseconds(50))
             sums = try await lookAtMetrics(cluster)
         }
         #expect(
-            sums == [1, 3, 3, 1],
-            "active controllers, leaders, partitions that lack a replica, elections")
+            sums == [1, 3, 3, 1, 1],
+            "active controllers, leaders, partitions that lack a replica, elections, quorum lag")
         for node in 2...3 {
             let lag = "millrace_replication_follower_lag_records{follower=\"1\"}"
             while !(try await cluster.page("/metrics", of: node).contains(lag)) {
