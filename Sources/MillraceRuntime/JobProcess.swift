@@ -11,11 +11,15 @@ internal import Synchronization
 public struct JobOptions: Sendable {
     /// The job's cluster.
     public var client: ClientSettings
-    /// How many lanes a job has that runs for the first time; nil: one for each partition of its
-    /// largest topic, at most 8. It cannot be changed later.
+    /// The number of lanes of a new job; nil means one for each partition of its largest topic, at
+    /// most 8. Only a rescale changes it later.
     public var lanes: Int32?
     /// From one commit to the next.
     public var interval: Duration = .milliseconds(100)
+    /// Whether the job stops at the end of its input, after it has closed all windows.
+    public var stopsAtEnd = false
+    /// The directory for local copies of the state; nil selects the default.
+    public var stateDirectory: String?
 
     /// A job on that cluster.
     public init(client: ClientSettings) { self.client = client }

@@ -22,6 +22,12 @@ struct JobLayout: Equatable, Sendable {
     var stateID: String?
     /// Of the shuffle topic; nil also if the job has none.
     var shuffleID: String?
+    /// The internal topics of the current generation.
+    var topics: JobTopics
+    /// The value that the plan record in each lane's state must have.
+    var planRecord: String
+    /// Whether the lanes read no sources, and only process the shuffle records in flight.
+    var isDraining = false
 
     /// The ids of all topics that lanes read.
     func topicIDs(of topics: JobTopics) -> [String: String] {
@@ -90,7 +96,9 @@ struct JobSetup {
                 "--lanes is \(asked), but job '\(plan.job)' has \(lanes) lanes and that cannot be "
                     + "changed; omit --lanes, or run the job under a new --name")
         }
-        var layout = JobLayout(lanes: lanes, inputs: inputs, stateID: stateID)
+        var layout = JobLayout(
+            lanes: lanes, inputs: inputs, stateID: stateID, topics: topics,
+            planRecord: plan.fingerprint)
         if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(lanes) }
         try await createMissing(sinks)
         for policy in policies(layout) {

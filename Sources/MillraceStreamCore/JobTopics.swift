@@ -3,13 +3,20 @@ internal import MillraceStreams
 /// The topics that a job keeps for itself.
 package struct JobTopics: Hashable, Sendable {
     package let job: String
+    /// Identifies one copy of the state. An upgrade that rewrites the state, a rescale and a
+    /// savepoint each create a new generation.
+    package let generation: Int
 
-    package init(_ job: String) { self.job = job }
+    package init(_ job: String, generation: Int = 0) {
+        (self.job, self.generation) = (job, generation)
+    }
+
+    private var suffix: String { generation == 0 ? "" : ".\(generation)" }
 
     /// One partition a lane, compacted: what operators keep, and how far the lane has read.
-    package var state: String { "\(job).state" }
+    package var state: String { "\(job).state\(suffix)" }
     /// One partition a lane: elements on their way to the lanes that own their keys.
-    package var shuffle: String { "\(job).shuffle" }
+    package var shuffle: String { "\(job).shuffle\(suffix)" }
     /// What each lane does: its last word is kept.
     package var status: String { "\(job).status" }
     /// Bad records, where they do not stop the job.
