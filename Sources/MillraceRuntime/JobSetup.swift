@@ -28,6 +28,8 @@ struct JobLayout: Equatable, Sendable {
     var planRecord: String
     /// Whether the lanes read no sources, and only process the shuffle records in flight.
     var isDraining = false
+    /// How long the state topic keeps tombstones (`delete.retention.ms`).
+    var tombstoneRetention: Duration = .seconds(600)
 
     /// The ids of all topics that lanes read.
     func topicIDs(of topics: JobTopics) -> [String: String] {

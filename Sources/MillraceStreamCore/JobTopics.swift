@@ -21,6 +21,16 @@ package struct JobTopics: Hashable, Sendable {
     package var status: String { "\(job).status" }
     /// Bad records, where they do not stop the job.
     package var errors: String { "\(job).errors" }
+
+    /// Whether the topic holds state or shuffle records of any generation, savepoints included.
+    package func owns(_ topic: String) -> Bool { generation(of: topic) != nil }
+
+    /// The generation that a state or shuffle topic of this job belongs to.
+    package func generation(of topic: String) -> Int? {
+        let number = topic.split(separator: ".").last.flatMap { Int($0) } ?? 0
+        let topics = JobTopics(job, generation: number)
+        return number >= 0 && (topic == topics.state || topic == topics.shuffle) ? number : nil
+    }
 }
 
 /// How far a lane has read a partition, as its state says it.
