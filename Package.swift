@@ -254,6 +254,18 @@ let package = Package(
     cxxLanguageStandard: .cxx17
 )
 
+// Jobs that can keep their state in memory or in RocksDB.
+for path in [
+    "Examples/AdAttribution", "Examples/EnrichOrders", "Examples/UserSessions",
+    "Examples/PaymentTimeouts", "Benchmarks/StateBench",
+] {
+    package.targets.append(
+        .executableTarget(
+            name: URL(fileURLWithPath: path).lastPathComponent,
+            dependencies: ["Millrace", "MillraceStreams", "MillraceBase"], path: path,
+            swiftSettings: swiftSettings))
+}
+
 // Installed beside the program lies only what jobs are compiled against (deploy/package).
 package.targets.removeAll { target in
     let folder = target.path ?? (target.isTest ? "Tests/" : "Sources/") + target.name

@@ -28,9 +28,14 @@ public final class JobTest {
     /// - Parameters:
     ///   - partitions: of each topic that the job reads.
     ///   - lanes: how many parts of the job run beside each other.
-    public init(_ job: some StreamJob, partitions: Int = 4, lanes: Int = 2) throws {
-        let graph = Job(name: "\(type(of: job))")
+    ///   - parameters: what `--param key=value` would give the job.
+    public init(
+        _ job: some StreamJob, partitions: Int = 4, lanes: Int = 2,
+        parameters: [String: String] = [:]
+    ) throws {
+        let graph = Job(name: "\(type(of: job))", parameters: JobParameters(parameters))
         try job.build(graph)
+        try graph.parameters.requireAllRead()
         run = LocalRun(
             try Plan(graph), lanes: Int32(clamping: lanes), partitions: Int32(clamping: partitions))
     }

@@ -9,10 +9,27 @@ public final class Job {
     public var badRecords = BadRecords.stop
     /// What happens when records are gone that the job has not read: by retention, or deleted.
     public var lostRecords = LostRecords.stop
+    /// How long a partition may have no records before watermarks stop waiting for it. With nil
+    /// they always wait, so an empty partition keeps all windows open.
+    public var idleTimeout: Duration? = .seconds(30)
+    /// Whether the watermark follows the wall clock while all partitions are idle. This closes the
+    /// last windows without further input; records that arrive for them afterwards are late.
+    public var advanceWhenIdle = false
+    /// Where lanes keep their state.
+    public var state = StateStorage.memory
+    /// The values given with `--param key=value`.
+    public let parameters: JobParameters
+    package var migrations: [StateMigration] = []
+    package var startingPoints: [String: StartingPoint] = [:]
+    /// Topics that all lanes read to their end before the job first reads any other topic.
+    @usableFromInline package var tableTopics: Set<String> = []
+    package private(set) var warnings: [String] = []
     package private(set) var nodes: [Node] = []
     package private(set) var problems: [String] = []
 
-    package init(name: String) { self.name = name }
+    package init(name: String, parameters: JobParameters = JobParameters()) {
+        (self.name, self.parameters) = (name, parameters)
+    }
 
     /// The number that the next operator gets.
     @usableFromInline package var nextID: Int { nodes.count }
@@ -21,13 +38,36 @@ public final class Job {
     package func add(
         _ kind: String, _ details: String = "", state: String? = nil, topic: String? = nil,
         inputs: [Int] = [], shuffled: Int? = nil, types: String = "", role: Node.Role = .plain,
-        install: @escaping @Sendable (Wiring) -> Void
+        schemas: [StateSchema] = [], install: @escaping @Sendable (Wiring) -> Void
     ) {
         nodes.append(
             Node(
                 id: nodes.count, kind: kind, details: details, state: state, topic: topic,
-                inputs: inputs, shuffled: shuffled, types: types, role: role, install: install))
+                inputs: inputs, shuffled: shuffled, types: types, role: role, exchange: [],
+                schemas: schemas, install: install))
     }
+
+    /// Adds an operator that gets elements through the exchange. `install` calls `Wiring.receive`.
+    /// - Parameters:
+    ///   - exchange: its inputs. Within a batch, an earlier input's elements are delivered first.
+    ///   - inputs: nodes whose elements it also listens to without a shuffle.
+    @usableFromInline
+    package func addKeyed(
+        _ kind: String, _ details: String = "", state: String, exchange: [ExchangeInput],
+        inputs: [Int] = [], types: String, schemas: [StateSchema],
+        install: @escaping @Sendable (Wiring) -> Void
+    ) {
+        let backlog = StateSchema(StateSchema.backlogName(of: state), layout: .lane)
+        nodes.append(
+            Node(
+                id: nodes.count, kind: kind, details: details, state: state, topic: nil,
+                inputs: inputs, shuffled: exchange.first?.writer, types: types, role: .plain,
+                exchange: exchange, schemas: schemas + [backlog], install: install))
+    }
+
+    /// Adds a warning that `plan`, the job's log and `job describe` show.
+    @usableFromInline
+    package func warn(_ text: String) { if !warnings.contains(text) { warnings.append(text) } }
 
     /// The plan is refused, and this says why.
     @usableFromInline package func refuse(_ problem: String) { problems.append(problem) }
@@ -42,7 +82,7 @@ public final class Job {
             guard seen.insert(next).inserted else { continue }
             if nodes[next].role == .source, let topic = nodes[next].topic { names.insert(topic) }
             open += nodes[next].inputs
-            if let writer = nodes[next].shuffled { open.append(writer) }
+            open += nodes[next].writers
         }
         return names.sorted().joined(separator: "+")
     }
@@ -74,6 +114,8 @@ public struct Node: Sendable {
         case source
         /// Takes the time from the element: a clock.
         case eventTime
+        /// Gives elements the lane's wall time: a clock.
+        case processingTime
         /// Hands results to the world outside.
         case sink
         /// Looks at the clock before it.
@@ -99,5 +141,18 @@ public struct Node: Sendable {
     /// The types of its state or its elements.
     public let types: String
     package let role: Role
+    /// The inputs of an operator that `Job.addKeyed` added.
+    package let exchange: [ExchangeInput]
+    package let schemas: [StateSchema]
     package let install: @Sendable (Wiring) -> Void
+
+    /// The operators that send it elements through the shuffle.
+    package var writers: [Int] {
+        exchange.isEmpty ? shuffled.map { [$0] } ?? [] : exchange.map(\.writer)
+    }
+
+    /// The writers that its watermark waits for.
+    package var timeWriters: [Int] {
+        exchange.isEmpty ? writers : exchange.filter(\.holdsTime).map(\.writer)
+    }
 }

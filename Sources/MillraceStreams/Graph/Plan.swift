@@ -9,6 +9,15 @@ public struct Plan: Sendable {
     /// What happens when records are gone that the job has not read.
     public let lostRecords: LostRecords
 
+    /// Likely mistakes in the job that do not prevent it from running.
+    public let warnings: [String]
+    package let idleTimeout: Duration?
+    package let advanceWhenIdle: Bool
+    package let state: StateStorage
+    package let migrations: [StateMigration]
+    package let startingPoints: [String: StartingPoint]
+    package let tableTopics: Set<String>
+
     /// Why there is no plan; a sentence for the job's author.
     public struct Invalid: Error, CustomStringConvertible {
         /// The sentence.
@@ -20,7 +29,16 @@ public struct Plan: Sendable {
         self.job = job.name
         nodes = job.nodes
         (badRecords, lostRecords) = (job.badRecords, job.lostRecords)
+        (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
+        (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
+        (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)
         if let problem = job.problems.first { throw Invalid(description: problem) }
+        if let idleTimeout, idleTimeout <= .zero {
+            throw Invalid(description: "job.idleTimeout must be positive; use nil to turn it off")
+        }
+        if advanceWhenIdle, idleTimeout == nil {
+            throw Invalid(description: "job.advanceWhenIdle requires a job.idleTimeout")
+        }
         guard nodes.contains(where: { $0.role == .source }) else {
             throw Invalid(description: "the job has no source; add job.topic(…)")
         }
@@ -63,10 +81,10 @@ public struct Plan: Sendable {
         while let next = open.popLast() {
             guard seen.insert(next).inserted else { continue }
             switch nodes[next].role {
-            case .source, .eventTime, .window: clocks.insert(next)
+            case .source, .eventTime, .processingTime, .window: clocks.insert(next)
             case .plain, .timed, .sink:
                 // What is behind a shuffle and ends no window has the time that arrives there.
-                if nodes[next].shuffled != nil { clocks.insert(next) }
+                if !nodes[next].timeWriters.isEmpty { clocks.insert(next) }
                 open += nodes[next].inputs
             }
         }
@@ -81,9 +99,7 @@ public struct Plan: Sendable {
         while let next = open.popLast() {
             for clock in clocks(of: next) {
                 if nodes[clock].role == .source { sources.insert(clock) }
-                if let writer = nodes[clock].shuffled, seen.insert(writer).inserted {
-                    open.append(writer)
-                }
+                open += nodes[clock].timeWriters.filter { seen.insert($0).inserted }
             }
         }
         return sources
@@ -98,6 +114,14 @@ public struct Plan: Sendable {
             open += nodes[next].inputs
         }
         return sources
+    }
+
+    /// The nearest operators before a node whose results come from a shuffle.
+    package func keyedOrigins(of node: Int) -> Set<Int> {
+        guard nodes[node].inputs.isEmpty else {
+            return nodes[node].inputs.reduce(into: []) { $0.formUnion(keyedOrigins(of: $1)) }
+        }
+        return nodes[node].shuffled == nil ? [] : [node]
     }
 
     /// A name for a node that outlives other operators' coming and going.
@@ -119,7 +143,7 @@ public struct Plan: Sendable {
         var stage: [Int: Int] = [:]
         for node in nodes {
             let before = node.inputs.compactMap { stage[$0] }.max() ?? 0
-            let moved = node.shuffled.flatMap { stage[$0] }.map { $0 + 1 } ?? 0
+            let moved = node.writers.compactMap { stage[$0] }.max().map { $0 + 1 } ?? 0
             stage[node.id] = max(before, moved)
         }
         let last = stage.values.max() ?? 0
@@ -151,7 +175,7 @@ extension Plan: CustomStringConvertible {
                 var line = "  \(id)  \(node.kind)"
                 if let topic = node.topic { line += " \(topic)" }
                 if !node.details.isEmpty { line += " \(node.details)" }
-                let from = node.inputs + (node.shuffled.map { [$0] } ?? [])
+                let from = node.inputs + node.writers
                 if !from.isEmpty {
                     line += "  from \(from.map { "\($0)" }.joined(separator: ", "))"
                 }
@@ -159,6 +183,6 @@ extension Plan: CustomStringConvertible {
                 text += line + "\n"
             }
         }
-        return text
+        return warnings.reduce(text) { "\($0)\nwarning: \($1)\n" }
     }
 }

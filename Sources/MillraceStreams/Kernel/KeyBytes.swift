@@ -41,6 +41,12 @@ public struct KeyBytes {
         self.init(bytes.baseAddress ?? emptyBytes, bytes.count)
     }
 
+    /// A key that is only written, never looked up in a `KeyedTable`.
+    @inlinable package init(unhashed bytes: UnsafeBufferPointer<UInt8>) {
+        (base, length) = (bytes.baseAddress ?? emptyBytes, Int32(truncatingIfNeeded: bytes.count))
+        (low, high, hash) = (0, 0, 0)
+    }
+
     /// The key's bytes.
     @inlinable package var bytes: UnsafeBufferPointer<UInt8> {
         UnsafeBufferPointer(start: base, count: Int(length))

@@ -88,6 +88,15 @@ public final class KeyedTable<Value> {
         core.pointee = Core(slots: 64)
     }
 
+    /// Forgets all keys, and keeps enough memory for as many again.
+    @inlinable
+    package func removeAllKeepingCapacity() {
+        var slots = 64
+        while slots < core.pointee.used * 2 { slots *= 2 }
+        free()
+        core.pointee = Core(slots: slots)
+    }
+
     // MARK: looking up
 
     /// The entry of a key, made with `initial` if there is none; marked as touched. Valid until the
@@ -139,7 +148,9 @@ public final class KeyedTable<Value> {
 
     @inlinable @inline(never)
     package func insert(_ key: KeyBytes, value: Value) -> UnsafeMutablePointer<Entry> {
-        if core.pointee.used * 2 > core.pointee.mask { grow() }
+        // A large table is filled to three quarters: memory matters more there than probes do.
+        let slots = core.pointee.mask + 1
+        if core.pointee.used >= (slots < 1 << 20 ? slots / 2 : slots / 4 * 3) { grow() }
         let slot = freeSlot(key.hash, core.pointee.entries, core.pointee.mask)
         let low = key.length > 16 ? UInt64(keep(key)) : key.low
         let entry = core.pointee.entries + slot

@@ -48,9 +48,35 @@ public final class Wiring {
     /// What became of records that no element could be made of, or that a function refused.
     package var onReject: (_ node: Int, any Error) -> Void = { _, _ in }
 
+    /// Receives errors after which the batch must not be committed.
+    package var onFailure: (_ node: Int, any Error) -> Void = { _, _ in }
+    /// Conditions that the job's author should know about, each once.
+    package private(set) var warnings: [String] = []
+    /// The origin of the source record that is being read.
+    package var sourceOrigin: () -> Origin = { .none }
+    /// The shuffled or buffered element that is being processed, for dead letters and origins.
+    @usableFromInline package let subject: UnsafeMutablePointer<ExchangeElement?>
+    /// The key whose aggregated result is being handed on, for dead letters.
+    @usableFromInline package let resultKey: UnsafeMutablePointer<KeyBytes?>
+    /// By the sending node.
+    package internal(set) var senders: [Int: ExchangeSender] = [:]
+    package internal(set) var receivers: [Int: ExchangeReceiver] = [:]
+    /// Opens a store's part of the local copy; nil if the job's state is in memory.
+    package var openStoredEntries: ((_ name: String, _ slice: Int64) -> StoredEntries)?
+    /// The stores that read from the local copy.
+    package internal(set) var diskStores: Set<String> = []
+    package internal(set) var evictions: [(_ cacheBytes: Int) -> Void] = []
+    package internal(set) var pendingKeys: [() -> Int] = []
+    /// What is left of this transaction's work budget.
+    @usableFromInline package let budget: UnsafeMutablePointer<Int>
+    /// The lane's clock in Unix milliseconds. It is constant during a batch and never goes back.
+    @usableFromInline package let wallTime: UnsafeMutablePointer<Int64>
+    /// The earliest wall time at which an operator needs a batch.
+    package var wakeTime = Int64.max
+
     /// How far event time has come for the element that is being handed on.
     @usableFromInline package let now: UnsafeMutablePointer<Int64>
-    /// Which of the task's source partitions is being read.
+    /// Which of the task's source partitions is being read; their count for other elements.
     @usableFromInline package let partition: UnsafeMutablePointer<Int>
     /// How far time has come in each clock, by source partition.
     package private(set) var clocks: [Int: UnsafeMutablePointer<Int64>] = [:]
@@ -74,6 +100,14 @@ public final class Wiring {
         partition.initialize(to: 0)
         lateCount = .allocate(capacity: 1)
         lateCount.initialize(to: 0)
+        subject = .allocate(capacity: 1)
+        subject.initialize(to: nil)
+        resultKey = .allocate(capacity: 1)
+        resultKey.initialize(to: nil)
+        budget = .allocate(capacity: 1)
+        budget.initialize(to: Self.workBudget)
+        wallTime = .allocate(capacity: 1)
+        wallTime.initialize(to: 0)
     }
 
     deinit {
@@ -84,6 +118,21 @@ public final class Wiring {
         now.deallocate()
         partition.deallocate()
         lateCount.deallocate()
+        subject.deallocate()
+        resultKey.deallocate()
+        budget.deallocate()
+        wallTime.deallocate()
+    }
+
+    /// Releases the operators. Their closures refer to the wiring, so it is not freed before.
+    package func disconnect() {
+        (listeners, sources, stores, flushes, committed) = ([:], [:], [:], [:], [])
+        (senders, receivers, evictions, pendingKeys) = ([:], [:], [], [])
+        (onReject, onFailure) = ({ _, _ in }, { _, _ in })
+        (sourceOrigin, openStoredEntries) = ({ .none }, nil)
+        let frees = cells
+        cells = []
+        for free in frees { free() }
     }
 
     // MARK: from operator to operator
@@ -151,6 +200,16 @@ public final class Wiring {
     @usableFromInline
     package func reject(_ node: Int, _ error: any Error) { onReject(node, error) }
 
+    /// Stops the lane whatever `job.badRecords` says: state could not be encoded or decoded.
+    @usableFromInline
+    package func fail(_ node: Int, _ error: any Error) { onFailure(node, error) }
+
+    /// Reports a condition in the job's log and status. Repeated texts are ignored.
+    @usableFromInline
+    package func warn(_ text: String) {
+        if warnings.count < 20, !warnings.contains(text) { warnings.append(text) }
+    }
+
     // MARK: what operators keep
 
     /// A random number, for what must differ from state to state.
@@ -180,12 +239,13 @@ public final class Wiring {
         return count
     }
 
-    /// The marks of an operator that tells time, one for each source partition.
+    /// The marks of an operator that tells time, one for each source partition and one for elements
+    /// that come from a shuffle.
     @usableFromInline
     package func clock(_ node: Int) -> UnsafeMutablePointer<Int64> {
         if let marks = clocks[node] { return marks }
-        let marks = UnsafeMutablePointer<Int64>.allocate(capacity: max(partitions, 1))
-        marks.initialize(repeating: .min, count: max(partitions, 1))
+        let marks = UnsafeMutablePointer<Int64>.allocate(capacity: partitions + 1)
+        marks.initialize(repeating: .min, count: partitions + 1)
         clocks[node] = marks
         return marks
     }
@@ -219,7 +279,7 @@ public final class Wiring {
 
     @usableFromInline
     package func changeLog(_ state: String) -> WrittenRecords {
-        let records = WrittenRecords()
+        let records = changes[state] ?? WrittenRecords()
         changes[state] = records
         return records
     }
@@ -236,12 +296,12 @@ public final class Wiring {
     package func store<Value: Codable>(
         _ name: String, of node: Int, _: Value.Type = Value.self
     ) -> KeyedTable<Value> {
-        let table = KeyedTable<Value>()
+        let (table, codec) = (KeyedTable<Value>(), StateCodec<Value>())
         addStore(
             name, count: { table.count },
             restore: { _, key, record in
                 guard let bytes = record.valueBytes else { return }
-                let value = try JSONReader().read(Value.self, from: bytes)
+                let value = try codec.decode(bytes)
                 table.entry(key, initial: value).pointee.value = value
             },
             settle: { table.takeTouched { _, _ in } })
@@ -260,6 +320,19 @@ public final class Wiring {
                 try writer.encode(value)
                 writer.withBytes { changes.append(key, $0, .none, slice: slice) }
             } catch { reject(node, error) }
+        }
+    }
+
+    /// Writes a table's touched entries to the changelog and resets their marks.
+    @inlinable
+    package func log<Value: Codable>(
+        _ table: KeyedTable<Value>, to changes: WrittenRecords, by codec: StateCodec<Value>,
+        of node: Int, slice: Int64 = 0
+    ) {
+        table.takeTouched { key, value in
+            do { changes.append(key, try codec.encode(value), .none, slice: slice) } catch {
+                fail(node, error)
+            }
         }
     }
 }

@@ -9,6 +9,7 @@ public final class WrittenRecords {
         var valueCount: Int32
         var time: Int64
         var slice: Int64
+        var isCancelled = false
     }
 
     private var bytes: UnsafeMutableRawPointer
@@ -16,6 +17,13 @@ public final class WrittenRecords {
     private var used = 0
     /// Records since `removeAll`.
     package private(set) var count = 0
+
+    /// Changes with each `removeAll`; never 0.
+    private(set) var epoch: UInt32 = 1
+    /// The mean size of the records at the last `removeAll`.
+    @usableFromInline package private(set) var averageRecordBytes = 0
+    /// The memory in use, which is also the position of the next record.
+    package var byteCount: Int { used }
 
     package init() { bytes = .allocate(byteCount: 4096, alignment: 8) }
     deinit { bytes.deallocate() }
@@ -68,10 +76,25 @@ public final class WrittenRecords {
             let record = RawRecord(
                 key: head.keyCount < 0 ? nil : key, value: head.valueCount < 0 ? nil : value,
                 time: head.time)
-            try body(record, head.slice)
+            if !head.isCancelled { try body(record, head.slice) }
             at = (at + MemoryLayout<Head>.size + keyCount + valueCount + 7) & ~7
         }
     }
 
-    package func removeAll() { (used, count) = (0, 0) }
+    /// Withdraws the record that was appended at `position` in this epoch.
+    func cancel(at position: Int) {
+        (bytes + position).assumingMemoryBound(to: Head.self).pointee.isCancelled = true
+        count -= 1
+    }
+
+    package func removeAll() {
+        if count > 0 { averageRecordBytes = used / count }
+        // The memory of an unusually large batch is given back.
+        if capacity > 1 << 20, used < capacity / 16 {
+            bytes.deallocate()
+            capacity /= 4
+            bytes = .allocate(byteCount: capacity, alignment: 8)
+        }
+        (used, count, epoch) = (0, 0, max(epoch &+ 1, 1))
+    }
 }

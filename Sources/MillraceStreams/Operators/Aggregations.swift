@@ -29,31 +29,35 @@ extension DataStream where Element: ~Escapable {
                 } catch { wiring.reject(combine, error) }
             }
             let moved = wiring.shuffle(to: final)
-            let writer = JSONWriter()
+            let codec = StateCodec<State>()
+            wiring.countWork { partial.core.pointee.touchedCount }
             wiring.onFlush(combine) {
-                wiring.move(partial, to: moved, by: writer, of: combine, initial: initial)
+                wiring.move(partial, to: moved, by: codec, of: combine, initial: initial)
             }
         }
         let state = name ?? "\(job.origin(of: input)).\(kind)"
+        job.checkIdentity(initial, of: merge, state: state)
+        let schema = StateSchema(
+            state, layout: .key, key: Key.self, value: State.self,
+            initial: StateSchema.encode(initial))
         job.add(
-            kind, state: state, shuffled: combine, types: "\(Key.self):\(State.self)"
+            kind, state: state, shuffled: combine, types: "\(Key.self):\(State.self)",
+            schemas: [schema]
         ) { wiring in
-            let totals = wiring.store(state, of: final, State.self)
+            let (totals, load) = wiring.cachedTable(state, of: final, State.self)
             let changes = wiring.changeLog(state)
             let output: Receive<KeyValue<Key, Result>> = wiring.output(of: final)
-            let (reader, writer, coding) = (JSONReader(), JSONWriter(), KeyCoding<Key>())
+            let (codec, coding) = (StateCodec<State>(), KeyCoding<Key>())
             wiring.source(final) { records in
                 records.forEachRecord { record in
                     guard let key = record.keyBytes, let value = record.valueBytes else { return }
                     do {
-                        let part = try reader.read(State.self, from: value)
-                        merge(&totals.entry(KeyBytes(key), initial: initial).pointee.value, part)
-                    } catch { wiring.reject(final, error) }
+                        let (part, key) = (try codec.decode(value), KeyBytes(key))
+                        merge(&totals.entry(key, initial: load(key) ?? initial).pointee.value, part)
+                    } catch { wiring.fail(final, error) }
                 }
             }
-            let (arrival, clock, now) = (
-                wiring.arrival(final), wiring.clock(final), wiring.now
-            )
+            let (arrival, clock, now) = (wiring.arrival(final), wiring.clock(final), wiring.now)
             let made = wiring.counter(final)
             wiring.onFlush(final) {
                 clock.pointee = arrival.pointee
@@ -61,20 +65,57 @@ extension DataStream where Element: ~Escapable {
                 let time = arrival.pointee == .min ? Timestamp.none : Timestamp(arrival.pointee)
                 totals.forEachTouched { key, value in
                     guard let result = present(value) else { return }
+                    wiring.resultKey.pointee = key
                     do {
                         var entry = KeyValue(key: try coding.key(key.bytes), value: result)
                         made.pointee += 1
                         output(&entry, time)
                     } catch { wiring.reject(final, error) }
                 }
-                wiring.log(totals, to: changes, by: writer, of: final)
+                wiring.resultKey.pointee = nil
+                wiring.log(totals, to: changes, by: codec, of: final)
             }
         }
         return Table(changes: DataStream<KeyValue<Key, Result>>(job: job, node: final))
     }
 }
 
+extension Job {
+    /// Warns if an aggregation's initial value would be counted once per batch.
+    @inlinable
+    package func checkIdentity<State: Codable>(
+        _ initial: State, of merge: (inout State, State) -> Void, state: String
+    ) {
+        var merged = initial
+        merge(&merged, initial)
+        guard StateSchema.encode(merged) != StateSchema.encode(initial) else { return }
+        warn(
+            "the initial value of \(state) is not the identity of its merge function, so results "
+                + "depend on how the input is batched; use an identity such as 0, or use "
+                + "updateStateByKey, which applies an initial state once")
+    }
+}
+
 extension Wiring {
+    /// Sends the values combined in this batch to the lanes that own their keys.
+    @inlinable
+    package func move<State: Codable>(
+        _ table: KeyedTable<State>, to moved: WrittenRecords, by codec: StateCodec<State>,
+        of node: Int, initial: State, slice: Int64 = 0
+    ) {
+        let touched = table.core.pointee.touchedCount
+        table.takeTouched { key, value in
+            do { moved.append(key, try codec.encode(value), .none, slice: slice) } catch {
+                fail(node, error)
+            }
+            value = initial
+        }
+        // Recurring keys keep their entries; keys that do not recur must not accumulate.
+        if table.count > 4096, table.count > 4 * touched || table.count > 1 << 18 {
+            table.removeAll()
+        }
+    }
+
     /// Sends what was combined since the last time to where the keys live.
     @inlinable
     package func move<State: Codable>(
@@ -131,7 +172,8 @@ extension KeyedStream {
 
     /// Gathers each key's elements in a state.
     /// - Parameters:
-    ///   - initial: the state before the first element.
+    ///   - initial: the identity of `merge`, such as 0 for a sum. Every batch and lane starts from
+    ///     it. To start a key from another value once, use `updateStateByKey`.
     ///   - add: takes an element up; it runs where the records are read.
     ///   - merge: adds two states up; it runs where the key lives. In which order parts come is not
     ///     said, so the order must not matter.

@@ -41,8 +41,13 @@ extension DataStream where Element: Codable & SendableMetatype {
     ) {
         let (input, id) = (node, job.nextID)
         let state = name ?? "\(job.origin(of: input)).foreachBatch"
+        let schemas = [
+            StateSchema(state, layout: .lane, value: Element.self),
+            StateSchema("\(state)/origin", layout: .lane),
+        ]
         job.add(
-            "foreachBatch", state: state, inputs: [input], types: "\(Element.self)", role: .sink
+            "foreachBatch", state: state, inputs: [input], types: "\(Element.self)", role: .sink,
+            schemas: schemas
         ) { wiring in
             let batches = HeldBatches<Element>(
                 changes: wiring.changeLog(state), origins: wiring.changeLog("\(state)/origin"),

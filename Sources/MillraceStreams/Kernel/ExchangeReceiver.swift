@@ -1,0 +1,112 @@
+/// Feeds a keyed operator with elements and watermarks, within the work budget of a transaction.
+///
+/// Elements that arrive after the budget is used up go to a persistent backlog. The operator's time
+/// stands still until the backlog is empty, and the lane reads no input meanwhile.
+package final class ExchangeReceiver {
+    struct Handlers {
+        var element: (ExchangeElement) -> Void
+        var late: ((ExchangeElement) -> Void)?
+        var advance: (Int64) -> Int64
+        var flush: () -> Void
+    }
+
+    private unowned(unsafe) let wiring: Wiring
+    private let node: Int
+    private let lateness: [Int64?]
+    private let handlers: Handlers
+    private let arrival: UnsafeMutablePointer<Int64>
+    private let clock: UnsafeMutablePointer<Int64>
+    /// Maps a sequence number to an input number and an encoded element.
+    private let backlog: StateStore
+    /// The sequence numbers in the backlog; nil until the restored store was examined.
+    private var waiting: Range<Int64>?
+    private let (entryKey, entry) = (StoreKey(), StoreKey())
+
+    init(_ wiring: Wiring, node: Int, state: String, lateness: [Int64?], handlers: Handlers) {
+        (self.wiring, self.node, self.lateness, self.handlers) = (wiring, node, lateness, handlers)
+        (arrival, clock) = (wiring.arrival(node), wiring.clock(node))
+        backlog = wiring.stateStore(StateSchema.backlogName(of: state))
+    }
+
+    /// Processes a block of one input's elements.
+    /// - Returns: the number of elements.
+    package func receive(_ block: Bytes, input: Int) -> Int {
+        var (count, queue) = (0, sequenceNumbers())
+        var limit = Int64.min
+        if lateness.indices.contains(input), let lateness = lateness[input], arrival.pointee > .min
+        {
+            limit = arrival.pointee - lateness
+        }
+        let isValid = ExchangeElement.forEach(in: block, input: input) { element, encoded in
+            count += 1
+            if element.time < limit {
+                wiring.lateCount.pointee += 1
+                if let late = handlers.late { run(element, late) }
+            } else if queue.isEmpty, wiring.hasBudget {
+                run(element, handlers.element)
+            } else {
+                entry.reset().append(byte: UInt8(input)).append(bytes: encoded)
+                let key = entryKey.reset().append(number: queue.upperBound).bytes
+                backlog.put(key, entry.bytes, isNew: true)
+                queue = queue.lowerBound..<queue.upperBound + 1
+            }
+        }
+        waiting = queue
+        if !isValid { wiring.fail(node, MalformedBlock()) }
+        return count
+    }
+
+    @inline(__always)
+    private func run(_ element: ExchangeElement, _ handler: (ExchangeElement) -> Void) {
+        wiring.now.pointee = .min
+        wiring.subject.pointee = element
+        handler(element)
+        wiring.subject.pointee = nil
+    }
+
+    /// Works off the backlog, then lets the operator's time advance.
+    func flush() {
+        var queue = sequenceNumbers()
+        while !queue.isEmpty, wiring.hasBudget {
+            let key = entryKey.reset().append(number: queue.removeFirst()).bytes
+            entry.reset()
+            backlog.get(key) { entry.append(bytes: $0) }
+            backlog.remove(key)
+            var reader = StoreKeyReader(entry.bytes)
+            let input = Int(reader.byte())
+            let isValid = ExchangeElement.forEach(in: reader.rest, input: input) { element, _ in
+                run(element, handlers.element)
+            }
+            if !isValid { wiring.fail(node, MalformedBlock()) }
+        }
+        waiting = queue
+        if queue.isEmpty {
+            wiring.now.pointee = .min
+            clock.pointee = max(clock.pointee, handlers.advance(arrival.pointee))
+            wiring.subject.pointee = nil
+        }
+        handlers.flush()
+    }
+
+    private func sequenceNumbers() -> Range<Int64> {
+        if let waiting { return waiting }
+        func edge(reversed: Bool) -> Int64? {
+            var number: Int64?
+            backlog.scan(from: Bytes(start: nil, count: 0), to: nil, reversed: reversed) { key, _ in
+                var reader = StoreKeyReader(key)
+                number = reader.number()
+                return false
+            }
+            return number
+        }
+        guard let first = edge(reversed: false), let last = edge(reversed: true) else {
+            return 0..<0
+        }
+        return first..<last + 1
+    }
+}
+
+/// A shuffle record that cannot be split into elements.
+private struct MalformedBlock: Error, CustomStringConvertible {
+    var description: String { "a record in the shuffle topic was not written by this job" }
+}
