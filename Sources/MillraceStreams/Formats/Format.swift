@@ -8,15 +8,27 @@ public struct Format<Element: ~Escapable>: Sendable {
         @Sendable (Wiring, Int, @escaping Receive<Element>) -> (borrowing Records) -> Void
     /// Makes a function that hands an element's bytes to `body`.
     @usableFromInline package let writer: @Sendable () -> Write<Element>
+    /// Creates a function that decodes a single key or value.
+    @usableFromInline package let decoder: @Sendable () -> Read<Element>
+    /// A warning for a job that reads this format.
+    @usableFromInline package var readWarning: @Sendable () -> String? = { nil }
+    /// Why this format cannot be written.
+    @usableFromInline package var writeProblem: String?
 
     @inlinable
     package init(
         reader:
             @escaping @Sendable (Wiring, Int, @escaping Receive<Element>) -> (borrowing Records) ->
             Void,
-        writer: @escaping @Sendable () -> Write<Element>
-    ) { (self.reader, self.writer) = (reader, writer) }
+        writer: @escaping @Sendable () -> Write<Element>,
+        decoder: @escaping @Sendable () -> Read<Element>
+    ) { (self.reader, self.writer, self.decoder) = (reader, writer, decoder) }
 }
+
+/// Decodes bytes and passes the element to a function.
+public typealias Read<Element: ~Escapable> = (
+    UnsafeBufferPointer<UInt8>, (inout Element) -> Void
+) throws -> Void
 
 /// Hands an element's bytes to a function.
 public typealias Write<Element: ~Escapable> = (
@@ -37,6 +49,12 @@ extension Format where Element == Text {
             },
             writer: {
                 { text, body in body(UnsafeBufferPointer(start: text.base, count: text.count)) }
+            },
+            decoder: {
+                { value, body in
+                    var text = Text(unsafe: value.baseAddress ?? emptyBytes, value.count)
+                    body(&text)
+                }
             })
     }
 }
@@ -58,6 +76,12 @@ extension Format where Element == String {
                     var text = text
                     text.withUTF8(body)
                 }
+            },
+            decoder: {
+                { value, body in
+                    var text = String(decoding: value, as: UTF8.self)
+                    body(&text)
+                }
             })
     }
 }
@@ -74,19 +98,36 @@ extension Format where Element == [UInt8] {
                     }
                 }
             },
-            writer: { { bytes, body in bytes.withUnsafeBufferPointer(body) } })
+            writer: { { bytes, body in bytes.withUnsafeBufferPointer(body) } },
+            decoder: {
+                { value, body in
+                    var bytes = Array(value)
+                    body(&bytes)
+                }
+            })
     }
 }
 
 extension Format where Element: Codable & SendableMetatype {
-    /// One JSON value a record.
-    @inlinable public static func json(_: Element.Type = Element.self) -> Format<Element> { json }
+    /// One JSON value per record.
+    @inlinable public static var json: Format<Element> { json(Element.self) }
 
-    /// One JSON value a record.
-    @inlinable public static var json: Format<Element> {
-        Format(
+    /// One JSON value per record.
+    /// - Parameters:
+    ///   - timestamps: the unit of `Timestamp` fields.
+    ///   - dates: the unit of `Date` fields. Nil is `.secondsSince2001`, with a warning if the job
+    ///     reads such a field.
+    ///   - nonFinite: how NaN and infinities are written.
+    @inlinable
+    public static func json(
+        _: Element.Type = Element.self, timestamps: TimestampFormat = .milliseconds,
+        dates: DateFormat? = nil, nonFinite: NonFiniteFormat = .reject
+    ) -> Format<Element> {
+        let options = JSONOptions(
+            timestamps: timestamps, dates: dates ?? .secondsSince2001, nonFinite: nonFinite)
+        var format = Format(
             reader: { wiring, node, output in
-                let reader = JSONReader()
+                let reader = JSONReader(options)
                 return { records in
                     records.forEach { value, time in
                         do {
@@ -97,13 +138,27 @@ extension Format where Element: Codable & SendableMetatype {
                 }
             },
             writer: {
-                let writer = JSONWriter()
+                let writer = JSONWriter(options)
                 return { element, body in
                     writer.reset()
                     try writer.encode(element)
                     writer.withBytes(body)
                 }
+            },
+            decoder: {
+                let reader = JSONReader(options)
+                return { value, body in
+                    var element = try reader.read(Element.self, from: value)
+                    body(&element)
+                }
             })
+        format.readWarning = {
+            guard dates == nil, containsDate(Element.self) else { return nil }
+            return "\(Element.self) has a Date, which reads numbers as seconds since 2001; for "
+                + "Unix time use .json(dates: .unixSeconds) or .unixMilliseconds, or confirm "
+                + "with .secondsSince2001"
+        }
+        return format
     }
 }
 
@@ -125,6 +180,12 @@ extension Format where Element: SendableMetatype {
                     }
                 }
             },
-            writer: { { element, body in try write(element).withUnsafeBufferPointer(body) } })
+            writer: { { element, body in try write(element).withUnsafeBufferPointer(body) } },
+            decoder: {
+                { value, body in
+                    var element = try read(value)
+                    body(&element)
+                }
+            })
     }
 }

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A value that is being read, as `Codable` types see it.
 @usableFromInline struct JSONValueDecoder: Decoder {
     let tape: JSONTape
@@ -57,7 +59,9 @@ struct JSONSingleValue: SingleValueDecodingContainer {
     @inline(__always) func decode<T: JSONScalar>(_: T.Type) throws -> T {
         try T.read(decoder.tape, Int(decoder.value), in: Int(decoder.parent))
     }
-    func decode<T: Decodable>(_: T.Type) throws -> T { try T(from: decoder) }
+    func decode<T: Decodable>(_: T.Type) throws -> T {
+        try decoder.tape.decode(T.self, Int(decoder.value), in: Int(decoder.parent))
+    }
 }
 
 /// A container for the outermost object, kept for the next text.
@@ -79,6 +83,14 @@ extension JSONTape {
         if T.self == Double.self {
             return unsafeBitCast(try Double.read(self, value, in: parent), to: T.self)
         }
+        if T.self == Timestamp.self {
+            return unsafeBitCast(try timestamp(value, in: parent), to: T.self)
+        }
+        if let type = FoundationType(T.self),
+            let decoded: T = try foundationValue(type, value, in: parent)
+        {
+            return decoded
+        }
         return try T(from: JSONValueDecoder(tape: self, value: value, parent: parent))
     }
 }
@@ -98,7 +110,12 @@ struct JSONObject<Key: CodingKey>: KeyedDecodingContainerProtocol {
         return value
     }
     @inline(never) private func missing(_ key: Key) -> DecodingError {
-        .keyNotFound(
+        // `allKeys` repairs a name that is not valid Unicode, and the repaired name is not found.
+        if tape.names(in: object).contains(key.stringValue) {
+            return tape.invalid(
+                "a field name is not valid Unicode", object, in: tape.entry(object + 1).low)
+        }
+        return .keyNotFound(
             key, DecodingError.Context(codingPath: codingPath, debugDescription: "no such field"))
     }
     private func decoder(_ key: Key) throws -> JSONValueDecoder {

@@ -112,6 +112,10 @@ extension String: JSONScalar {
         guard entry.kind == .string else {
             throw tape.mismatch(String.self, "expected a string", value, in: parent)
         }
+        guard entry.scale == 0 else {
+            throw tape.invalid(
+                "the string has invalid UTF-8 or an unpaired surrogate", value, in: parent)
+        }
         return tape.string(entry)
     }
     func write(to output: JSONOutput) { output.string(self) }

@@ -44,10 +44,7 @@ extension JSONTape {
                 return value
             }
         }
-        let context = DecodingError.Context(
-            codingPath: path(to: value, in: parent),
-            debugDescription: "expected an integer from \(I.min) to \(I.max)")
-        throw DecodingError.dataCorrupted(context)
+        throw invalid("expected an integer from \(I.min) to \(I.max)", value, in: parent)
     }
 
     /// What a number's text stands for, if it is whole and has at most 128 bits.
@@ -113,6 +110,7 @@ extension JSONTape {
                 return nil
             }
             return value.isFinite ? value : nil
+        case .nonFinite: return Double(bitPattern: entry.word)
         default: return nil
         }
         return entry.kind == .negative ? -value : value
@@ -131,6 +129,7 @@ extension JSONTape {
                 return nil
             }
             return value.isFinite ? value : nil
+        case .nonFinite: return Float(Double(bitPattern: entry.word))
         default: return nil
         }
     }

@@ -6,8 +6,9 @@ internal import Synchronization
 public final class JSONReader {
     @usableFromInline let tape: JSONTape
 
-    @usableFromInline package init() {
+    @usableFromInline package init(_ options: JSONOptions = JSONOptions()) {
         tape = JSONTape(core: JSONTape.spares.take() ?? JSONTape.make())
+        tape.core.pointee.options = options
     }
     deinit {
         tape.clear()
@@ -30,6 +31,7 @@ public final class JSONReader {
             if Value.self == String.self {
                 return unsafeBitCast(try tape.wholeString(), to: Value.self)
             }
+            if tape.isFoundationType(Value.self) { return try tape.wholeValue(Value.self) }
             return try Value(from: JSONValueDecoder(tape: tape, value: 0, parent: -1))
         } catch { throw JSONError.explained(error) }
     }
@@ -46,6 +48,7 @@ public final class JSONReader {
         var count = 0
         /// Containers for the outermost object, by the type of its keys.
         var containers = JSONContainers()
+        var options = JSONOptions()
     }
     /// Only an address, so copying costs nothing: the standard library copies a container for each
     /// field, and counting references would cost as much as reading a number.
@@ -113,6 +116,14 @@ public final class JSONReader {
     }
 
     @usableFromInline func wholeString() throws -> String { try String.read(self, 0, in: -1) }
+
+    @usableFromInline func isFoundationType(_ type: Any.Type) -> Bool {
+        FoundationType(type) != nil
+    }
+
+    @usableFromInline func wholeValue<Value: Decodable>(_: Value.Type) throws -> Value {
+        try decode(Value.self, 0, in: -1)
+    }
 
     // MARK: Fields
 
@@ -210,6 +221,12 @@ public final class JSONReader {
         return path.reversed()
     }
 
+    @inline(never) func invalid(_ reason: String, _ value: Int, in parent: Int) -> DecodingError {
+        .dataCorrupted(
+            DecodingError.Context(codingPath: path(to: value, in: parent), debugDescription: reason)
+        )
+    }
+
     @inline(never)
     func mismatch(
         _ type: Any.Type, _ wanted: String, _ value: Int, in parent: Int
@@ -222,6 +239,7 @@ public final class JSONReader {
             case .no: "false"
             case .string, .name: "a string"
             case .number, .negative, .long: "a number"
+            case .nonFinite: "NaN or Infinity"
             case .object: "an object"
             case .array: "an array"
             }

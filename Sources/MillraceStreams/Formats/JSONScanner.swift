@@ -1,6 +1,10 @@
 /// Something that lies in a JSON text: a value, or a field's name, which its value follows.
 struct JSONEntry {
-    enum Kind: UInt8 { case null, yes, no, string, number, negative, long, object, array, name }
+    enum Kind: UInt8 {
+        case null, yes, no, string, number, negative, long, object, array, name
+        /// `NaN`, `Infinity` or `-Infinity`. The word is the bit pattern of the `Double`.
+        case nonFinite
+    }
 
     /// String: its bytes. Name: the same and a hash. Number: its digits, without point and sign;
     /// `long`: the bytes of its text. Container: the entry behind it and how much it holds.
@@ -9,6 +13,7 @@ struct JSONEntry {
     var start: UInt32 = 0
     var kind = Kind.null
     /// Number: how many of its digits stand behind the point. Object: 1 if its names may repeat.
+    /// String: 1 if it is not valid Unicode.
     var scale: UInt8 = 0
 
     // A container has a second entry: the container around it (-1: none) and the number of the
@@ -27,9 +32,8 @@ struct JSONEntry {
 
 /// Finds out, in one pass, what lies in a JSON text.
 ///
-/// All of it is checked, whether or not anybody reads it: the grammar of RFC 8259 to the letter,
-/// escapes, and that strings are UTF-8. Nothing is repaired. Only how large a number may be depends
-/// on who reads it.
+/// The whole text must follow the grammar of RFC 8259, extended by Python's `NaN` and `Infinity`.
+/// A number's range and a string's Unicode validity matter only if the value is read.
 struct JSONScanner {
     /// Zeros follow the text. No value may contain one, so it ends every loop, and eight bytes can
     /// always be read at once.
@@ -95,14 +99,30 @@ struct JSONScanner {
         switch text[at] {
         case UInt8(ascii: "\""):
             let start = at + 1
-            let length = try string(&at)
-            push(.string, start, UInt64(truncatingIfNeeded: length))
+            let (length, isValid) = try string(&at)
+            push(.string, start, UInt64(truncatingIfNeeded: length), scale: isValid ? 0 : 1)
         case UInt8(ascii: "-"), UInt8(ascii: "0")...UInt8(ascii: "9"): try number(&at)
         case UInt8(ascii: "t"): try literal(.yes, 0x6575_7274, 4, &at)
         case UInt8(ascii: "f"): try literal(.no, 0x65_736C_6166, 5, &at)
         case UInt8(ascii: "n"): try literal(.null, 0x6C6C_756E, 4, &at)
-        default: throw unexpected("a value", at)
+        default: at = try nonFinite(at, expected: "a value", at)
         }
+    }
+
+    /// Scans `NaN`, `Infinity` or `-Infinity`, and returns its end. Anything else is an error.
+    @inline(never)
+    private mutating func nonFinite(_ start: Int, expected: String, _ at: Int) throws -> Int {
+        let word = eightBytes(text + at)
+        if word == 0x7974_696E_6966_6E49 {  // Infinity
+            push(.nonFinite, start, (at > start ? -Double.infinity : .infinity).bitPattern)
+            return at + 8
+        }
+        if word & 0xFF_FFFF == 0x4E_614E, at == start {  // NaN
+            push(.nonFinite, start, Double.nan.bitPattern)
+            return at + 3
+        }
+        guard at == 0, text[0] == 0, end > 5 else { throw unexpected(expected, at) }
+        throw malformed("use the format .schemaRegistry(.json) for the Schema Registry prefix", at)
     }
 
     /// - Parameter word: the letters, the first one lowest.
@@ -179,7 +199,7 @@ struct JSONScanner {
     @inline(__always) private mutating func name(_ at: inout Int) throws {
         guard text[at] == UInt8(ascii: "\"") else { throw unexpected("a field's name", at) }
         let start = at + 1
-        let length = try string(&at)
+        let length = try string(&at).length
         let hash = JSONScanner.hash(text + start, length)
         push(.name, start, JSONEntry.pair(length, Int(truncatingIfNeeded: hash >> 32)))
         let bit: UInt64 = 1 << (hash >> 58)
@@ -229,7 +249,10 @@ struct JSONScanner {
         let first = text[at]
         var value: UInt64 = 0
         let whole = digits(&value, &at)
-        guard whole > 0 else { throw unexpected("a digit", at) }
+        guard whole > 0 else {
+            at = try nonFinite(start, expected: "a digit", at)
+            return
+        }
         guard whole == 1 || first != UInt8(ascii: "0") else {
             throw malformed("leading zero in a number", start)
         }
@@ -280,8 +303,8 @@ struct JSONScanner {
 
     /// Moves from a quote behind the next one. What the string stands for then lies behind the
     /// first quote; it is never longer than the text.
-    /// - Returns: its length.
-    @inline(__always) private func string(_ at: inout Int) throws -> Int {
+    /// - Returns: its length, and whether it is valid Unicode.
+    @inline(__always) private func string(_ at: inout Int) throws -> (length: Int, isValid: Bool) {
         let start = at + 1
         at = start
         var seen: UInt64 = 0
@@ -297,17 +320,18 @@ struct JSONScanner {
             seen |= word & (marks ^ (marks &- 1))
             at += marks.trailingZeroBitCount >> 3
             guard text[at] == UInt8(ascii: "\""), seen & 0x8080_8080_8080_8080 == 0 else {
-                let (end, length) = try richString(start)
+                let (end, length, isValid) = try richString(start)
                 at = end
-                return length
+                return (length, isValid)
             }
             at += 1
-            return at - 1 - start
+            return (at - 1 - start, true)
         }
     }
 
     /// A string with escapes or with other letters than those of ASCII.
-    @inline(never) private func richString(_ start: Int) throws -> (end: Int, length: Int) {
+    @inline(never)
+    private func richString(_ start: Int) throws -> (end: Int, length: Int, isValid: Bool) {
         var (at, to) = (start, start)
         while true {
             let word = eightBytes(text + at)
@@ -328,20 +352,23 @@ struct JSONScanner {
                     ? malformed("unterminated string", at)
                     : malformed("control character in a string", at)
             }
-            for byte in UTF8.encode(try escape(&at)) ?? UTF8.encodedReplacementCharacter {
+            guard let bytes = try escape(&at).flatMap(UTF8.encode) else {
+                // This byte never occurs in UTF-8, so the string fails validation.
+                text[to] = 0xFF
+                to += 1
+                continue
+            }
+            for byte in bytes {
                 text[to] = byte
                 to += 1
             }
         }
         let bytes = UnsafeBufferPointer(start: text + start, count: to - start)
-        guard (try? UTF8Span(validating: bytes.span)) != nil else {
-            throw malformed("invalid UTF-8 in a string", start)
-        }
-        return (at + 1, to - start)
+        return (at + 1, to - start, isValidUTF8(bytes))
     }
 
-    /// What the escape stands for that begins here.
-    private func escape(_ at: inout Int) throws -> Unicode.Scalar {
+    /// Decodes the escape sequence that begins here. Returns nil for an unpaired surrogate.
+    private func escape(_ at: inout Int) throws -> Unicode.Scalar? {
         let (start, kind) = (at, text[at + 1])
         at += 2
         switch kind {
@@ -366,7 +393,7 @@ struct JSONScanner {
                 return scalar
             }
         }
-        throw malformed("unpaired surrogate", start)
+        return nil
     }
 
     private func fourHexDigits(_ at: inout Int) throws -> UInt32 {

@@ -137,7 +137,9 @@ extension JSONOutput {
         if abs(scaled) < 1e15 {
             let units = Int64(scaled + (scaled < 0 ? -0.5 : 0.5)).magnitude
             if Double(units) / 1e6 == value.magnitude {
-                if value.sign == .minus { put(UInt8(ascii: "-")) }
+                if value.sign == .minus, units > 0 || core.pointee.options.keepsNegativeZero {
+                    put(UInt8(ascii: "-"))
+                }
                 digits(units / 1_000_000)
                 return fraction(units % 1_000_000)
             }
@@ -154,8 +156,21 @@ extension JSONOutput {
     }
 
     func float<F: BinaryFloatingPoint & LosslessStringConvertible>(_ value: F) throws {
-        guard value.isFinite else { throw unwritable("\(value) is not a valid JSON number") }
-        var text = value.description
+        guard value.isFinite else { return try nonFinite(Double(value)) }
+        let dropsSign = value.isZero && !core.pointee.options.keepsNegativeZero
+        var text = dropsSign ? "0.0" : value.description
         text.withUTF8(append)
+    }
+
+    @inline(never) private func nonFinite(_ value: Double) throws {
+        var text = value.isNaN ? "NaN" : value < 0 ? "-Infinity" : "Infinity"
+        switch core.pointee.options.nonFinite {
+        case .literal: text.withUTF8(append)
+        case .null: null()
+        case .reject:
+            throw unwritable(
+                "\(text) is not a valid JSON number; to write it, use .json(nonFinite: .null) or "
+                    + ".json(nonFinite: .literal)")
+        }
     }
 }

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Writes `Encodable` values as JSON. Make one and keep it: its memory is used again.
 ///
 /// Equal values have equal texts: fields stand in the order in which they are encoded, those of a
@@ -5,7 +7,9 @@
 public final class JSONWriter {
     @usableFromInline let output: JSONOutput
 
-    @usableFromInline package init() { output = JSONOutput() }
+    @usableFromInline package init(_ options: JSONOptions = JSONOptions()) {
+        output = JSONOutput(options)
+    }
     deinit { output.giveBack() }
 
     /// Forgets what was written.
@@ -54,6 +58,7 @@ public final class JSONWriter {
         /// By place.
         var parts: [Part] = []
         var containers = JSONContainers()
+        var options = JSONOptions()
         /// Of a part: the text that it belongs to, and how long that was when the part began.
         var outer: (output: JSONOutput, count: Int)?
     }
@@ -64,13 +69,14 @@ public final class JSONWriter {
     /// What is kept between texts; a large one's memory is given back.
     private static let keptCapacity = 1 << 16
 
-    init() {
+    init(_ options: JSONOptions) {
         if let core = JSONOutput.spares.take() {
             self.core = core
         } else {
             core = .allocate(capacity: 1)
             core.initialize(to: Core(bytes: .allocate(capacity: 512), capacity: 512))
         }
+        core.pointee.options = options
     }
     func giveBack() {
         dropParts(from: 0)
@@ -95,6 +101,14 @@ public final class JSONWriter {
     // MARK: Values
 
     @usableFromInline func value<Value: Encodable>(_ value: Value) throws {
+        if Value.self == Timestamp.self {
+            return try timestamp(unsafeBitCast(value, to: Timestamp.self))
+        }
+        if core.pointee.options.isExternal, let type = FoundationType(Value.self),
+            try foundationValue(value, type)
+        {
+            return
+        }
         let (start, state, isEmpty) = (core.pointee.count, core.pointee.state, core.pointee.isEmpty)
         let (depth, parts) = (core.pointee.depth, core.pointee.parts.count)
         (core.pointee.state, core.pointee.isEmpty) = (.nothing, true)
@@ -156,7 +170,7 @@ public final class JSONWriter {
 
     /// A text of its own for what stands here. It can be written while its surroundings are, too.
     func part() -> JSONOutput {
-        let part = JSONOutput()
+        let part = JSONOutput(core.pointee.options)
         (part.core.pointee.state, part.core.pointee.isEmpty) = (.nothing, true)
         part.core.pointee.depth = core.pointee.depth
         part.core.pointee.outer = (self, core.pointee.count)

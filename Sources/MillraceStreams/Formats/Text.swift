@@ -58,6 +58,25 @@ public struct Text: ~Escapable {
     }
 }
 
+extension Text {
+    /// Calls `body` with the text as a key. Invalid UTF-8 is repaired first, as in `String(text)`,
+    /// so that texts that give the same string are one key.
+    @inlinable @inline(__always)
+    package func withKeyBytes(_ body: (KeyBytes) -> Void) {
+        let key = KeyBytes(base, count)
+        // The two words hold all bytes of a short key.
+        let isShortASCII = count <= 16 && (key.low | key.high) & 0x8080_8080_8080_8080 == 0
+        guard !isShortASCII, var repaired = repairedUTF8(key.bytes) else { return body(key) }
+        repaired.withUTF8 { body(KeyBytes($0)) }
+    }
+}
+
+/// Returns nil if the bytes are valid UTF-8.
+@usableFromInline
+func repairedUTF8(_ bytes: UnsafeBufferPointer<UInt8>) -> String? {
+    isValidUTF8(bytes) ? nil : String(decoding: bytes, as: UTF8.self)
+}
+
 extension String {
     /// A copy that outlives the batch. What is no UTF-8 is repaired.
     @inlinable

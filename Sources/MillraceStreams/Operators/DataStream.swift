@@ -104,12 +104,30 @@ extension DataStream where Element: ~Escapable {
         }
     }
 
-    /// Two streams: the elements for which the function says true, and the others.
+    /// Splits the stream in two. The condition is evaluated once for each element.
     @inlinable
     public func branch(
         _ condition: @escaping @Sendable (Element) -> Bool
     ) -> (matching: DataStream<Element>, others: DataStream<Element>) {
-        (filter(condition), filter { !condition($0) })
+        let (input, matching) = (node, job.nextID)
+        let others = matching + 1
+        job.add("branch", "matching", inputs: [input]) { wiring in
+            let toMatching: Receive<Element> = wiring.output(of: matching)
+            let toOthers: Receive<Element> = wiring.output(of: others)
+            let (matched, unmatched) = (wiring.counter(matching), wiring.counter(others))
+            wiring.listen(to: input) { (element: inout Element, time: Timestamp) in
+                if condition(element) {
+                    matched.pointee += 1
+                    toMatching(&element, time)
+                } else {
+                    unmatched.pointee += 1
+                    toOthers(&element, time)
+                }
+            }
+        }
+        // The first node emits the elements of both.
+        job.add("branch", "others", inputs: [input]) { _ in }
+        return (DataStream(job: job, node: matching), DataStream(job: job, node: others))
     }
 
     /// The elements of both streams.

@@ -6,7 +6,7 @@ public typealias StreamKey = Codable & Hashable & Sendable
 
 /// Turns keys into bytes and back.
 public final class KeyCoding<Key: StreamKey> {
-    @usableFromInline let writer = JSONWriter()
+    @usableFromInline let writer = JSONWriter(.key)
     @usableFromInline let reader = JSONReader()
     @inlinable package init() {}
 

@@ -26,9 +26,6 @@ extension Timestamp {
     }
 }
 
-/// As a number of milliseconds.
-extension Timestamp: Codable {}
-
 extension Timestamp {
     /// So much later.
     @inlinable
