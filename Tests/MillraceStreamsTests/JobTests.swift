@@ -264,13 +264,13 @@ struct JobTests {
         struct Odd: StreamJob {
             func build(_ job: Job) {
                 job.topic("lines", as: .string).keyBy { $0 }
-                    .window(.sliding(.seconds(10), every: .seconds(3))).countByKey()
+                    .window(.sliding(.seconds(10), every: .zero)).countByKey()
                     .to(.topic("a", as: .json))
             }
         }
         #expect(problem(Nothing()).contains("job.topic"))
         #expect(problem(Twice()).contains(#"countByKey(name: "…")"#))
-        #expect(problem(Odd()).contains("multiple"))
+        #expect(problem(Odd()).contains("at least 1 ms"))
     }
 
     private func problem(_ job: some StreamJob) -> String {

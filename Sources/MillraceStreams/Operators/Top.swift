@@ -10,22 +10,72 @@ extension Table {
     where Key == Windowed<Inner>, Value: Comparable & Codable & Sendable {
         let window = self.window ?? Window(size: 1, slide: 1)
         if count < 1 { changes.job.refuse("topK requires a count of at least 1, not \(count)") }
-        // The results of a window have its last moment as their time: they are the only ones in a
-        // window of their own that is as long as one slides.
+        if let problem = window.rankingProblem { changes.job.refuse(problem) }
+        let name = name ?? "\(changes.job.origin(of: changes.node)).topK"
+        var table: Table<Interval, [KeyValue<Inner, Value>]>
+        if window.endsAtEachSlide {
+            table = topKBySlide(count, name: name, window: window)
+        } else {
+            table = topKByInterval(count, name: name)
+        }
+        table.window = window
+        return table
+    }
+
+    /// A result has the time `end - 1`, so a tumbling window of one slide holds the results of
+    /// exactly one window.
+    @inlinable
+    package func topKBySlide<Inner>(
+        _ count: Int, name: String, window: Window
+    ) -> Table<Interval, [KeyValue<Inner, Value>]>
+    where Key == Windowed<Inner>, Value: Comparable & Codable & Sendable {
         let lists = changes.map { [KeyValue(key: $0.key.key, value: $0.value)] }
         let own = Window(size: window.slide, slide: window.slide)
         let tops = lists.keyBy { _ in 0 }.window(own).aggregated(
-            "topK", name: name ?? "\(changes.job.origin(of: changes.node)).topK", initial: [],
+            "topK", name: name, initial: [],
             add: { top, list in take(list, into: &top, count) },
             merge: { top, list in take(list, into: &top, count) }, present: { $0 })
+        let size = window.size
         let named = tops.changes.map { entry in
             let end = entry.key.end
-            let start = Timestamp(end.rawValue - window.size)
+            let start = Timestamp(end.rawValue - size)
             return KeyValue(key: Interval(start: start, end: end), value: entry.value)
         }
-        var table = Table<Interval, [KeyValue<Inner, Value>]>(changes: named)
-        table.window = window
-        return table
+        return Table<Interval, [KeyValue<Inner, Value>]>(changes: named)
+    }
+
+    /// Groups the results by their window. A window of one millisecond at their time closes together
+    /// with it.
+    @inlinable
+    package func topKByInterval<Inner>(
+        _ count: Int, name: String
+    ) -> Table<Interval, [KeyValue<Inner, Value>]>
+    where Key == Windowed<Inner>, Value: Comparable & Codable & Sendable {
+        let tops = changes.keyBy { Interval(start: $0.key.start, end: $0.key.end) }
+            .window(Window(size: 1, slide: 1)).aggregated(
+                "topK", name: name, initial: [KeyValue<Inner, Value>](),
+                add: { top, entry in
+                    take([KeyValue(key: entry.key.key, value: entry.value)], into: &top, count)
+                }, merge: { top, list in take(list, into: &top, count) }, present: { $0 })
+        let named = tops.changes.map { KeyValue(key: $0.key.key, value: $0.value) }
+        return Table<Interval, [KeyValue<Inner, Value>]>(changes: named)
+    }
+}
+
+extension Window {
+    /// Whether windows have a fixed length and end at the multiples of the slide.
+    @usableFromInline package var endsAtEachSlide: Bool { offset == 0 && zone == nil }
+
+    /// Why `topK` cannot rank the results of this window, or nil.
+    @usableFromInline package var rankingProblem: String? {
+        if isSession {
+            return """
+                topK does not support session windows, because each key has its own sessions; use \
+                a tumbling or sliding window
+                """
+        }
+        guard emitsUpdates else { return nil }
+        return "topK requires the final result of each window; remove emit(.onUpdate)"
     }
 }
 
@@ -50,29 +100,4 @@ package func isBefore<Key, Value: Comparable>(
     if let a = a.key as? String, let b = b.key as? String { return a < b }
     if let a = a.key as? Int, let b = b.key as? Int { return a < b }
     return "\(a.key)" < "\(b.key)"
-}
-
-extension DataStream {
-    /// How many elements there were in each window.
-    @inlinable
-    public func countByWindow(_ window: Window, name: String? = nil) -> Table<Interval, Int> {
-        let counts = keyBy { _ in 0 }.window(window).aggregated(
-            "countByWindow", name: name, initial: 0, add: { count, _ in count += 1 },
-            merge: { $0 += $1 }, present: { $0 })
-        var table = Table(
-            changes: counts.changes.map {
-                KeyValue(key: Interval(start: $0.key.start, end: $0.key.end), value: $0.value)
-            })
-        table.window = window
-        return table
-    }
-}
-
-extension KeyedStream where Value: Codable & Sendable {
-    /// Spark's name for `window(window).reduceByKey(combine)`.
-    @inlinable
-    public func reduceByKeyAndWindow(
-        _ window: Window, name: String? = nil,
-        _ combine: @escaping @Sendable (Value, Value) -> Value
-    ) -> Table<Windowed<Key>, Value> { self.window(window).reduceByKey(name: name, combine) }
 }

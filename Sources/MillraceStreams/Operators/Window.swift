@@ -1,82 +1,90 @@
 public import MillraceBase
 
-/// How event time is cut.
+/// Defines how a stream is divided by time.
 public struct Window: Hashable, Sendable {
-    /// In milliseconds.
+    /// In milliseconds. For sessions, both are the gap.
     @usableFromInline package let size: Int64
     @usableFromInline package let slide: Int64
+    /// Windows end at `offset` plus a multiple of `slide`. In `0..<slide`.
+    @usableFromInline package var offset: Int64 = 0
+    /// Nil for UTC and for fixed UTC offsets, which are part of `offset`.
+    @usableFromInline package var zone: ZoneRules?
+    @usableFromInline package var isSession = false
+    /// Set by `WindowedStream.emit(_:)`.
+    @usableFromInline package var emitsUpdates = false
+    private var zoneProblem: String?
 
-    @inlinable
+    @usableFromInline
     package init(size: Int64, slide: Int64) { (self.size, self.slide) = (size, slide) }
 
-    /// One window after the other: each moment is in one.
-    @inlinable
-    public static func tumbling(_ size: Duration) -> Window {
-        Window(size: size.wholeMilliseconds, slide: size.wholeMilliseconds)
-    }
+    /// Consecutive windows of `size`, aligned to 1970-01-01 00:00 UTC.
+    public static func tumbling(_ size: Duration) -> Window { sliding(size, every: size) }
 
-    /// A window of `size` ends at each multiple of `every`, which `size` is a multiple of: each
-    /// moment is in several.
-    @inlinable
+    /// Consecutive windows of `size`, shifted by an offset or aligned to local time. See
+    /// `sliding(_:every:offset:timeZone:)`.
+    public static func tumbling(
+        _ size: Duration, offset: Duration = .zero, timeZone: String? = nil
+    ) -> Window { sliding(size, every: size, offset: offset, timeZone: timeZone) }
+
+    /// Windows of `size` that end at each multiple of `every`. If `every` is larger than `size`,
+    /// elements between two windows are ignored.
     public static func sliding(_ size: Duration, every: Duration) -> Window {
         Window(size: size.wholeMilliseconds, slide: every.wholeMilliseconds)
     }
 
-    /// How many slices of `slide` a window has.
-    @inlinable package var sliceCount: Int64 { size / slide }
+    /// Sliding windows that are shifted by an offset or aligned to local time.
+    /// - Parameters:
+    ///   - size: the length of a window.
+    ///   - every: the time between the ends of two windows.
+    ///   - offset: added to every window boundary. It may be negative.
+    ///   - timeZone: an IANA name such as `"Europe/Berlin"`, or a UTC offset such as `"+05:30"`.
+    ///     Boundaries follow the local clock, so a day can have 23 or 25 hours. If `every` divides
+    ///     an hour, a clock change of an hour does not change the length of a window.
+    public static func sliding(
+        _ size: Duration, every: Duration, offset: Duration = .zero, timeZone: String? = nil
+    ) -> Window {
+        var window = sliding(size, every: every)
+        guard window.slide > 0 else { return window }
+        var shift = offset.wholeMilliseconds
+        if let timeZone {
+            do {
+                if let fixed = try ZoneRules.fixedOffset(named: timeZone) {
+                    shift -= fixed
+                } else {
+                    window.zone = try ZoneRules.load(timeZone).adjusted(forSlide: window.slide)
+                }
+            } catch { window.zoneProblem = error.description }
+        }
+        window.offset = floorModulo(shift, window.slide)
+        return window
+    }
 
-    /// Why it cannot be used.
+    /// Groups the elements of a key that are less than `gap` apart. A session starts at its first
+    /// element and ends `gap` after its last one.
+    public static func session(gap: Duration) -> Window {
+        var window = tumbling(gap)
+        window.isSession = true
+        return window
+    }
+
+    /// The parameters that give stored state its meaning. They are part of the plan's fingerprint.
+    @usableFromInline package var details: String {
+        if isSession { return "gap=\(size)ms" }
+        var text = "size=\(size)ms every=\(slide)ms"
+        if offset != 0 { text += " offset=\(offset)ms" }
+        if let zone { text += " zone=\(zone.name)" }
+        if emitsUpdates { text += " emit=onUpdate" }
+        return text
+    }
+
+    /// Why the window is invalid, or nil.
     @usableFromInline package var problem: String? {
+        if isSession { return size > 0 ? nil : "session gap must be at least 1 ms, not \(size) ms" }
         let given = "(size \(size) ms, slide \(slide) ms)"
         if slide <= 0 || size <= 0 { return "window size and slide must be at least 1 ms \(given)" }
-        if size % slide != 0 { return "window size must be a multiple of the slide \(given)" }
-        guard size / slide > Slice.partsMax else { return nil }
+        guard (size - 1) / slide >= Slice.partsMax else { return zoneProblem }
         return "window size must be at most \(Slice.partsMax) times the slide \(given)"
     }
-}
-
-/// A run of `slide` milliseconds. Windows are made of slices, so that each element is added up once
-/// and not for each window that it is in.
-///
-/// An element that comes late may find the first windows over its slice closed. In which of them it
-/// counts is decided by its own partition's time alone, never by how fast others are: it goes to a
-/// slice of its own that these windows leave out. So the same input gives the same results.
-@usableFromInline
-package struct Slice: Hashable {
-    /// Slice 0 begins with 1970.
-    @usableFromInline package var index: Int64
-    /// So many windows leave it out.
-    @usableFromInline package var skipped: Int64
-
-    @usableFromInline package static var partsMax: Int64 { 65_535 }
-
-    @inlinable
-    package init(index: Int64, skipped: Int64) { (self.index, self.skipped) = (index, skipped) }
-
-    /// Both in one number: times are `bounded`, so they fit.
-    @inlinable package var id: Int64 { index << 16 | skipped }
-    @inlinable package init(id: Int64) { (index, skipped) = (id >> 16, id & 0xffff) }
-
-    /// - Parameters:
-    ///   - time: of an element.
-    ///   - now: how far time has come in its partition; `.min`: nothing has come yet.
-    /// - Returns: nil if all its windows are closed.
-    @inlinable
-    package init?(of time: Int64, at now: Int64, in window: Window, lateness: Int64) {
-        index = floorDivide(time, window.slide)
-        skipped = 0
-        let firstEnd = (index + 1) * window.slide + lateness
-        if now >= firstEnd {
-            skipped = (now - firstEnd) / window.slide + 1
-            if skipped >= window.sliceCount { return nil }
-        }
-    }
-}
-
-@inlinable @inline(__always)
-package func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
-    let quotient = a / b
-    return a % b < 0 ? quotient - 1 : quotient
 }
 
 /// A span of event time.

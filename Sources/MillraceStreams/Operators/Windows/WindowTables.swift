@@ -34,43 +34,49 @@ public final class WindowTables<State> {
         for table in tables.values { table.takeTouched { _, _ in } }
         // Older versions close windows too, and do not write it. The time tells which, if they have
         // waited for as long as the build that wrote last.
-        closed = max(loggedClosed.last, lastEnd(at: now, lateness: loggedClosed.lateness))
+        closed = max(
+            loggedClosed.last, window.lastClosed(at: now, lateness: loggedClosed.lateness))
     }
 
     /// The table of a slice, or nil if no window will need it any more.
     @inlinable
     package func table(_ id: Int64) -> KeyedTable<State>? {
         if let table = tables[id] { return table }
-        guard closed == .min || Slice(id: id).index + window.sliceCount > closed else { return nil }
+        guard lastWindow(of: id) > closed else { return nil }
         let table = KeyedTable<State>()
         tables[id] = table
         return table
     }
 
-    /// The last window that is over when time has come to `now`, by its last slice's number + 1.
+    /// The number of the last window that covers a slice.
     @inlinable
-    package func lastEnd(at now: Int64, lateness: Int64) -> Int64 {
-        now == .min ? .min : floorDivide(now - lateness, window.slide)
+    package func lastWindow(of id: Int64) -> Int64 {
+        window.numbers(ofSlice: Slice(id: id).index).upperBound - 1
     }
 
-    /// Hands out, in their order, the windows that have ended since the last time.
-    /// - Parameter body: gets the window's end and its slices.
+    /// Visits the windows in a range that have slices, in ascending order, until `body` returns
+    /// false.
     @inlinable
-    package func close(at now: Int64, _ body: (_ end: Int64, [KeyedTable<State>]) -> Void) {
-        let last = lastEnd(at: now, lateness: lateness)
-        guard last > closed else { return }
-        var ended: [Int64: [Int64]] = [:]
-        for id in tables.keys {
+    package func forEachWindow(
+        after previous: Int64, through last: Int64,
+        _ body: (_ number: Int64, _ parts: [KeyedTable<State>]) -> Bool
+    ) {
+        guard last > previous else { return }
+        var rest = tables.sorted { $0.key < $1.key }.map { id, table in
             let slice = Slice(id: id)
-            let first = max(slice.index + 1 + slice.skipped, closed == .min ? .min : closed + 1)
-            let end = min(slice.index + window.sliceCount, last)
-            guard first <= end else { continue }
-            for number in first...end { ended[number, default: []].append(id) }
+            return (numbers: window.numbers(ofSlice: slice.index), slice: slice, table: table)
+        }[...]
+        var number = previous + 1
+        while true {
+            rest = rest.drop { $0.numbers.upperBound <= number }
+            guard let next = rest.first else { return }
+            number = max(number, next.numbers.lowerBound)
+            guard number <= last else { return }
+            let parts = rest.prefix { $0.numbers.lowerBound <= number }
+                .filter { $0.numbers.lowerBound + $0.slice.skipped <= number }.map(\.table)
+            guard parts.isEmpty || body(number, parts) else { return }
+            number += 1
         }
-        for number in ended.keys.sorted() {
-            body(number * window.slide, (ended[number] ?? []).sorted().compactMap { tables[$0] })
-        }
-        closed = last
     }
 
     /// Drops the slices that no window needs any more.
@@ -78,7 +84,7 @@ public final class WindowTables<State> {
     @inlinable
     package func dropClosed(_ body: (_ id: Int64, KeyedTable<State>) -> Void) {
         guard closed != .min else { return }
-        for id in tables.keys.sorted() where Slice(id: id).index + window.sliceCount <= closed {
+        for id in tables.keys.sorted() where lastWindow(of: id) <= closed {
             if logged.remove(id) != nil, let table = tables[id] { body(id, table) }
             tables[id] = nil
         }
