@@ -11,36 +11,45 @@ final class RecordChunk {
     private static let inflatedMax = 256 << 20
 
     private let base: UnsafeMutablePointer<RawRecord>
-    private let offsets: UnsafeMutablePointer<Int64>
+    private let details: UnsafeMutablePointer<RecordDetails>
     private let cursor: UnsafeMutablePointer<UnsafePointer<RawRecord>?>
     private(set) var count = 0
 
     init() {
         base = .allocate(capacity: Self.capacity)
-        offsets = .allocate(capacity: Self.capacity)
+        details = .allocate(capacity: Self.capacity)
         cursor = .allocate(capacity: 1)
         cursor.initialize(to: nil)
     }
     deinit {
         base.deallocate()
-        offsets.deallocate()
+        details.deallocate()
         cursor.deallocate()
     }
 
     var isFull: Bool { count == Self.capacity }
     var all: UnsafeBufferPointer<RawRecord> { UnsafeBufferPointer(start: base, count: count) }
-    var records: Records { Records(all, cursor: cursor) }
+    var records: Records { Records(all, cursor: cursor, details: details) }
 
     /// The record that an operator is at, and its offset; nil between records.
     var current: (record: RawRecord, offset: Offset)? {
-        guard let at = cursor.pointee else { return nil }
-        return (at.pointee, Offset(offsets[at - UnsafePointer(base)]))
+        currentWithDetails.map { ($0, Offset($1.offset)) }
+    }
+
+    var currentWithDetails: (RawRecord, RecordDetails)? {
+        cursor.pointee.map { ($0.pointee, details[$0 - UnsafePointer(base)]) }
     }
 
     /// - Precondition: it is not full.
     func append(_ record: RawRecord, at offset: Offset) {
+        var place = RecordDetails.none
+        place.offset = offset.rawValue
+        append(record, place)
+    }
+
+    private func append(_ record: RawRecord, _ place: RecordDetails) {
         (base + count).initialize(to: record)
-        (offsets + count).initialize(to: offset.rawValue)
+        (details + count).initialize(to: place)
         count += 1
     }
 
@@ -64,7 +73,7 @@ final class RecordChunk {
                     try RecordPayload.withRecords(
                         of: header, in: batch, contexts: contexts, limit: Self.inflatedMax
                     ) { payload throws(RecordsError) in
-                        try read(header, payload, from: fetched.from, body)
+                        try read(header, payload, of: fetched, body)
                     }
                 }
                 return .success(())
@@ -74,9 +83,10 @@ final class RecordChunk {
     }
 
     private func read(
-        _ header: RecordBatchHeader, _ payload: UnsafeRawBufferPointer, from first: Offset,
-        _ body: () -> Void
+        _ header: RecordBatchHeader, _ payload: UnsafeRawBufferPointer,
+        of fetched: FetchedRecords, _ body: () -> Void
     ) throws(RecordsError) {
+        let (first, partition) = (fetched.from, fetched.partition.index)
         let appendTime = header.attributes.isLogAppendTime ? header.maxTimestamp : nil
         var records = RecordIterator(payload: payload, count: header.recordCount)
         while let record = try records.next() {
@@ -90,7 +100,8 @@ final class RecordChunk {
                     key: record.key?.assumingMemoryBound(to: UInt8.self),
                     value: record.value?.assumingMemoryBound(to: UInt8.self),
                     time: Timestamp(time).bounded.rawValue),
-                at: offset)
+                RecordDetails(
+                    offset: offset.rawValue, partition: partition, headerBytes: record.headerBytes))
             if isFull { hand(body) }
         }
         // The payload goes with its batch.

@@ -475,7 +475,8 @@ package struct ProducerCore {
                 } else if code == .messageTooLarge || code == .recordListTooLarge {
                     split(place, rejectedWith: code, part.errorMessage, at: now, into: &effects)
                 } else {
-                    let error = ClientError.refused(code, part.errorMessage ?? "\(partition)")
+                    let why = part.errorMessage.map { "\(partition): \($0)" } ?? "\(partition)"
+                    let error = ClientError.refused(code, why)
                     fail(place, error, at: now, into: &effects)
                 }
             }

@@ -13,7 +13,7 @@ package struct RecordView {
     package var headerCount: Int32
     /// All that follows the offset: key, value, headers.
     package var rest: UnsafeRawBufferPointer
-    fileprivate var headerBytes: UnsafeRawBufferPointer
+    package var headerBytes: UnsafeRawBufferPointer
 
     /// The headers, copied. A name that is not UTF-8 is mended, as Kafka's clients do.
     package func headers() throws(RecordsError) -> [RecordHeader] {

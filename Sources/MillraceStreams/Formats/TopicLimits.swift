@@ -30,4 +30,14 @@ package struct TopicLimits: Hashable, Sendable {
             retentionMs = retention
         }
     }
+
+    /// The size of an uncompressed batch that holds one record with these lengths.
+    package static func batchBytes(key: Int?, value: Int?, headers: [TopicHeader]) -> Int {
+        func varint(_ number: Int) -> Int { (Int.bitWidth - number.leadingZeroBitCount) / 7 + 1 }
+        func field(_ length: Int?) -> Int { varint(length ?? 0) + (length ?? 0) }
+        // The attributes and the two deltas take one byte each.
+        var record = 3 + field(key) + field(value) + varint(headers.count)
+        for header in headers { record += field(header.name.utf8.count) + field(header.value?.count) }
+        return 61 + field(record)
+    }
 }

@@ -30,6 +30,36 @@ public struct RawRecord {
     }
 }
 
+/// The position and headers of a source record. Valid as long as its batch.
+@usableFromInline
+package struct RecordDetails {
+    @usableFromInline package var offset: Int64
+    @usableFromInline package var partition: Int32
+    /// The headers in Kafka's record format, without their count.
+    package var headerBytes: UnsafeRawBufferPointer
+
+    package init(offset: Int64, partition: Int32, headerBytes: UnsafeRawBufferPointer) {
+        (self.offset, self.partition, self.headerBytes) = (offset, partition, headerBytes)
+    }
+
+    /// The details of an element that is not a source record.
+    @usableFromInline package static var none: RecordDetails {
+        RecordDetails(offset: -1, partition: -1, headerBytes: .init(start: nil, count: 0))
+    }
+
+    /// Copies the headers. Their lengths were checked when the batch was read.
+    @usableFromInline package var headers: [TopicHeader] {
+        var (headers, reader) = ([TopicHeader](), ByteReader(headerBytes))
+        while !reader.isAtEnd, let name = try? reader.readSlice(Int(reader.readVarint())),
+            let length = try? reader.readVarint()
+        {
+            let value = length < 0 ? nil : try? reader.readBytes(Int(length))
+            headers.append(TopicHeader(String(decoding: name, as: UTF8.self), value: value))
+        }
+        return headers
+    }
+}
+
 /// An address for what has no bytes. It is never read.
 @usableFromInline package nonisolated(unsafe) let emptyBytes: UnsafePointer<UInt8> = {
     let byte = UnsafeMutablePointer<UInt8>.allocate(capacity: 1)
@@ -47,11 +77,15 @@ public struct Records: ~Copyable {
     @usableFromInline package let count: Int
     /// Where the task notes which record it is at: a refusal names it.
     @usableFromInline package let cursor: UnsafeMutablePointer<UnsafePointer<RawRecord>?>
+    /// One for each record, if they come from a topic.
+    @usableFromInline package let details: UnsafePointer<RecordDetails>?
 
     package init(
         _ records: UnsafeBufferPointer<RawRecord>,
-        cursor: UnsafeMutablePointer<UnsafePointer<RawRecord>?>
+        cursor: UnsafeMutablePointer<UnsafePointer<RawRecord>?>,
+        details: UnsafePointer<RecordDetails>? = nil
     ) {
+        self.details = details
         start = records.baseAddress ?? noRecords
         count = records.count
         self.cursor = cursor
@@ -69,6 +103,15 @@ public struct Records: ~Copyable {
                 body(bytes, Timestamp(at.pointee.time))
             }
             at += 1
+        }
+    }
+
+    /// Calls `body` with each record, its position and its headers.
+    @inlinable @inline(__always)
+    package func forEachWithDetails(_ body: (RawRecord, RecordDetails) -> Void) {
+        for index in 0..<count {
+            cursor.pointee = start + index
+            body(start[index], details?[index] ?? .none)
         }
     }
 

@@ -9,21 +9,6 @@ public struct DataStream<Element: ~Escapable> {
     package init(job: Job, node: Int) { (self.job, self.node) = (job, node) }
 }
 
-extension Job {
-    /// The records of a topic, each partition in its order, from its beginning on when the job runs
-    /// for the first time. Only what is committed is read. Records without a value are passed over.
-    @inlinable
-    public func topic<Element: ~Escapable>(
-        _ name: String, as format: Format<Element>
-    ) -> DataStream<Element> {
-        let id = nextID
-        add("topic", topic: name, types: "\(Element.self)", role: .source) { wiring in
-            wiring.source(id, format.reader(wiring, id, wiring.sourceOutput(of: id)))
-        }
-        return DataStream(job: self, node: id)
-    }
-}
-
 extension DataStream where Element: ~Escapable {
     /// Adds an operator that is one function from what it receives to what it hands on.
     @inlinable
@@ -152,24 +137,26 @@ extension DataStream where Element: ~Escapable {
     ///   - outOfOrderness: how far behind the latest of its partition an element may be and still
     ///     be on time.
     ///   - aheadOfRecord: how far an element's time may be ahead of its record's. What is further
-    ///     ahead is a bad record: it would end all windows before it. Nil: any.
+    ///     ahead is a bad record: it would close all windows before it. With nil, the first time
+    ///     that is over an hour ahead causes a warning.
     @inlinable
     public func eventTime(
         _ time: @escaping @Sendable (Element) -> Timestamp, outOfOrderness: Duration = .zero,
         aheadOfRecord: Duration? = nil
     ) -> DataStream<Element> {
         let disorder = max(outOfOrderness.wholeMilliseconds, 0)
-        let ahead = aheadOfRecord.map { max($0.wholeMilliseconds, 0) } ?? .max
+        let ahead = aheadOfRecord.map { max($0.wholeMilliseconds, 0) }
         return then("eventTime", "outOfOrderness=\(disorder)ms", role: .eventTime) {
             wiring, id, output in
             let (marks, now, partition) = (wiring.clock(id), wiring.now, wiring.partition)
             let made = wiring.counter(id)
+            let check = wiring.cell(EventTimeCheck(allowedAhead: ahead))
             return { element, recordTime in
-                let time = time(element).bounded
-                // Neither is further from the other than a number holds.
-                guard time.rawValue - recordTime.rawValue <= ahead else {
-                    return wiring.reject(id, FutureTime(time: time, record: recordTime))
-                }
+                let time = time(element)
+                guard
+                    check.pointee.isUsual(time, record: recordTime)
+                        || check.pointee.accepts(time, record: recordTime, wiring, node: id)
+                else { return }
                 let mark = marks + partition.pointee
                 let outer = now.pointee
                 now.pointee = mark.pointee
@@ -185,19 +172,11 @@ extension DataStream where Element: ~Escapable {
     /// Writes each element, in the transaction that consumes its input.
     @inlinable
     public func to(_ sink: Sink<Element>) {
-        let (input, id) = (node, job.nextID)
-        let (topic, format) = (sink.topic, sink.format)
-        job.add(
-            "to", topic: topic, inputs: [input], types: "\(Element.self)", role: .sink
-        ) { wiring in
-            let records = wiring.topic(topic)
-            let write = format.writer()
-            let made = wiring.counter(id)
+        let (input, emitter) = (node, sink.emitter)
+        sink.add(to: job, input: input, types: "\(Element.self)") { wiring, writer in
+            let emit = emitter(writer)
             wiring.listen(to: input) { (element: inout Element, time: Timestamp) in
-                do {
-                    try write(element) { records.append(nil, $0, time) }
-                    made.pointee += 1
-                } catch { wiring.reject(id, error) }
+                emit(element, nil, time)
             }
         }
     }

@@ -79,7 +79,8 @@ public struct KeyedStream<Key: StreamKey, Value> {
         (self.stream, self.key) = (stream, key)
     }
 
-    /// The same keys with what the function makes of each value.
+    /// Transforms each element and keeps its key. The new elements are `KeyValue` pairs;
+    /// `reduceByKey`, `aggregateByKey` and `mapValues` also take functions of the values alone.
     @inlinable
     public func mapValues<Output>(
         _ transform: @escaping @Sendable (Value) throws -> Output
@@ -110,24 +111,14 @@ public struct Table<Key: StreamKey, Value> {
     /// Writes each changed key with its value: a compacted topic becomes a copy of the table.
     @inlinable
     public func to(_ sink: Sink<Value>) {
-        let (input, id, job) = (changes.node, changes.job.nextID, changes.job)
-        let (topic, format) = (sink.topic, sink.format)
-        let types = "\(Key.self):\(Value.self)"
-        job.add("to", topic: topic, inputs: [input], types: types, role: .sink) { wiring in
-            let records = wiring.topic(topic)
-            let write = format.writer()
-            let coding = KeyCoding<Key>()
-            let made = wiring.counter(id)
+        let (input, emitter) = (changes.node, sink.emitter)
+        sink.add(to: changes.job, input: input, types: "\(Key.self):\(Value.self)") {
+            wiring, writer in
+            let (emit, coding) = (emitter(writer), KeyCoding<Key>())
             wiring.listen(to: input) { (entry: inout KeyValue<Key, Value>, time: Timestamp) in
                 do {
-                    let key = entry.key
-                    try write(entry.value) { value in
-                        do {
-                            try coding.withBytes(key) { records.append($0, value, time) }
-                            made.pointee += 1
-                        } catch { wiring.reject(id, error) }
-                    }
-                } catch { wiring.reject(id, error) }
+                    try coding.withBytes(entry.key) { emit(entry.value, $0.bytes, time) }
+                } catch { writer.reject(error, key: nil) }
             }
         }
     }

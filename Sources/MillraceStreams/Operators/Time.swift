@@ -18,7 +18,10 @@ extension Duration {
 
 extension Timestamp {
     /// 2,200 years. Windows of times within it can be computed without overflow.
-    @usableFromInline package static var farthest: Int64 { 1 << 46 }
+    @inlinable package static var farthest: Int64 { 1 << 46 }
+
+    /// Whether the time can be an event time.
+    @inlinable package var isSupported: Bool { rawValue.magnitude < Timestamp.farthest }
 
     /// The time, or the nearest with which one can count: it may come from outside.
     @inlinable package var bounded: Timestamp {
@@ -27,15 +30,15 @@ extension Timestamp {
 }
 
 extension Timestamp {
-    /// So much later.
+    /// Adds a duration. A time outside the supported range stays outside it.
     @inlinable
     public static func + (time: Timestamp, duration: Duration) -> Timestamp {
-        Timestamp(time.bounded.rawValue + duration.wholeMilliseconds)
+        time.isSupported ? Timestamp(time.rawValue + duration.wholeMilliseconds) : time
     }
-    /// So much earlier.
+    /// Subtracts a duration. A time outside the supported range stays outside it.
     @inlinable
     public static func - (time: Timestamp, duration: Duration) -> Timestamp {
-        Timestamp(time.bounded.rawValue - duration.wholeMilliseconds)
+        time.isSupported ? Timestamp(time.rawValue - duration.wholeMilliseconds) : time
     }
 }
 

@@ -1,0 +1,44 @@
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceStreamCore
+internal import MillraceStreams
+
+/// The settings of the topics that a job writes its results to.
+enum OutputTopics {
+    /// An output topic for the job to create. Results carry their event time, so with a retention
+    /// time the broker would delete the results of a backfill at once.
+    static func newTopic(_ name: String) -> NewTopic {
+        var topic = NewTopic(name)
+        topic.configs.append((name: "retention.ms", value: "-1"))
+        return topic
+    }
+
+    /// Fetches the limits of the output topics and of the errors topic.
+    ///
+    /// A topic that cannot be described keeps its `known` limits. Without limits, a record that
+    /// the broker refuses stops the lane.
+    static func limits(
+        of plan: Plan, admin: Admin, known: [String: TopicLimits] = [:]
+    ) async -> [String: TopicLimits] {
+        var limits = known
+        let errors = plan.badRecords == .deadLetter ? [JobTopics(plan.job).errors] : []
+        for topic in plan.outputTopics + errors {
+            // The broker's metadata may not have a topic that was just created.
+            for _ in 0..<(known.isEmpty ? 20 : 1) {
+                do throws(ClientError) {
+                    var values: [String: String] = [:]
+                    for config in try await admin.describeConfigs(of: .topic(topic)) {
+                        values[config.name] = config.value
+                    }
+                    limits[topic] = TopicLimits(configs: values)
+                    break
+                } catch {
+                    guard case .refused(.unknownTopicOrPartition, _) = error else { break }
+                    try? await Task.sleep(for: .milliseconds(100))
+                }
+            }
+        }
+        return limits
+    }
+}

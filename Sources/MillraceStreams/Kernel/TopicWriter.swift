@@ -1,0 +1,109 @@
+public import MillraceBase
+
+/// A result that cannot be written to its topic.
+package struct RejectedResult: Error, CustomStringConvertible {
+    package var topic: String
+    package var key: [UInt8]?
+    /// Nil if the result is a tombstone or could not be encoded.
+    package var value: [UInt8]?
+    package var cause: String
+
+    package var description: String { "cannot write to topic \(topic): \(cause)" }
+}
+
+/// Collects one sink's records, and rejects those that the broker would refuse. A refusal by the
+/// broker fails the whole transaction and does not identify the record.
+public final class TopicWriter {
+    package let topic: String
+    package var limits = TopicLimits()
+    /// Returns the source record that is being read, if there is one.
+    package var sourceRecord: () -> (RawRecord, RecordDetails)? = { nil }
+    private unowned(unsafe) let wiring: Wiring
+    private unowned(unsafe) let records: WrittenRecords
+    private let node: Int
+    private let made: UnsafeMutablePointer<Int>
+    /// The slice of a record with headers is their index plus one.
+    private var headers: [[TopicHeader]] = []
+    private var hasWarnedOfRetention = false
+
+    @usableFromInline
+    package init(_ wiring: Wiring, node: Int, topic: String) {
+        (self.wiring, self.node, self.topic) = (wiring, node, topic)
+        (records, made) = (wiring.topic(topic), wiring.counter(node))
+        records.writer = self
+    }
+
+    /// Adds a record, or reports it as a bad record.
+    @usableFromInline
+    package func write(
+        key: Bytes?, value: Bytes?, headers: [TopicHeader] = [], time: Timestamp
+    ) {
+        // When the input ends, the watermark is beyond every real time.
+        let time = time.isSupported ? time : .none
+        if let cause = refusal(key: key, value: value, headers: headers) ?? refusal(of: time) {
+            let result = RejectedResult(
+                topic: topic, key: key.map { Array($0) }, value: value.map { Array($0) },
+                cause: cause)
+            return wiring.reject(node, result)
+        }
+        if !headers.isEmpty { self.headers.append(headers) }
+        let slice = headers.isEmpty ? 0 : Int64(self.headers.count)
+        records.append(key.map { KeyBytes($0) }, value, time, slice: slice)
+        made.pointee += 1
+    }
+
+    /// Writes the source record that is being read.
+    /// - Returns: false if there is none, as after a shuffle.
+    @usableFromInline
+    package func writeOriginal() -> Bool {
+        guard wiring.subject.pointee == nil, let (record, details) = sourceRecord() else {
+            return false
+        }
+        write(
+            key: record.keyBytes, value: record.valueBytes, headers: details.headers,
+            time: Timestamp(record.time))
+        return true
+    }
+
+    /// Reports a result that could not be encoded.
+    @usableFromInline
+    package func reject(_ error: any Error, key: Bytes?) {
+        wiring.reject(
+            node, RejectedResult(topic: topic, key: key.map { Array($0) }, cause: "\(error)"))
+    }
+
+    /// Passes the batch's records to `body` and removes them.
+    package func take(_ body: (RawRecord, [TopicHeader]) -> Void) {
+        records.forEach { record, slice in body(record, slice == 0 ? [] : headers[Int(slice) - 1]) }
+        records.removeAll()
+        headers = []
+    }
+
+    private func refusal(key: Bytes?, value: Bytes?, headers: [TopicHeader]) -> String? {
+        if key == nil, limits.requiresKey {
+            return "the topic is compacted and the record has no key; give the sink a key:, or "
+                + "copy keys with job.records and .records"
+        }
+        let size = TopicLimits.batchBytes(key: key?.count, value: value?.count, headers: headers)
+        guard size > limits.batchBytes else { return nil }
+        return "the record takes \(size) bytes, but the topic's max.message.bytes is "
+            + "\(limits.batchBytes); raise that setting"
+    }
+
+    private func refusal(of time: Timestamp) -> String? {
+        guard time != .none else { return nil }
+        let age = wiring.wallTime.pointee - time.rawValue
+        if -age > limits.aheadMs || age > limits.behindMs {
+            let (side, limit) = age < 0 ? ("after", limits.aheadMs) : ("before", limits.behindMs)
+            return "the timestamp \(time.rfc3339) is more than \(limit) ms \(side) the current "
+                + "time; raise the topic's message.timestamp.\(side).max.ms"
+        }
+        if let retention = limits.retentionMs, age > retention, !hasWarnedOfRetention {
+            hasWarnedOfRetention = true
+            wiring.warn(
+                "results written to topic \(topic) are older than its retention.ms=\(retention), "
+                    + "so the broker may delete them at once; raise that setting")
+        }
+        return nil
+    }
+}
