@@ -33,6 +33,10 @@ struct JobCommand {
         --lanes N                           Set the number of lanes (parallel tasks); fixed at the
                                             first run (default: one per input partition, up to 8)
         --interval MS                       Commit at this interval (default: 100)
+        --param KEY=VALUE                   Set a parameter of the job; can be repeated
+        --until-end                         Read to the end of the input, close all windows and exit
+        --state-dir DIR                     Keep local state (RocksDB) under this directory
+                                            (default: MILLRACE_STATE_DIR or ~/.cache/millrace)
         -h, --help                          Show this help
         """
     }
@@ -41,9 +45,11 @@ struct JobCommand {
     struct Arguments: Equatable {
         var verb = "run"
         var values: [String: String] = [:]
+        var parameters: [String: String] = [:]
 
         private static let flags = [
             "--bootstrap-server", "--ca", "--cert", "--key", "--name", "--lanes", "--interval",
+            "--param", "--state-dir",
         ]
 
         init(_ words: [String]) throws(Usage) {
@@ -53,17 +59,32 @@ struct JobCommand {
                 let parts = word.split(
                     separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
                 let flag = parts[0] == "-b" ? "--bootstrap-server" : String(parts[0])
-                if ["--tls", "--help"].contains(flag) || flag == "-h" {
+                if ["--tls", "--help", "--until-end"].contains(flag) || flag == "-h" {
+                    guard parts.count == 1 || flag != "--until-end" else {
+                        throw Usage(description: "\(flag) takes no value")
+                    }
                     values[flag == "-h" ? "--help" : flag] = ""
                     continue
                 }
                 guard Self.flags.contains(flag) else {
-                    throw Usage(description: "unknown option \(word); see --help")
+                    throw Usage(
+                        description: "unknown option \(flag); pass job parameters as --param "
+                            + "KEY=VALUE, or see --help")
                 }
                 guard let value = parts.count == 2 ? String(parts[1]) : rest.popFirst() else {
                     throw Usage(description: "\(flag) requires a value")
                 }
-                values[flag] = value
+                if flag == "--param" { try addParameter(value) } else { values[flag] = value }
+            }
+        }
+
+        private mutating func addParameter(_ text: String) throws(Usage) {
+            guard let equals = text.firstIndex(of: "="), equals != text.startIndex else {
+                throw Usage(description: "--param requires KEY=VALUE")
+            }
+            let (key, value) = (String(text[..<equals]), String(text[equals...].dropFirst()))
+            guard parameters.updateValue(value, forKey: key) == nil else {
+                throw Usage(description: "parameter '\(key)' was given more than once")
             }
         }
 
@@ -113,16 +134,23 @@ struct JobCommand {
         if let interval = try arguments.number("--interval", 1...60_000) {
             options.interval = .milliseconds(interval)
         }
+        options.stopsAtEnd = values["--until-end"] != nil
+        guard values["--state-dir"] != "" else {
+            throw Usage(description: "--state-dir requires a directory")
+        }
+        options.stateDirectory = values["--state-dir"]
         return options
     }
 
     private func run(_ plan: Plan, _ options: JobOptions) async throws -> Int32 {
         let log = LogSink().logger("job")
         let process = JobProcess(plan, options, log: log)
+        CrashReport.install()
         try Signals.onStop { process.stop() }
         do throws(JobFailure) {
             try await process.run()
-            return 0
+            // Workers and scripts must be able to tell an interrupted run from a complete one.
+            return options.stopsAtEnd && Signals.isStopping ? 130 : 0
         } catch {
             log.error("the job failed", ["cause": "\(error)"])
             return 1
@@ -134,6 +162,11 @@ struct JobCommand {
 enum Signals {
     /// Where a handler tells of its signal: it may do little else.
     private static let told = Atomic<Int32>(-1)
+
+    private static let received = Atomic<Bool>(false)
+
+    /// Whether a signal has arrived.
+    static var isStopping: Bool { received.load(ordering: .acquiring) }
 
     static func onStop(_ body: @escaping @Sendable () -> Void) throws(NetError) {
         signal(SIGPIPE, SIG_IGN)
@@ -151,6 +184,7 @@ enum Signals {
         try WorkerThread.detached(name: "signals") {
             var byte: UInt8 = 0
             while read(waiting, &byte, 1) < 0, errno == EINTR {}
+            received.store(true, ordering: .releasing)
             body()
         }
     }

@@ -1,4 +1,4 @@
-internal import Glibc
+@preconcurrency internal import Glibc
 @_exported public import struct MillraceBase.Timestamp
 @_exported public import MillraceRuntime
 @_exported public import MillraceStreams
@@ -19,7 +19,7 @@ internal import Glibc
 /// The executable runs the job against a cluster, as often as one likes beside each other: they
 /// share the work. `WordCount plan` shows what it does, `WordCount --help` how it is run.
 public protocol StreamJob {
-    /// A job has no parameters.
+    /// Creates the job. Read parameters in `build`, from `job.parameters`.
     init()
     /// Says what the job does. It is called once in each process, and must say the same each time.
     func build(_ job: Job) throws
@@ -29,6 +29,8 @@ extension StreamJob {
     // `@main` finds nothing else in a package that runs async functions on their caller.
     /// Runs the executable.
     @concurrent public static func main() async {
+        // A worker reads the output through a pipe, where `print` would be fully buffered.
+        setvbuf(stdout, nil, _IOLBF, 0)
         let name = "\(Self.self)"
         let code: Int32
         do {
@@ -39,7 +41,7 @@ extension StreamJob {
             }
         } catch {
             FileOutput.error("\(name): \(error)")
-            code = error is JobCommand.Usage ? 64 : 1
+            code = error is JobCommand.Usage || error is ParameterError ? 64 : 1
         }
         exit(code)
     }

@@ -51,13 +51,13 @@ final class ChildProcess: Sendable {
     ///   - ended: is called once, with how it has ended or why it was not started.
     init(
         _ plan: ChildPlan, lines: @escaping @Sendable ([UInt8]) -> Void,
-        ended: @escaping @Sendable (String) -> Void
+        ended: @escaping @Sendable (ProcessExit) -> Void
     ) {
         do throws(NetError) {
             try WorkerThread.detached(name: "job") { [self] in
                 ended(run(plan, lines))
             }
-        } catch { ended("\(error)") }
+        } catch { ended(.notStarted("\(error)")) }
     }
 
     /// Nil: it does not run.
@@ -76,17 +76,19 @@ final class ChildProcess: Sendable {
         }
     }
 
-    private func run(_ plan: ChildPlan, _ lines: ([UInt8]) -> Void) -> String {
+    private func run(_ plan: ChildPlan, _ lines: ([UInt8]) -> Void) -> ProcessExit {
         // No program gets them: each is started without all that this process has open.
         var ends: [Int32] = [-1, -1]
-        guard pipe(&ends) == 0 else { return "cannot create a pipe: \(NetError.text(of: errno))" }
+        guard pipe(&ends) == 0 else {
+            return .notStarted("cannot create a pipe: \(NetError.text(of: errno))")
+        }
         defer { close(ends[0]) }
         let started = Self.start(plan, output: ends[1])
         close(ends[1])
         let id: Int32
         switch started {
         case .success(let process): id = process
-        case .failure(let error): return "failed to start: \(error)"
+        case .failure(let error): return .notStarted("failed to start: \(error)")
         }
         state.withLock { state in
             if case .starting(let signal?) = state { kill(id, signal) }
@@ -103,14 +105,7 @@ final class ChildProcess: Sendable {
         state.withLock { $0 = .ended }
         let status = millrace_end_group(id)
         let signal = status & 0x7F
-        return signal == 0
-            ? "exited with code \(status >> 8 & 0xFF)" : Self.text(ofSignal: signal)
-    }
-
-    private static func text(ofSignal signal: Int32) -> String {
-        signal == SIGKILL
-            ? "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
-            : "terminated by signal \(signal)"
+        return signal == 0 ? .code(status >> 8 & 0xFF) : .signal(signal)
     }
 
     private static func start(_ plan: ChildPlan, output: Int32) -> Result<Int32, PoolError> {

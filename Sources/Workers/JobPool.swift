@@ -19,13 +19,17 @@ package struct JobPool: Sendable {
         package var restarts: Int { reports.sum(of: \.state.restarts) }
         /// What was last wrong with it.
         package var trouble: String? { reports.compactMap(\.state.trouble).first }
+        package var isCrashLooping: Bool { reports.contains { $0.state.isCrashLooping == true } }
+        package var finished: Int { reports.sum { $0.state.finished ?? 0 } }
     }
 
     /// What the workers make of a job that was submitted.
     package enum Verdict: Sendable, Equatable {
         /// All its processes run, on these.
         case runs([String])
-        /// None of the workers runs it: it was taken back.
+        /// It has already reached the end of its input.
+        case finished
+        /// All workers have rejected it.
         case refused(String)
         /// Nobody lives who could run it.
         case waits
@@ -33,8 +37,8 @@ package struct JobPool: Sendable {
         case starts(String?)
     }
 
-    private let client: ClientSettings
-    private let admin: Admin
+    let client: ClientSettings
+    let admin: Admin
 
     package init(_ client: ClientSettings, _ admin: Admin) {
         (self.client, self.admin) = (client, admin)
@@ -50,7 +54,8 @@ package struct JobPool: Sendable {
         let all = try await TopicReading.newest(of: PoolTopics.jobs, client, admin) ?? [:]
         guard !all.isEmpty else { return [] }
         let reports = try await reports(of: try await workers())
-        return all.sorted { $0.key < $1.key }.map { name, bytes in
+        let jobs = all.filter { !JobRecord.isCheckKey($0.key) }
+        return jobs.sorted { $0.key < $1.key }.map { name, bytes in
             Job(name: name, record: Self.read(bytes, name), reports: reports[name] ?? [])
         }
     }
@@ -64,7 +69,7 @@ package struct JobPool: Sendable {
     }
 
     /// What these workers tell, by job.
-    private func reports(of living: [String]) async throws(ClientError) -> [String: [JobReport]] {
+    func reports(of living: [String]) async throws(ClientError) -> [String: [JobReport]] {
         let status = try await TopicReading.newest(of: PoolTopics.status, client, admin) ?? [:]
         var reports: [String: [JobReport]] = [:]
         for (_, bytes) in status.sorted(by: { $0.key < $1.key }) {
@@ -76,7 +81,7 @@ package struct JobPool: Sendable {
         return reports
     }
 
-    private static func read(_ bytes: [UInt8], _ name: String) -> Result<JobRecord, PoolError> {
+    static func read(_ bytes: [UInt8], _ name: String) -> Result<JobRecord, PoolError> {
         do throws(PoolError) { return .success(try JobRecord(bytes, key: name)) } catch {
             return .failure(error)
         }
@@ -114,7 +119,7 @@ package struct JobPool: Sendable {
             "job '\(name)' already exists: cancel it first, or choose another name with --name")
     }
 
-    private func sign(_ record: inout JobRecord) throws(NetError) {
+    func sign(_ record: inout JobRecord) throws(NetError) {
         guard case .file(let certificate)? = client.tls?.certificateChain,
             case .file(let key)? = client.tls?.key, try CodeSignature.isCertified(certificate)
         else { return }
@@ -131,6 +136,7 @@ package struct JobPool: Sendable {
         // Workers that were just started are not in their group yet.
         let emptyUntil = ContinuousClock.now + min(patience, .seconds(5))
         var verdict = Verdict.waits
+        var runningSince: ContinuousClock.Instant?
         repeat {
             let living = try await workers()
             // What is told of an earlier job of that name is not about this one.
@@ -139,12 +145,16 @@ package struct JobPool: Sendable {
             }
             verdict = Self.verdict(on: record, living, reports)
             switch verdict {
-            case .runs: return verdict
+            case .runs:
+                // A process that rejects its arguments also runs for a moment.
+                runningSince = runningSince ?? .now
+                if let runningSince, .now >= runningSince + .milliseconds(500) { return verdict }
+            case .finished, .refused: return verdict
             case .waits: if ContinuousClock.now >= emptyUntil { return verdict }
-            case .refused:
-                _ = try await cancel(record.name)
-                return verdict
-            case .starts: break
+            case .starts(let why):
+                runningSince = nil
+                // A usage error is the same after every restart.
+                if why?.hasPrefix("exited with code 64") == true { return verdict }
             }
             // Cancelled: the last verdict stands.
             guard (try? await Task.sleep(for: .milliseconds(250))) != nil else { break }
@@ -161,24 +171,48 @@ package struct JobPool: Sendable {
             return .refused(troubles.first ?? "")
         }
         let running = reports.filter { $0.state.running > 0 }
-        if running.sum(of: \.state.running) >= record.processes, troubles.isEmpty {
-            return .runs(running.map(\.workerName))
-        }
-        let failed = reports.first { $0.state.trouble != nil }
-        let cause = [failed?.state.trouble, failed?.lines.last].compactMap(\.self)
-        return .starts(cause.isEmpty ? nil : cause.joined(separator: ": "))
+        let finished = reports.sum { $0.state.finished ?? 0 }
+        guard running.sum(of: \.state.running) + finished >= record.processes, troubles.isEmpty
+        else { return .starts(troubles.first) }
+        return running.isEmpty && finished > 0 ? .finished : .runs(running.map(\.workerName))
     }
 
-    /// Changes how many processes a job has.
-    package func scale(_ name: String, to processes: Int) async throws(ClientError) -> PoolError? {
+    /// Marks a job as finished if all its processes have finished.
+    func markFinishedIfDone(_ record: JobRecord) async throws(ClientError) {
+        let states = try await reports(of: try await workers())[record.name, default: []]
+            .filter { $0.submitted == record.submitted }.map(\.state)
+        guard states.allSatisfy({ $0.running == 0 }),
+            states.sum(of: { $0.finished ?? 0 }) >= record.processes
+        else { return }
+        var finished = record
+        finished.isFinished = true
+        // A refusal means that the job was changed or another worker was faster.
+        _ = try await update(record.name) { $0 == record ? finished : nil }
+    }
+
+    /// Replaces a job's record.
+    /// - Parameter edit: Returns nil if the current record is not the expected one.
+    func update(
+        _ name: String, _ edit: (JobRecord) -> JobRecord?
+    ) async throws(ClientError) -> PoolError? {
         try await change(name) { there in
             guard let bytes = there[name] else { return .failure(Self.unknown(name, there)) }
             do throws(PoolError) {
-                var record = try JobRecord(bytes, key: name)
-                record.processes = processes
-                if let problem = record.problem { return .failure(PoolError(problem)) }
+                guard let record = edit(try JobRecord(bytes, key: name)) else {
+                    throw PoolError("job '\(name)' was changed by another command: try again")
+                }
+                if let problem = record.problem { throw PoolError(problem) }
                 return .success(try PoolJSON.bytes(record))
             } catch { return .failure(error) }
+        }
+    }
+
+    /// Changes the number of processes of a job. A finished job runs again.
+    package func scale(_ name: String, to processes: Int) async throws(ClientError) -> PoolError? {
+        try await update(name) { current in
+            var record = current
+            (record.processes, record.isFinished) = (processes, nil)
+            return record
         }
     }
 
@@ -189,8 +223,8 @@ package struct JobPool: Sendable {
         }
     }
 
-    private static func unknown(_ name: String, _ there: [String: [UInt8]]) -> PoolError {
-        let names = there.keys.sorted().joined(separator: ", ")
+    static func unknown(_ name: String, _ there: [String: [UInt8]]) -> PoolError {
+        let names = there.keys.filter { !JobRecord.isCheckKey($0) }.sorted().joined(separator: ", ")
         return PoolError(
             "job '\(name)' does not exist" + (names.isEmpty ? "" : "; existing jobs: \(names)"))
     }
@@ -198,13 +232,13 @@ package struct JobPool: Sendable {
     // MARK: changes
 
     /// What becomes of a job's record, nil: it goes; or why it stays as it is.
-    private typealias Change = ([String: [UInt8]]) -> Result<[UInt8]?, PoolError>
+    typealias Change = ([String: [UInt8]]) -> Result<[UInt8]?, PoolError>
 
     /// Changes the record of a job, by what stands there. Nobody else changes it meanwhile: each
     /// job has a transactional id, so that whoever comes later ends what is under way (KIP-98).
     /// That one begins anew, and finds what the other has written.
     /// - Returns: why it stays as it is.
-    private func change(
+    func change(
         _ name: String, _ decide: Change
     ) async throws(ClientError) -> PoolError? {
         for attempt in 1...12 {

@@ -24,6 +24,27 @@ package struct JobRecord: Codable, Equatable, Sendable {
     package var certificate: String?
     /// In hexadecimal, of `statement`.
     package var signature: String?
+    /// Changes with each upgrade, so that processes restart even if the executable is the same.
+    package var deployment: Int64?
+    /// True once all processes of a job with `--until-end` have reached the end of the input.
+    package var isFinished: Bool?
+    /// Set if this record is an upgrade check and not a job. One worker then runs the executable's
+    /// `upgrade` command once, with these flags.
+    package var check: [String]?
+
+    /// The record's key in the jobs topic.
+    package var key: String { check == nil ? name : Self.checkKey(of: name) }
+
+    /// The key of a job's upgrade check. It is not a valid job name.
+    package static func checkKey(of job: String) -> String { "\(job)+check" }
+    static func isCheckKey(_ key: String) -> Bool { key.hasSuffix(checkKey(of: "")) }
+
+    /// Whether this is a check that its command, killed a day or more ago, did not remove.
+    /// - Parameter now: Milliseconds since 1970.
+    package func isAbandoned(at now: Int64) -> Bool { check != nil && submitted < now - 86_400_000 }
+
+    /// Whether an exit with code 0 means that the job has finished.
+    var stopsAtEnd: Bool { arguments.contains("--until-end") }
 
     package init(
         name: String, executable: String, size: Int, arguments: [String], processes: Int,
@@ -39,7 +60,7 @@ package struct JobRecord: Codable, Equatable, Sendable {
     package init(_ bytes: [UInt8], key: String) throws(PoolError) {
         self = try PoolJSON.read(bytes)
         if let problem { throw PoolError(problem) }
-        guard name == key else {
+        guard self.key == key else {
             throw PoolError("the job name '\(name)' does not match the key of its record")
         }
     }
@@ -54,6 +75,7 @@ package struct JobRecord: Codable, Equatable, Sendable {
         guard (1...Self.sizeMax).contains(size) else {
             return "the executable size must be 1 to \(Self.sizeMax) bytes, not \(size)"
         }
+        let arguments = arguments + (check ?? [])
         let bytes = arguments.reduce(0) { $0 + $1.utf8.count }
         guard arguments.count <= Self.argumentsMax, bytes <= Self.argumentBytesMax else {
             return
@@ -93,12 +115,14 @@ package struct JobRecord: Codable, Equatable, Sendable {
     /// How many of it run is everybody's to change.
     package var statement: [UInt8] {
         // No part holds a zero byte, so it can be read in one way only.
-        Array((["millrace job 1", name, executable] + arguments).joined(separator: "\0").utf8)
+        let kind = check.map { ["millrace upgrade check 1", "\($0.count)"] + $0 } ?? ["millrace job 1"]
+        return Array((kind + [name, executable] + arguments).joined(separator: "\0").utf8)
     }
 
     /// Whether processes of the other record may go on under this one.
     package func runsTheSame(as other: JobRecord) -> Bool {
-        executable == other.executable && arguments == other.arguments
+        executable == other.executable && arguments == other.arguments && check == other.check
+            && deployment == other.deployment
     }
 }
 

@@ -9,6 +9,9 @@ struct JobTrust {
         (allowsUnsigned, authority) = (settings.allowsUnsigned, settings.own.authority)
     }
 
+    /// Requires a signature from this CA.
+    init(authority: String) { (allowsUnsigned, self.authority) = (false, authority) }
+
     /// - Throws: why the job does not run here.
     func check(_ record: JobRecord) throws(PoolError) {
         guard !allowsUnsigned else { return }

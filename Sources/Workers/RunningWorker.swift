@@ -7,7 +7,7 @@ internal import MillraceNet
 /// What a worker holds while it works; used by one task.
 struct RunningWorker {
     private let settings: WorkerSettings
-    private let user: JobUser?
+    private let launcher: JobLauncher
     private let client: ClientSettings
     private let admin: Admin
     private let pages: WorkerPages
@@ -29,15 +29,22 @@ struct RunningWorker {
     /// When this worker clears up for all; nil: another one does it.
     private var cleanAt: Instant?
     private var cleaner = PoolCleaner()
+    /// The keys of all records in the jobs topic; nil until the topic has been read.
+    private var keys: Set<String>?
+    /// Jobs that a task is trying to mark as finished.
+    private var marking: Set<String> = []
 
     init(
         _ settings: WorkerSettings, identity: String, user: JobUser?, client: ClientSettings,
         admin: Admin, pages: WorkerPages, lanes: LaneMetrics, log: Log,
         post: @escaping @Sendable (WorkerProcess.Event) -> Void
     ) {
-        (self.settings, self.user, self.client, self.admin) = (settings, user, client, admin)
+        (self.settings, self.client, self.admin) = (settings, client, admin)
         (self.pages, self.lanes, self.log, self.post) = (pages, lanes, log, post)
         executables = ExecutableFolder(path: "\(settings.directory)/executables")
+        launcher = JobLauncher(
+            settings: settings, user: user, executables: executables,
+            states: StateDirectories(path: "\(settings.directory)/state"), log: log, post: post)
         core = WorkerCore(name: identity)
         reports = JobReports(worker: identity)
     }
@@ -78,13 +85,16 @@ struct RunningWorker {
     mutating func take(_ event: WorkerProcess.Event) async -> Bool {
         switch event {
         case .jobs(.all(let all)):
-            records = [:]
+            (records, keys) = ([:], Set(all.keys))
+            removeUnusedFiles()
             let entries = all.map { ($0.key, entry($0.key, $0.value)) }
             let isDone = await step(.jobs(Dictionary(uniqueKeysWithValues: entries)))
             executables.keep(only: core.executablesInUse)
             return isDone
         case .jobs(.changed(let job, let record)):
             records[job] = nil
+            if record == nil { keys?.remove(job) } else { keys?.insert(job) }
+            removeUnusedFiles()
             return await step(.job(job, record.map { entry(job, $0) }))
         case .member(.changed(let isFirst)):
             cleanAt = isFirst ? cleanAt ?? Self.now().instant + settings.cleaningInterval : nil
@@ -100,7 +110,13 @@ struct RunningWorker {
         case .fetched(let hash, let problem): return await step(.fetched(hash, problem))
         case .ended(let number, let how):
             children[number] = nil
+            removeUnusedFiles()
             return await step(.ended(number, how))
+        case .finished(let number, let failure):
+            children[number] = nil
+            removeUnusedFiles()
+            return await step(.finished(number, failure: failure))
+        case .marked(let job): marking.remove(job)
         case .cleaned(let cleaner):
             self.cleaner = cleaner
             if cleanAt != nil { cleanAt = Self.now().instant + settings.cleaningInterval }
@@ -126,8 +142,11 @@ struct RunningWorker {
         }
         clean(at: now.instant)
         let (tails, states) = (tails, core.states)
-        pages.show(states, gone: tails.keys)
-        let running = children.values.compactMap { child in
+        markFinishedJobs(states)
+        pages.show(
+            states.filter { !JobRecord.isCheckKey($0.key) },
+            gone: tails.keys.filter { !JobRecord.isCheckKey($0) })
+        let running = children.values.filter { !JobRecord.isCheckKey($0.job) }.compactMap { child in
             child.process.id.map { (child.job, $0) }
         }
         lanes.follow(Dictionary(grouping: running, by: \.0).mapValues { $0.map(\.1) })
@@ -141,6 +160,28 @@ struct RunningWorker {
         return core.deadline <= now.instant ? await step(.tick) : false
     }
 
+    /// Removes the state directories of cancelled jobs once their processes have exited.
+    private func removeUnusedFiles() {
+        guard let keys else { return }
+        launcher.states.keep(only: keys.union(children.values.map(\.job)))
+    }
+
+    /// Records in the jobs topic that a job has finished, so that no worker starts it again.
+    private mutating func markFinishedJobs(_ states: [String: JobHere]) {
+        for (job, state) in states where state.finished != nil && state.running == 0 {
+            guard let record = records[job], record.check == nil, record.isFinished != true,
+                marking.insert(job).inserted
+            else { continue }
+            let (pool, post) = (JobPool(client, admin), post)
+            Task {
+                // Gives the reports time to arrive. After an error, the next tick tries again.
+                try? await Task.sleep(for: .seconds(1))
+                try? await pool.markFinishedIfDone(record)
+                post(.marked(job))
+            }
+        }
+    }
+
     /// Has what no job needs any more removed, if it is time.
     private mutating func clean(at now: Instant) {
         guard let cleanAt, now >= cleanAt, let producer else { return }
@@ -150,6 +191,8 @@ struct RunningWorker {
             var cleaner = before
             do throws(ClientError) {
                 try await cleaner.clean(client, admin, with: producer)
+                try await JobPool(client, admin)
+                    .removeAbandonedChecks(at: Self.now().timestamp.rawValue)
             } catch { log.warn("cannot clean up the worker pool's topics", ["cause": "\(error)"]) }
             post(.cleaned(cleaner))
         }
@@ -177,6 +220,9 @@ struct RunningWorker {
             let record = try JobRecord(bytes, key: job)
             records[job] = record
             try JobTrust(settings).check(record)
+            guard !record.isAbandoned(at: Self.now().timestamp.rawValue) else {
+                throw PoolError("the upgrade check is over a day old; check the hosts' clocks")
+            }
             return .accepted(record)
         } catch {
             log.warn("job rejected", about: job, ["job": "\(job)", "cause": "\(error)"])
@@ -206,48 +252,11 @@ struct RunningWorker {
     }
 
     private mutating func start(_ number: Int, _ record: JobRecord) {
-        let tail = tails[record.name] ?? LogTail()
-        tails[record.name] = tail
-        let (log, post) = (log, post)
-        let folder: JobFolder
-        do throws(PoolError) {
-            folder = try JobFolder("\(settings.directory)/run/\(record.name)-\(number)", for: user)
-        } catch { return post(.ended(number, "\(error)")) }
-        log.info("starting job process", ["job": "\(record.name)", "process": LogValue(number)])
-        let process = ChildProcess(
-            plan(number, record, folder), lines: { tail.add($0, of: number) }
-        ) { how in
-            folder.remove()
-            tail.end(of: number, "-- process \(number): \(how)")
-            log.info(
-                "job process exited",
-                ["job": "\(record.name)", "process": LogValue(number), "how": "\(how)"])
-            post(.ended(number, how))
-        }
-        children[number] = (record.name, process)
-    }
-
-    private func plan(_ number: Int, _ record: JobRecord, _ folder: JobFolder) -> ChildPlan {
-        var arguments = ["run", "--name", record.name]
-        var environment = [
-            "PATH": "/usr/local/bin:/usr/bin:/bin", "LANG": "C.UTF-8", "HOME": folder.path,
-            "TMPDIR": folder.path, "MILLRACE_BOOTSTRAP_SERVER": settings.bootstrap,
-        ]
-        if settings.hasTLS {
-            let files = settings.ofJobs
-            if let authority = files.authority {
-                environment["MILLRACE_CA"] = authority
-            } else {
-                arguments.append("--tls")
-            }
-            if let certificate = files.certificate, let key = files.key {
-                arguments += ["--cert", certificate, "--key", key]
-            }
-        }
-        return ChildPlan(
-            program: executables.file(record.executable), arguments: arguments + record.arguments,
-            environment: environment, directory: folder.path, user: user,
-            memoryMax: settings.memoryMax, processors: settings.processors,
-            firstProcessor: number * settings.processors)
+        // The output of a check is its result, so each check starts with an empty tail.
+        let tail =
+            record.check == nil
+            ? tails[record.key] ?? LogTail() : LogTail(bytesPerLine: LogTail.longLineBytesMax)
+        tails[record.key] = tail
+        children[number] = launcher.start(number, record, output: tail).map { (record.key, $0) }
     }
 }

@@ -20,6 +20,8 @@ package struct WorkerCore {
         case fetched(String, PoolError?)
         /// A process has ended, or could not be started; how, in a few words.
         case ended(ProcessNumber, String)
+        /// A process has done its work and is not restarted. Only a check finishes with a failure.
+        case finished(ProcessNumber, failure: String?)
         case stop
         case tick
     }
@@ -73,7 +75,16 @@ package struct WorkerCore {
         /// Nothing was done yet since `notBefore`.
         var isPausing = false
         var trouble: String?
+        /// Processes that have finished here.
+        var finished = 0
+        /// Unexpected exits since the job last ran stably.
+        var crashes = 0
+        /// How long the last process that crashed had run.
+        var lifetime = Duration.zero
     }
+
+    /// This many unexpected exits without a stable run in between are a crash loop.
+    private static let crashLoopLength = 3
 
     private let name: String
     private let settings: Settings
@@ -106,6 +117,7 @@ package struct WorkerCore {
             if let entry { note(job, entry) } else { jobs[job] = nil }
         case .fetched(let hash, let problem): fetched(hash, problem, at: now)
         case .ended(let number, let how): ended(number, how, at: now)
+        case .finished(let number, let failure): finished(number, failure: failure)
         case .stop: isStopping = true
         case .tick: break
         }
@@ -121,6 +133,10 @@ package struct WorkerCore {
             new.runsTheSame(as: old)
         {
             state.entry = entry
+            // `job scale` runs a finished job again.
+            if new.processes != old.processes || old.isFinished == true && new.isFinished != true {
+                state.finished = 0
+            }
         } else {
             state = JobState(entry: entry)
         }
@@ -137,14 +153,40 @@ package struct WorkerCore {
         }
     }
 
-    private mutating func ended(_ number: ProcessNumber, _ how: String, at now: Instant) {
-        guard let process = processes.removeValue(forKey: number) else { return }
-        guard process.killAt == nil, case .accepted(let record)? = jobs[process.job]?.entry,
+    /// Forgets a process.
+    /// - Returns: nil if the process was asked to exit, or its job has changed.
+    private mutating func remove(_ number: ProcessNumber) -> Process? {
+        guard let process = processes.removeValue(forKey: number), process.killAt == nil,
+            case .accepted(let record)? = jobs[process.job]?.entry,
             record.runsTheSame(as: process.record)
-        else { return }
-        if now - process.since >= settings.goodAfter { jobs[process.job]?.failures = 0 }
-        jobs[process.job]?.restarts += 1
+        else { return nil }
+        return process
+    }
+
+    private mutating func ended(_ number: ProcessNumber, _ how: String, at now: Instant) {
+        guard let process = remove(number), var state = jobs[process.job] else { return }
+        state.lifetime = now - process.since
+        if state.lifetime >= settings.goodAfter { state.failures = 0 }
+        if now >= state.notBefore { state.crashes += 1 }
+        state.restarts += 1
+        jobs[process.job] = state
         fail(process.job, how, at: now)
+    }
+
+    private mutating func finished(_ number: ProcessNumber, failure: String?) {
+        guard let job = remove(number)?.job else { return }
+        jobs[job]?.finished += 1
+        jobs[job]?.trouble = failure
+        jobs[job]?.crashes = 0
+    }
+
+    /// When a job that has crashed counts as stable again: its newest process must outlive the one
+    /// that crashed by a wide margin, since running out of memory can take minutes each time.
+    private func stableAt(_ job: String, _ state: JobState) -> Instant? {
+        guard state.crashes > 0, !state.isPausing,
+            let since = processes.values.filter({ $0.job == job }).map(\.since).max()
+        else { return nil }
+        return since + min(max(settings.goodAfter, state.lifetime * 2), settings.goodAfter * 10)
     }
 
     private mutating func fail(_ job: String, _ why: String, at now: Instant) {
@@ -166,6 +208,9 @@ package struct WorkerCore {
         guard !isStopped else { return }
         for (job, state) in jobs where state.isPausing && now >= state.notBefore {
             jobs[job]?.isPausing = false
+        }
+        for (job, state) in jobs where now >= stableAt(job, state) ?? .distantFuture {
+            jobs[job]?.crashes = 0
         }
         if isStopping {
             for number in processes.keys.sorted() { end(number, at: now, into: &effects) }
@@ -199,7 +244,8 @@ package struct WorkerCore {
         }
         let old = own.filter { !$0.value.record.runsTheSame(as: record) }
         for (number, _) in old { end(number, at: now, into: &effects) }
-        let wanted = share(of: record)
+        let finished = jobs[job]?.finished ?? 0
+        let wanted = record.isFinished == true ? 0 : max(share(of: record) - finished, 0)
         let current = own.filter {
             $0.value.killAt == nil && $0.value.record.runsTheSame(as: record)
         }
@@ -245,6 +291,7 @@ package struct WorkerCore {
         }
         guard !isStopping else { return next }
         for state in jobs.values where state.isPausing { next = min(next, state.notBefore) }
+        for (job, state) in jobs { next = min(next, stableAt(job, state) ?? .distantFuture) }
         return next
     }
 
@@ -260,10 +307,12 @@ package struct WorkerCore {
                     isRefused: true)
             case .accepted(let record):
                 let wanted = share(of: record)
-                guard wanted > 0 || running > 0 else { continue }
+                guard wanted > 0 || running > 0 || state.finished > 0 else { continue }
                 states[job] = JobHere(
                     wanted: wanted, running: running, restarts: state.restarts,
-                    trouble: state.trouble, isRefused: false)
+                    trouble: state.trouble, isRefused: false,
+                    finished: state.finished > 0 ? state.finished : nil,
+                    isCrashLooping: state.crashes >= Self.crashLoopLength ? true : nil)
             }
         }
         return states
@@ -277,17 +326,4 @@ package struct WorkerCore {
                 return record.executable
             } + processes.values.map(\.record.executable))
     }
-}
-
-/// How a job fares on one worker.
-package struct JobHere: Codable, Equatable, Sendable {
-    /// How many processes this worker should run.
-    package var wanted: Int
-    package var running: Int
-    /// How often one ended by itself.
-    package var restarts: Int
-    /// What was last wrong, in one line.
-    package var trouble: String?
-    /// Whether the worker runs nothing of it whatever happens.
-    package var isRefused: Bool
 }

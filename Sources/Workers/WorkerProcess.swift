@@ -14,6 +14,9 @@ package final class WorkerProcess: Sendable {
         case workers(Int, [String])
         case fetched(String, PoolError?)
         case ended(Int, String)
+        case finished(Int, failure: String?)
+        /// An attempt to mark this job as finished is over.
+        case marked(String)
         case cleaned(PoolCleaner)
         case tick
         case stop
@@ -45,7 +48,7 @@ package final class WorkerProcess: Sendable {
         user = try Self.user(settings)
         // What the jobs of an earlier run have left.
         JobFolder.remove("\(settings.directory)/run")
-        for folder in ["executables", "run"] {
+        for folder in ["executables", "run", "state"] {
             try JobFolder.makeShared("\(settings.directory)/\(folder)")
         }
         if let user { try JobFolder.checkWay(to: settings.directory, for: user) }

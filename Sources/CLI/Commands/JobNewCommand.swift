@@ -14,21 +14,26 @@ enum JobNewCommand {
               swift build -c release --static-swift-stdlib
                                      builds an executable for millrace job submit
 
-            The job is compiled against the Millrace sources. By default, these are the sources
-            that this program was built from or installed with. Packages that are built with the
-            same --scratch-path share the compiled Millrace modules.
+            The job is compiled against the Millrace sources. With a git URL as --source, the
+            package builds on any machine that can reach the repository. Otherwise it uses the
+            directory in MILLRACE_SOURCE at build time, then the sources that this program was
+            built from, then those of an installed Millrace. Packages that are built with the same
+            --scratch-path share the compiled Millrace modules.
             """,
         arguments: [Argument("name", "Job name; top-routes creates the type TopRoutes")],
         flags: [
             Flag(
-                "source", .directory,
-                "Use the Millrace sources in this directory (default: MILLRACE_SOURCE)")
+                "source", .text("DIR|URL"),
+                "Use the Millrace sources in this directory or git repository (default: "
+                    + "MILLRACE_SOURCE)"),
+            Flag("branch", .text("NAME"), "Follow this branch of the repository (default: main)"),
+            Flag("revision", .text("REF"), "Use this commit or tag of the repository"),
         ], run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let name = invocation.argument(0) ?? ""
         let type = try typeName(of: name)
-        let source = try sourceFolder(invocation)
+        let source = try JobDependency(invocation)
         guard access(name, F_OK) != 0 else {
             throw CLIError("\(name) already exists; choose another name")
         }
@@ -74,57 +79,26 @@ enum JobNewCommand {
         return type
     }
 
-    private static func sourceFolder(_ invocation: Invocation) throws(CLIError) -> String {
-        func holdsSource(_ folder: String) -> Bool {
-            access("\(folder)/Sources/Millrace/StreamJob.swift", R_OK) == 0
-        }
-        func absolute(_ path: String) -> String? {
-            guard let found = realpath(path, nil) else { return nil }
-            defer { free(found) }
-            return String(cString: found)
-        }
-        let variable = getenv("MILLRACE_SOURCE").map { String(cString: $0) }
-        if let named = invocation.text("source") ?? variable {
-            guard let folder = absolute(named), holdsSource(folder) else {
-                throw CLIError(
-                    "\(named) does not contain the Millrace sources; specify the directory with "
-                        + "Millrace's Package.swift")
-            }
-            return folder
-        }
-        // This program lies in the build folder of the sources, or was installed with them.
-        var parts = (absolute("/proc/self/exe") ?? "").split(separator: "/")
-        while parts.popLast() != nil {
-            let folder = "/" + parts.joined(separator: "/")
-            let installed = "\(folder)/share/millrace"
-            if let found = [folder, installed].first(where: holdsSource) { return found }
-        }
-        throw CLIError(
-            "cannot find the Millrace sources; specify their directory with --source or "
-                + "MILLRACE_SOURCE")
-    }
+    private static func manifest(_ type: String, _ source: JobDependency) -> String {
+        """
+        // swift-tools-version: 6.2
+        \(source.preamble)
 
-    private static func manifest(_ type: String, _ source: String) -> String {
-        let package = source.split(separator: "/").last ?? ""
-        return """
-            // swift-tools-version: 6.2
-            import PackageDescription
+        let package = Package(
+            name: "\(type)",
+            dependencies: [\(source.declaration)],
+            targets: [
+                .executableTarget(
+                    name: "\(type)",
+                    dependencies: [.product(name: "Millrace", package: \(source.name))]),
+                .testTarget(
+                    name: "\(type)Tests",
+                    dependencies: [
+                        "\(type)", .product(name: "MillraceTestKit", package: \(source.name)),
+                    ]),
+            ])
 
-            let package = Package(
-                name: "\(type)",
-                dependencies: [.package(path: "\(source)")],
-                targets: [
-                    .executableTarget(
-                        name: "\(type)",
-                        dependencies: [.product(name: "Millrace", package: "\(package)")]),
-                    .testTarget(
-                        name: "\(type)Tests",
-                        dependencies: [
-                            "\(type)", .product(name: "MillraceTestKit", package: "\(package)"),
-                        ]),
-                ])
-
-            """
+        """
     }
 
     private static func job(_ type: String) -> String {

@@ -16,10 +16,11 @@ enum JobPoolCommand {
                 --submits). Workers require a signature unless they are configured to run unsigned
                 jobs.
 
-                If the job still fails to start after 15 seconds, the command prints the cause and
-                exits with code 2. The job remains submitted.
+                If the job rejects its arguments, or still fails to start after 15 seconds, the
+                command prints the cause and exits with code 2. The job remains submitted.
 
                   millrace job submit .build/release/WordCount --processes 2 -- --lanes 4
+                  millrace job submit .build/release/UserSessions -- --param gap=10m --until-end
                 """,
             arguments: [
                 Argument("file", "Job executable"),
@@ -48,6 +49,7 @@ enum JobPoolCommand {
             isClient: true, run: JobView.logs),
         Command(
             path: ["job", "scale"], summary: "Change the number of processes of a job",
+            details: "A finished job starts again. To change its lanes, use millrace job rescale.",
             arguments: [name, Argument("processes", "Number of processes; 0 halts the job")],
             isClient: true, run: scale),
         Command(
@@ -65,7 +67,7 @@ enum JobPoolCommand {
     }
 
     /// Runs what may be refused.
-    private static func change(
+    static func change(
         _ body: @escaping @Sendable () async throws(ClientError) -> PoolError?
     ) throws(CLIError) {
         if let refusal = try blocking(nil, body) { throw CLIError(refusal.description) }
@@ -91,6 +93,7 @@ enum JobPoolCommand {
                 try await pool.verdict(on: record, within: .seconds(15))
             }
         if case .refused(let why)? = verdict {
+            _ = try blocking { () async throws(ClientError) in try await pool.cancel(record.name) }
             throw CLIError("the workers rejected job \(record.name): \(why)")
         }
         invocation.report(
@@ -104,7 +107,7 @@ enum JobPoolCommand {
     }
 
     /// Since 1970.
-    private static func milliseconds() -> Int64 {
+    static func milliseconds() -> Int64 {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
         return Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
@@ -116,9 +119,10 @@ enum JobPoolCommand {
         case nil, .refused?: "."
         case .runs(let workers)?:
             workers.isEmpty ? "." : ": running on \(workers.joined(separator: ", "))."
+        case .finished?: ". The job has finished."
         case .waits?: ". No worker is running; start one with millrace worker."
         case .starts(let why)?:
-            ". The job is not running yet" + (why.map { ": \($0)" } ?? "")
+            ". The job is not running yet" + (why.map { ": \(JobView.printable($0))" } ?? "")
                 + ". See millrace job describe and millrace job logs."
         }
     }

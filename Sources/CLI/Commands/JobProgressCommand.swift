@@ -32,12 +32,13 @@ enum JobProgressCommand {
         guard let lanes = try lanes(of: name, invocation) else {
             throw CLIError("no job named \"\(name)\" has run on this cluster")
         }
-        invocation.show(
-            invocation.has("operators")
-                ? Listing(
-                    columns: operatorColumns, rows: operators(lanes),
-                    json: .list(lanes.map(json)))
-                : listing(lanes))
+        if invocation.has("operators") {
+            invocation.show(
+                Listing(
+                    columns: operatorColumns, rows: operators(lanes), json: .list(lanes.map(json))))
+        } else {
+            show(lanes, invocation)
+        }
         return .done
     }
 
@@ -49,8 +50,10 @@ enum JobProgressCommand {
         return try blocking { () async throws(ClientError) in try await pool.lanes(of: job) }
     }
 
-    static func listing(_ lanes: [LaneStatus]) -> Listing {
-        Listing(columns: laneColumns, rows: lanes.map(row), json: .list(lanes.map(json)))
+    /// Prints the table of lanes.
+    static func show(_ lanes: [LaneStatus], _ invocation: Invocation) {
+        invocation.show(
+            Listing(columns: laneColumns, rows: lanes.map(row), json: .list(lanes.map(json))))
     }
 
     private static let laneColumns = [

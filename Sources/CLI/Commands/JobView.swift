@@ -5,12 +5,12 @@ internal import Workers
 
 /// What `millrace job` shows of the jobs.
 enum JobView {
-    private static func jobs(_ invocation: Invocation) throws(CLIError) -> [JobPool.Job] {
+    static func jobs(_ invocation: Invocation) throws(CLIError) -> [JobPool.Job] {
         let pool = try JobPoolCommand.pool(invocation)
         return try blocking { () async throws(ClientError) in try await pool.jobs() }
     }
 
-    private static func job(_ invocation: Invocation) throws(CLIError) -> JobPool.Job {
+    static func job(_ invocation: Invocation) throws(CLIError) -> JobPool.Job {
         let name = invocation.argument(0) ?? ""
         let jobs = try jobs(invocation)
         guard let job = jobs.first(where: { $0.name == name }) else {
@@ -21,7 +21,11 @@ enum JobView {
     }
 
     static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let jobs = try jobs(invocation)
+        var jobs: [(job: JobPool.Job, lanes: [LaneStatus])] = []
+        for job in try self.jobs(invocation) {
+            let lanes = job.running > 0 ? try JobProgressCommand.lanes(of: job.name, invocation) : nil
+            jobs.append((job, lanes ?? []))
+        }
         invocation.show(
             Listing(
                 columns: [
@@ -29,14 +33,15 @@ enum JobView {
                     Column("RESTARTS", right: true), Column("WORKERS"),
                     Column("EXECUTABLE", wide: true), Column("ERROR"),
                 ],
-                rows: jobs.map { job in
+                rows: jobs.map { job, lanes in
                     let record = try? job.record.get()
                     return [
-                        job.name, state(job), "\(job.running)/\(record?.processes ?? 0)",
+                        job.name, state(job, lanes),
+                        "\(job.running)/\(record?.processes ?? 0)",
                         "\(job.restarts)", workers(job).joined(separator: ","),
-                        record?.executable ?? "", trouble(job) ?? "",
+                        record?.executable ?? "", trouble(job, lanes) ?? "",
                     ]
-                }, json: .list(jobs.map { json($0) })))
+                }, json: .list(jobs.map { .object(members($0.job, $0.lanes)) })))
         return .done
     }
 
@@ -50,24 +55,26 @@ enum JobView {
             Listing(
                 columns: [
                     Column("JOB"), Column("WORKER"), Column("PROCESSES", right: true),
-                    Column("RESTARTS", right: true), Column("ERROR"),
+                    Column("RESTARTS", right: true), Column("STATE"), Column("ERROR"),
                 ],
                 rows: job.reports.map { report in
                     [
                         job.name, report.workerName,
                         "\(report.state.running)/\(report.state.wanted)",
-                        "\(report.state.restarts)", report.state.trouble ?? "",
+                        "\(report.state.restarts)", state(job, lanes), report.state.trouble ?? "",
                     ]
-                }, json: json(job, lanes)))
+                },
+                json: .object(
+                    members(job, lanes) + [("lanes", .list(lanes.map(JobProgressCommand.json)))])))
         if invocation.output != .json, !lanes.isEmpty {
             Terminal.write("\n")
-            invocation.show(JobProgressCommand.listing(lanes))
+            JobProgressCommand.show(lanes, invocation)
         }
         // What lanes of a job that does not run have told is of the past.
         let isWell =
-            switch state(job) {
+            switch state(job, lanes) {
             case "running": lanes.allSatisfy { $0.stoppedBy == nil }
-            case "halted": true
+            case "halted", "finished": true
             default: false
             }
         return isWell ? .done : .unhealthy
@@ -94,45 +101,54 @@ enum JobView {
     }
 
     private static func show(_ report: JobReport, _ lines: ArraySlice<String>) {
-        for line in lines {
-            // Whatever a job writes, it does not change the terminal.
-            let shown = line.unicodeScalars.map { scalar in
-                scalar.value < 0x20 && scalar != "\t" || (0x7F...0x9F).contains(scalar.value)
-                    ? "\u{FFFD}" : scalar
-            }
-            Terminal.write("\(report.workerName): \(String(String.UnicodeScalarView(shown)))\n")
-        }
+        for line in lines { Terminal.write("\(report.workerName): \(printable(line))\n") }
     }
 
-    private static func state(_ job: JobPool.Job) -> String {
+    /// Replaces control characters, so that a job's output cannot change the terminal.
+    static func printable(_ line: String) -> String {
+        let shown = line.unicodeScalars.map { scalar in
+            scalar.value < 0x20 && scalar != "\t" || (0x7F...0x9F).contains(scalar.value)
+                ? "\u{FFFD}" : scalar
+        }
+        return String(String.UnicodeScalarView(shown))
+    }
+
+    private static func state(_ job: JobPool.Job, _ lanes: [LaneStatus]) -> String {
         guard case .success(let record) = job.record else { return "unreadable" }
+        if record.isFinished == true { return "finished" }
         if job.reports.contains(where: \.state.isRefused) { return "refused" }
         if record.processes == 0 { return job.running == 0 ? "halted" : "halting" }
-        if job.running >= record.processes { return "running" }
-        return trouble(job) == nil ? "starting" : "failing"
+        if job.isCrashLooping { return "crash-looping" }
+        guard job.running + job.finished >= record.processes else {
+            return job.trouble == nil ? "starting" : "failing"
+        }
+        // A job may be submitted before its input topics exist.
+        let hasFailed = lanes.contains { $0.stoppedBy?.hasPrefix("waiting for ") == false }
+        return hasFailed ? "failing" : "running"
     }
 
-    private static func trouble(_ job: JobPool.Job) -> String? {
+    /// The error of a stopped lane, else the last error of a process.
+    private static func trouble(_ job: JobPool.Job, _ lanes: [LaneStatus]) -> String? {
         if case .failure(let error) = job.record { return error.description }
-        return job.trouble
+        guard job.running > 0, !job.isCrashLooping else { return job.trouble }
+        let stopped = lanes.compactMap { lane in lane.stoppedBy.map { "lane \(lane.lane): \($0)" } }
+        return stopped.first ?? job.trouble
     }
 
     private static func workers(_ job: JobPool.Job) -> [String] {
         job.reports.filter { $0.state.running > 0 }.map(\.workerName)
     }
 
-    private static func json(_ job: JobPool.Job, _ lanes: [LaneStatus]? = nil) -> JSONValue {
+    private static func members(_ job: JobPool.Job, _ lanes: [LaneStatus]) -> [(String, JSONValue)] {
         let record = try? job.record.get()
-        var values: [(String, JSONValue)] = [
-            ("name", .text(job.name)), ("state", .text(state(job))),
+        return [
+            ("name", .text(job.name)), ("state", .text(state(job, lanes))),
             ("processes", JSONValue(record?.processes ?? 0)), ("running", JSONValue(job.running)),
             ("restarts", JSONValue(job.restarts)),
             ("executable", JSONValue(record?.executable)),
             ("arguments", .list((record?.arguments ?? []).map { .text($0) })),
-            ("trouble", JSONValue(trouble(job))), ("workers", .list(job.reports.map(json))),
+            ("trouble", JSONValue(trouble(job, lanes))), ("workers", .list(job.reports.map(json))),
         ]
-        if let lanes { values.append(("lanes", .list(lanes.map(JobProgressCommand.json)))) }
-        return .object(values)
     }
 
     private static func json(_ report: JobReport) -> JSONValue {

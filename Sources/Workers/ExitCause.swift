@@ -1,0 +1,100 @@
+internal import Glibc
+internal import MillraceRuntime
+
+/// How a job process ended.
+package enum ProcessExit: Equatable, Sendable {
+    case code(Int32)
+    case signal(Int32)
+    case notStarted(String)
+}
+
+/// Collects the cause of a process's exit from its output.
+package struct ExitCause: Sendable {
+    /// The fields of a JSON log line that explain an error.
+    private struct LogLine: Decodable { var cause: String }
+
+    /// Makes the Swift runtime's crash dump short enough for `job logs`.
+    static let backtraceSettings =
+        "threads=crashed,registers=none,images=none,limit=24,top=0,color=no,interactive=no,"
+        + "warnings=suppressed"
+
+    private static let signalNames: [Int32: String] = [
+        SIGILL: "SIGILL", SIGTRAP: "SIGTRAP", SIGABRT: "SIGABRT", SIGBUS: "SIGBUS",
+        SIGFPE: "SIGFPE", SIGSEGV: "SIGSEGV", SIGTERM: "SIGTERM",
+    ]
+
+    private var lastLine: String?
+    /// The Swift runtime's message.
+    private var message: String?
+    /// The innermost stack frame in the job's own source, and the innermost one in any source.
+    private var jobFrame: String?
+    private var anyFrame: String?
+    private var reads: String?
+    private var isOutOfMemory = false
+    private var isInStack = false
+
+    package init() {}
+
+    /// Examines one line of output.
+    package mutating func read(_ line: String) {
+        guard !line.allSatisfy(\.isWhitespace) else { return }
+        lastLine = line
+        if line == CrashReport.outOfMemory || line.hasPrefix("Fatal error: failed to allocate ")
+            || line.hasSuffix("std::bad_alloc")
+        {
+            isOutOfMemory = true
+        } else if line.hasPrefix(CrashReport.readsPrefix) {
+            reads = String(line.drop { $0 != " " }.dropFirst())
+        } else if isInStack {
+            readFrame(line)
+        } else if line.hasPrefix("Thread "), line.hasSuffix(" crashed:") {
+            isInStack = true
+        } else if line.hasPrefix("*** Swift runtime failure: ") {
+            message = message ?? String(line.dropFirst(4).dropLast(4))
+        } else if line.contains("Fatal error") || line.contains(": Precondition failed")
+            || line.contains(": Assertion failed")
+        {
+            message = line
+        }
+    }
+
+    /// Parses `3 [ra] 0x… FUNCTION + 9 in PROGRAM at /PATH/File.swift:2:56`.
+    private mutating func readFrame(_ line: String) {
+        guard jobFrame == nil, let path = line.ranges(of: " at /").last,
+            let file = line[path.upperBound...].split(separator: "/").last, file.contains(".swift:")
+        else { return }
+        anyFrame = anyFrame ?? String(file)
+        if !line.contains("/Sources/Millrace"), !line.contains("/stdlib/") {
+            jobFrame = String(file)
+        }
+    }
+
+    /// Describes the exit in one line.
+    /// - Parameter memoryMax: The process's memory limit in bytes, or 0.
+    package func describe(_ exit: ProcessExit, memoryMax: Int) -> String {
+        switch exit {
+        case .notStarted(let why): return why
+        case .code(0): return "exited with code 0"
+        case .code(let code):
+            guard let lastLine else { return "exited with code \(code)" }
+            let logged: LogLine? = try? PoolJSON.read(Array(lastLine.utf8))
+            return "exited with code \(code): \(logged?.cause ?? lastLine)"
+        case .signal(SIGKILL):
+            return "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
+        case .signal where isOutOfMemory:
+            let limit =
+                memoryMax > 0
+                ? "the process reached its limit of \(memoryMax >> 20) MiB; raise "
+                    + "millrace.worker.memory.max.bytes, run more processes"
+                : "an allocation failed; add memory, run more workers"
+            return "out of memory: \(limit), or keep the job's state in RocksDB"
+        case .signal(let number):
+            var text = "terminated by signal \(number)"
+            if let name = Self.signalNames[number] { text += " (\(name))" }
+            if let message { text += ": \(message)" }
+            if let frame = jobFrame ?? anyFrame { text += " at \(frame)" }
+            if let reads { text += "; \(reads)" }
+            return text
+        }
+    }
+}

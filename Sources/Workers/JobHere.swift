@@ -1,0 +1,16 @@
+/// The state of a job on one worker.
+package struct JobHere: Codable, Equatable, Sendable {
+    /// How many processes this worker should run.
+    package var wanted: Int
+    package var running: Int
+    /// The number of unexpected exits.
+    package var restarts: Int
+    /// The last error, in one line.
+    package var trouble: String?
+    /// Whether the worker has rejected the job.
+    package var isRefused: Bool
+    /// How many processes have finished their work; nil if none has.
+    package var finished: Int?
+    /// True while the job's processes keep exiting unexpectedly.
+    package var isCrashLooping: Bool?
+}

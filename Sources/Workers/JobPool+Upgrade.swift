@@ -1,0 +1,146 @@
+internal import MillraceBase
+package import MillraceClient
+internal import MillraceClientCore
+internal import MillraceNet
+
+/// The pool's part of `millrace job upgrade`. A worker checks the new executable, because it may
+/// not be able to run on the submitter's machine.
+extension JobPool {
+    /// What the new executable's `upgrade` command reported.
+    package struct CheckResult: Sendable, Equatable {
+        package var output: [String]
+        /// Why the upgrade cannot go ahead; nil if it can.
+        package var failure: String?
+    }
+
+    /// Returns the record that replaces `current`, signed if this client can sign.
+    /// - Parameters:
+    ///   - arguments: nil keeps the job's arguments.
+    ///   - time: Milliseconds since 1970.
+    package func successor(
+        of current: JobRecord, _ executable: Executable, arguments: [String]?, at time: Int64
+    ) throws(PoolError) -> JobRecord {
+        var next = JobRecord(
+            name: current.name, executable: executable.hash, size: executable.bytes.count,
+            arguments: arguments ?? current.arguments, processes: current.processes,
+            submitted: time)
+        next.deployment = time
+        if let problem = next.problem { throw PoolError(problem) }
+        // Any client can write a record, so unverified arguments must not get a signature.
+        let inheritsArguments = arguments == nil && !current.arguments.isEmpty
+        if inheritsArguments, current.signature == nil { return next }
+        do throws(NetError) { try sign(&next) } catch { throw PoolError("\(error)") }
+        guard inheritsArguments, next.signature != nil else { return next }
+        do throws(PoolError) {
+            guard case .file(let authority)? = client.tls?.trusted else {
+                throw PoolError("--ca was not given")
+            }
+            try JobTrust(authority: authority).check(current)
+        } catch {
+            throw PoolError(
+                "cannot verify the arguments of job '\(current.name)' (\(error)); give them "
+                    + "again after --")
+        }
+        return next
+    }
+
+    /// Uploads the executable and has one worker run its `upgrade` command. Call `removeCheck`
+    /// afterwards, whatever the result.
+    package func check(
+        _ next: JobRecord, _ executable: Executable, flags: [String], within timeout: Duration
+    ) async throws(ClientError) -> CheckResult {
+        var check = next
+        (check.check, check.processes) = (flags, 1)
+        let bytes: [UInt8]
+        do {
+            if let problem = check.problem { throw PoolError(problem) }
+            if next.signature != nil { try sign(&check) }
+            bytes = try PoolJSON.bytes(check)
+        } catch { return CheckResult(output: [], failure: "\(error)") }
+        let first = try await executable.send(to: client)
+        if let refusal = try await change(check.key, { _ in .success(bytes) }) {
+            return CheckResult(output: [], failure: "\(refusal)")
+        }
+        // The cleaner may have removed the upload just before the check referred to it.
+        if try await !executable.isWhole(in: client, from: first) {
+            _ = try await executable.send(to: client)
+        }
+        return try await result(of: check, within: timeout)
+    }
+
+    private func result(
+        of check: JobRecord, within timeout: Duration
+    ) async throws(ClientError) -> CheckResult {
+        let start = ContinuousClock.now
+        var failure = "no worker finished the check in time; raise --wait"
+        repeat {
+            let living = try await workers()
+            if living.isEmpty, .now > start + .seconds(5) {
+                failure = "no worker is running; start one with millrace worker"
+                break
+            }
+            let reports = try await reports(of: living)[check.key, default: []]
+            if let done = Self.result(of: check, in: reports) { return done }
+            let records = try await TopicReading.newest(of: PoolTopics.jobs, client, admin)
+            let stored = try? records?[check.key].map { try JobRecord($0, key: check.key) }
+            guard stored == check else {
+                failure = "another upgrade of this job has started"
+                break
+            }
+            guard (try? await Task.sleep(for: .milliseconds(250))) != nil else { throw .closed }
+        } while .now < start + timeout
+        return CheckResult(output: [], failure: failure)
+    }
+
+    /// - Returns: nil while the check is still running.
+    private static func result(of check: JobRecord, in reports: [JobReport]) -> CheckResult? {
+        for report in reports {
+            let state = report.state
+            // A worker of an older version cannot read the record.
+            if state.isRefused, report.submitted == nil || report.submitted == check.submitted {
+                let why = report.submitted == nil ? "upgrade the worker first" : state.trouble
+                return CheckResult(
+                    output: [], failure: "worker \(report.workerName) rejected it: \(why ?? "")")
+            }
+            guard report.submitted == check.submitted else { continue }
+            if state.finished != nil {
+                // The last line is the worker's description of the exit.
+                return CheckResult(output: report.lines.dropLast(), failure: state.trouble)
+            }
+            if let trouble = state.trouble { return CheckResult(output: [], failure: trouble) }
+        }
+        return nil
+    }
+
+    /// Removes the check of `next`, unless a later one has replaced it.
+    package func removeCheck(of next: JobRecord) async throws(ClientError) {
+        let key = JobRecord.checkKey(of: next.name)
+        _ = try await change(key) { there in
+            let stored = try? there[key].map { try JobRecord($0, key: key) }
+            return stored?.submitted == next.submitted
+                ? .success(nil) : .failure(PoolError("the check was replaced"))
+        }
+    }
+
+    /// - Parameter now: Milliseconds since 1970.
+    func removeAbandonedChecks(at now: Int64) async throws(ClientError) {
+        let all = try await TopicReading.newest(of: PoolTopics.jobs, client, admin) ?? [:]
+        for (key, bytes) in all {
+            guard let record = try? JobRecord(bytes, key: key), record.isAbandoned(at: now) else {
+                continue
+            }
+            try await removeCheck(of: record)
+        }
+    }
+
+    /// Makes the workers run `next` instead of `current`, with the job's present process count.
+    package func replace(
+        _ current: JobRecord, with next: JobRecord
+    ) async throws(ClientError) -> PoolError? {
+        try await update(current.name) { stored in
+            var record = next
+            record.processes = stored.processes
+            return stored.runsTheSame(as: current) ? record : nil
+        }
+    }
+}
