@@ -100,13 +100,18 @@ struct JobCommand {
     }
 
     /// - Returns: the exit code.
-    func run(_ words: [String], _ plan: (String) throws -> Plan) async throws -> Int32 {
+    func run(_ words: [String], _ build: (Job) throws -> Void) async throws -> Int32 {
         let arguments = try Arguments(words)
         if arguments.values["--help"] != nil {
             print(help)
             return 0
         }
-        let plan = try plan(arguments.values["--name"] ?? name)
+        let job = Job(
+            name: arguments.values["--name"] ?? name,
+            parameters: JobParameters(arguments.parameters))
+        try build(job)
+        try job.parameters.requireAllRead()
+        let plan = try Plan(job)
         switch arguments.verb {
         case "plan":
             print(plan, terminator: "")

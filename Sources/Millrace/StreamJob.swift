@@ -35,9 +35,7 @@ extension StreamJob {
         let code: Int32
         do {
             code = try await JobCommand(name: name).run(Array(CommandLine.arguments.dropFirst())) {
-                let job = Job(name: $0)
-                try Self().build(job)
-                return try Plan(job)
+                try Self().build($0)
             }
         } catch {
             FileOutput.error("\(name): \(error)")
