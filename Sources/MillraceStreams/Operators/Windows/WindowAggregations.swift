@@ -35,8 +35,13 @@ extension WindowedStream {
     ) -> Table<Windowed<Key>, Result> {
         let job = punctual.job
         let state = name ?? "\(job.origin(of: punctual.node)).\(kind)"
-        let node = addSlices(
-            kind, state: state, initial: initial, add: add, merge: merge, present: present)
+        job.checkIdentity(initial, of: merge, state: state)
+        let node =
+            window.isSession
+            ? addSessions(
+                kind, state: state, initial: initial, add: add, merge: merge, present: present)
+            : addSlices(
+                kind, state: state, initial: initial, add: add, merge: merge, present: present)
         var table = Table(
             changes: DataStream<KeyValue<Windowed<Key>, Result>>(job: job, node: node))
         table.window = window
