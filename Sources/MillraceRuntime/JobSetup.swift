@@ -30,6 +30,8 @@ struct JobLayout: Equatable, Sendable {
     var isDraining = false
     /// How long the state topic keeps tombstones (`delete.retention.ms`).
     var tombstoneRetention: Duration = .seconds(600)
+    /// What the output topics accept.
+    var outputLimits: [String: TopicLimits] = [:]
 
     /// The ids of all topics that lanes read.
     func topicIDs(of topics: JobTopics) -> [String: String] {
@@ -103,6 +105,7 @@ struct JobSetup {
             planRecord: plan.fingerprint)
         if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(lanes) }
         try await createMissing(sinks)
+        layout.outputLimits = await OutputTopics.limits(of: plan, admin: admin)
         for policy in policies(layout) {
             do throws(ClientError) { try await enforce(policy) } catch {
                 if case .settings = error { throw error }
@@ -226,7 +229,7 @@ struct JobSetup {
 
     /// The topics that the job writes and never reads back.
     private var sinks: [NewTopic] {
-        let outputs = plan.outputTopics.map { NewTopic($0) }
+        let outputs = plan.outputTopics.map(OutputTopics.newTopic)
         guard plan.badRecords == .deadLetter else { return outputs }
         return [TopicPolicy.errors(topics).newTopic(partitions: 1)] + outputs
     }

@@ -13,6 +13,7 @@ struct JobUpkeep: Sendable {
         var deleted: [Int32: Offset] = [:]
         /// Nil: nobody could say.
         var inputs: JobInputs?
+        var outputLimits: [String: TopicLimits]?
         /// Why the job must stop: an internal topic was deleted or has an unsafe policy.
         var failure: String?
         /// What failed last; it is tried again in the next round.
@@ -41,6 +42,8 @@ struct JobUpkeep: Sendable {
             guard findings.failure == nil else { return findings }
             findings.inputs = try await setup.inputs()
             try await setup.maintain(layout)
+            findings.outputLimits = await OutputTopics.limits(
+                of: setup.plan, admin: setup.admin, known: layout.outputLimits)
         } catch .settings(let why) {
             findings.failure = why
         } catch { findings.trouble = error }

@@ -68,7 +68,8 @@ struct RunningJob {
             guard let inputs = findings.inputs else { return nil }
             // One broker alone may know it already, or not yet.
             let wasChanged = isChanged
-            isChanged = inputs != layout.inputs
+            let limits = findings.outputLimits ?? layout.outputLimits
+            isChanged = inputs != layout.inputs || limits != layout.outputLimits
             if wasChanged, isChanged { return try await followTopics() }
         case .stop: return End()
         }
@@ -136,7 +137,7 @@ struct RunningJob {
     }
 
     private mutating func followTopics() async throws(ClientError) -> End? {
-        log.warn("the job's input topics changed; restarting its lanes")
+        log.warn("the job's input topics changed, or its output limits; restarting its lanes")
         await lanes.stop()
         // Finding the layout creates missing topics, which would restart the job from zero.
         if let why = try await setup.lostTopic(of: layout) { return await end(because: why) }
