@@ -42,6 +42,7 @@ let package = Package(
         // only for those. Through the re-export alone a changed layout met old code.
         .library(name: "Millrace", targets: ["Millrace", "MillraceStreams", "MillraceBase"]),
         .library(name: "MillraceTestKit", targets: ["MillraceTestKit"]),
+        .library(name: "MillraceRocksDB", targets: ["MillraceRocksDB"]),
     ],
     targets: [
         // Ground
@@ -54,6 +55,7 @@ let package = Package(
         .systemLibrary(
             name: "CMillraceHTTP", pkgConfig: "libevent_openssl",
             providers: [.apt(["libevent-dev"])]),
+        .systemLibrary(name: "CMillraceRocksDB", providers: [.apt(["librocksdb-dev"])]),
         library("MillraceBase", ["CMillrace"]),
         // Wire
         .executableTarget(name: "SchemaCompiler", swiftSettings: swiftSettings),
@@ -133,6 +135,7 @@ let package = Package(
                 "MillraceBase", "MillraceClientCore", "MillraceNet", "MillraceClient",
                 "MillraceStreams", "MillraceRuntime",
             ]),
+        library("MillraceRocksDB", ["CMillraceRocksDB", "MillraceBase", "MillraceStreams"]),
         library(
             "MillraceTestKit",
             [
@@ -154,7 +157,7 @@ let package = Package(
                 "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
                 "MillraceClient", "Storage", "Raft",
                 "Metadata", "Settings", "Broker", "Simulator", "MillraceNet", "Server", "Workers",
-                "MillraceStreamCore",
+                "MillraceStreamCore", "MillraceRuntime",
             ],
             path: "Sources/CLI",
             swiftSettings: swiftSettings + [.unsafeFlags(["-static-stdlib"])],
@@ -195,7 +198,13 @@ let package = Package(
             "MillraceStreamsTests",
             [
                 "MillraceBase", "MillraceProtocol", "MillraceClientCore", "MillraceStreams",
-                "MillraceStreamCore", "Millrace", "MillraceTestKit",
+                "MillraceStreamCore", "Millrace", "MillraceTestKit", "MillraceRocksDB",
+            ]),
+        tests(
+            "MillraceRocksDBTests",
+            [
+                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
+                "MillraceStreams", "MillraceStreamCore", "MillraceRocksDB",
             ]),
         tests("StorageTests", ["MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage"]),
         tests(
@@ -257,12 +266,13 @@ let package = Package(
 // Jobs that can keep their state in memory or in RocksDB.
 for path in [
     "Examples/AdAttribution", "Examples/EnrichOrders", "Examples/UserSessions",
-    "Examples/PaymentTimeouts", "Benchmarks/StateBench",
+    "Examples/PaymentTimeouts", "Benchmarks/StateBench", "Tests/PoolTestJob",
 ] {
     package.targets.append(
         .executableTarget(
             name: URL(fileURLWithPath: path).lastPathComponent,
-            dependencies: ["Millrace", "MillraceStreams", "MillraceBase"], path: path,
+            dependencies: ["Millrace", "MillraceStreams", "MillraceBase", "MillraceRocksDB"],
+            path: path,
             swiftSettings: swiftSettings))
 }
 

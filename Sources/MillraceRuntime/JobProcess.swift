@@ -36,7 +36,7 @@ public struct JobFailure: Error, Sendable, CustomStringConvertible {
 /// them may die.
 public final class JobProcess: Sendable {
     enum Event: Sendable {
-        case lanes([Int32])
+        case lanes(LaneAssignment)
         case lane(LaneReport)
         case lost(ClientError)
         case tended(JobUpkeep.Findings)
@@ -85,7 +85,7 @@ public final class JobProcess: Sendable {
         var job = try await RunningJob(
             setup, options, layout, log: log, post: { [post] in post.yield($0) },
             findLayout: { () async throws(ClientError) in try await self.layout(setup) })
-        let member = try await join()
+        let member = try await join(LocalState(plan, options, layout, log: log))
         let ticker = Task { [post] in
             while !Task.isCancelled {
                 try? await Task.sleep(for: .seconds(1))
@@ -130,7 +130,9 @@ public final class JobProcess: Sendable {
         await status.close()
     }
 
-    private func join() async throws(ClientError) -> ClientThread<MemberDriver> {
+    private func join(
+        _ state: LocalState
+    ) async throws(ClientError) -> ClientThread<MemberDriver> {
         var settings = GroupSettings(groupID: plan.job)
         settings.sessionTimeoutMs = 10_000
         settings.rebalanceTimeoutMs = 10_000
@@ -141,8 +143,8 @@ public final class JobProcess: Sendable {
         let thread = try await ClientThread<MemberDriver>.start(name: "member") {
             [settings] loop throws(ClientError) in
             MemberDriver(
-                try Router(loop, client), settings, seed: seed, tell: { post.yield(.lanes($0)) },
-                fail: { post.yield(.lost($0)) })
+                try Router(loop, client), settings, sticky: state.membership, seed: seed,
+                report: { post.yield(.lanes($0)) }, fail: { post.yield(.lost($0)) })
         }
         thread.post { $0.join(topic) }
         return thread

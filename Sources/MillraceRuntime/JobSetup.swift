@@ -103,6 +103,9 @@ struct JobSetup {
         var layout = JobLayout(
             lanes: lanes, inputs: inputs, stateID: stateID, topics: topics,
             planRecord: plan.fingerprint)
+        if plan.state.provider != nil {
+            layout.tombstoneRetention = await admin.tombstoneRetention(of: layout.topics.state)
+        }
         if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(lanes) }
         try await createMissing(sinks)
         layout.outputLimits = await OutputTopics.limits(of: plan, admin: admin)

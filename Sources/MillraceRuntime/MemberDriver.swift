@@ -8,7 +8,7 @@ internal import MillraceNet
 package final class MemberDriver {
     private let router: Router
     private var member: GroupMember
-    private let tell: ([Int32]) -> Void
+    private let report: (LaneAssignment) -> Void
     private let fail: (ClientError) -> Void
     private var timer: LoopTimerID?
     private var leaving: [() -> Void] = []
@@ -17,12 +17,21 @@ package final class MemberDriver {
     ///   - tell: gets all the lanes that are to be run here. They stay as they are while the group
     ///     gives them out anew.
     ///   - fail: gets why there will be no more.
-    package init(
+    package convenience init(
         _ router: Router, _ settings: GroupSettings, seed: UInt64,
         tell: @escaping ([Int32]) -> Void, fail: @escaping (ClientError) -> Void
     ) {
-        (self.router, self.tell, self.fail) = (router, tell, fail)
-        member = GroupMember(settings, seed: seed)
+        self.init(
+            router, settings, sticky: nil, seed: seed, report: { tell($0.active) }, fail: fail)
+    }
+
+    /// Creates a member that prefers sticky assignment and also receives standbys.
+    init(
+        _ router: Router, _ settings: GroupSettings, sticky: StickyMembership?, seed: UInt64,
+        report: @escaping (LaneAssignment) -> Void, fail: @escaping (ClientError) -> Void
+    ) {
+        (self.router, self.report, self.fail) = (router, report, fail)
+        member = GroupMember(settings, sticky: sticky, seed: seed)
     }
 
     package func join(_ topic: String) { step(.subscribed([topic])) }
@@ -54,7 +63,9 @@ package final class MemberDriver {
                 case .failure(let error): step(.failed(token, error))
                 }
             }
-        case .assigned(let partitions, _): tell(partitions.keys.map(\.index).sorted())
+        case .assigned(let partitions, _):
+            let active = partitions.keys.map(\.index).sorted()
+            report(LaneAssignment(active: active, standbys: member.sticky?.standbys ?? []))
         // A lane goes on until it is another's: whoever takes it fences this one.
         case .revoking: step(.processed([:]))
         case .revoked, .committed: break

@@ -18,6 +18,7 @@ struct RunningJob {
     private var layout: JobLayout
     private var lanes: RunningLanes
     private var granted: [Int32] = []
+    private var standbys: [Int32] = []
     /// What each lane has last told.
     private var told: [Int32: LaneStatus] = [:]
     /// Lanes that have stopped and have not got on since.
@@ -35,7 +36,7 @@ struct RunningJob {
     ) async throws(ClientError) {
         (self.setup, self.log, self.post, self.layout) = (setup, log, post, layout)
         self.findLayout = findLayout
-        makeLanes = { RunningLanes(setup.plan, options, $0) { post(.lane($0)) } }
+        makeLanes = { RunningLanes(setup.plan, options, $0, log: log) { post(.lane($0)) } }
         lanes = makeLanes(layout)
         status = try await StatusWriter(setup.plan.job, options.client)
     }
@@ -44,9 +45,9 @@ struct RunningJob {
     mutating func take(_ event: JobProcess.Event) async throws(ClientError) -> End? {
         switch event {
         case .lanes(let wanted):
-            granted = wanted
-            stopped.formIntersection(wanted)
-            try await lanes.run(wanted)
+            (granted, standbys) = (wanted.active, wanted.standbys)
+            stopped.formIntersection(granted)
+            try await lanes.run(granted, standbys: standbys)
         case .lane(let report): return try await take(report)
         case .lost(let error):
             return End(failure: "cannot join group '\(setup.plan.job)': \(error)")
@@ -144,7 +145,7 @@ struct RunningJob {
         guard let next = try await findLayout() else { return End() }
         (layout, isChanged, stopped) = (next, false, [])
         lanes = makeLanes(layout)
-        try await lanes.run(granted)
+        try await lanes.run(granted, standbys: standbys)
         // Their last word may be that a topic is waited for.
         lanes.tellStatus()
         return nil

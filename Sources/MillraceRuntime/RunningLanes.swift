@@ -10,6 +10,11 @@ struct RunningLanes {
     private let options: JobOptions
     private let layout: JobLayout
     private let tell: @Sendable (LaneReport) -> Void
+    private let state: LocalState
+    private let log: Log?
+    private var standbys: RunningStandbys
+    /// Periodically deletes local copies that can no longer be used.
+    private var cleaning: Task<Void, Never>?
     private var threads: [Int32: ClientThread<LaneDriver>] = [:]
     /// Below it each lane has used up what was moved to it.
     private var shuffled: [Int32: Offset] = [:]
@@ -18,21 +23,36 @@ struct RunningLanes {
     private var ending: Task<Void, Never>?
 
     init(
-        _ plan: Plan, _ options: JobOptions, _ layout: JobLayout,
+        _ plan: Plan, _ options: JobOptions, _ layout: JobLayout, log: Log? = nil,
         tell: @escaping @Sendable (LaneReport) -> Void
     ) {
         (self.plan, self.options, self.layout, self.tell) = (plan, options, layout, tell)
+        self.log = log
+        state = LocalState(plan, options, layout, log: log)
+        standbys = RunningStandbys(state, layout, client: options.client, log: log)
     }
 
-    /// Runs these lanes and no others. The others end when they have committed what they have
-    /// begun: nobody waits for a broker that is silent.
-    mutating func run(_ wanted: [Int32]) async throws(ClientError) {
+    /// Runs exactly these lanes and standbys. Other lanes finish their commits in the background,
+    /// so an unresponsive broker does not delay the new ones.
+    mutating func run(_ wanted: [Int32], standbys followed: [Int32] = []) async throws(ClientError)
+    {
         release(threads.keys.filter { !wanted.contains($0) })
+        // A standby that is promoted must close its copy before the lane opens it.
+        await standbys.keep(only: followed)
         for lane in wanted where threads[lane] == nil { threads[lane] = try await start(lane) }
+        try await standbys.add(followed, after: ending)
+        guard cleaning == nil, plan.state.provider != nil else { return }
+        cleaning = Task { [state] in
+            // The pause lets lanes open their copies first, and log why they rebuild them.
+            while (try? await Task.sleep(for: .seconds(60))) != nil { state.removeObsoleteCopies() }
+        }
     }
 
     mutating func stop() async {
         release(Array(threads.keys))
+        cleaning?.cancel()
+        cleaning = nil
+        await standbys.keep(only: [])
         await ending?.value
     }
 

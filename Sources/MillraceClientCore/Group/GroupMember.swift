@@ -48,6 +48,8 @@ package struct GroupMember {
     }
 
     package let settings: GroupSettings
+    /// Set for a job process; nil: the member offers only range assignment.
+    package private(set) var sticky: StickyMembership?
     private var phase = Phase.idle
     private var topics: [String] = []
     private var coordinator: NodeID?
@@ -67,8 +69,8 @@ package struct GroupMember {
     private var attempts = 0
     /// It has begun as a new member and not yet got partitions since.
     private var hasRestarted = false
-    /// Of a leader that assigns: the others' topics.
-    private var joined: [String: [String]] = [:]
+    /// Of a leader that assigns: the members' subscriptions.
+    private var joined: [String: GroupFraming.Subscription] = [:]
     /// Of a leader: how many partitions the topics have, none where there is no such topic.
     private var counts: [String: Int32] = [:]
     /// How often in a row brokers have told of fewer partitions: one may not know them yet.
@@ -80,8 +82,8 @@ package struct GroupMember {
     private var lastToken: RequestToken = 0
     private var random: SeededGenerator
 
-    package init(_ settings: GroupSettings, seed: UInt64) {
-        self.settings = settings
+    package init(_ settings: GroupSettings, sticky: StickyMembership? = nil, seed: UInt64) {
+        (self.settings, self.sticky) = (settings, sticky)
         random = SeededGenerator(seed: seed)
     }
 
@@ -194,6 +196,13 @@ package struct GroupMember {
         range.name = RangeAssignor.name
         range.metadata = try GroupFraming.subscription(topics)
         request.protocols = [range]
+        if let sticky {
+            var preferred = JoinGroupRequest.GroupProtocol()
+            preferred.name = StickyAssignor.name
+            preferred.metadata = try GroupFraming.subscription(
+                topics, userData: sticky.subscriptionData)
+            request.protocols.insert(preferred, at: 0)
+        }
         return .joinGroup(request)
     }
 
@@ -210,7 +219,7 @@ package struct GroupMember {
     }
 
     private func syncRequest(
-        _ assignments: [String: [NamedPartition]]
+        _ assignments: [String: GroupFraming.Assignment]
     ) throws(CodecError) -> ClientRequest {
         var request = SyncGroupRequest()
         request.groupId = settings.groupID
@@ -219,10 +228,11 @@ package struct GroupMember {
         request.groupInstanceId = settings.instanceID
         request.protocolType = settings.protocolType
         request.protocolName = protocolName
-        for (member, partitions) in assignments.sorted(by: { $0.key < $1.key }) {
+        for (member, own) in assignments.sorted(by: { $0.key < $1.key }) {
             var assignment = SyncGroupRequest.Assignment()
             assignment.memberId = member
-            assignment.assignment = try GroupFraming.assignment(partitions)
+            assignment.assignment = try GroupFraming.assignment(
+                own.partitions, userData: own.userData)
             request.assignments.append(assignment)
         }
         return .syncGroup(request)
@@ -321,13 +331,13 @@ package struct GroupMember {
         }
         for member in answer.members {
             do throws(CodecError) {
-                joined[member.memberId] = try GroupFraming.topics(member.metadata)
+                joined[member.memberId] = try GroupFraming.readSubscription(member.metadata)
             } catch {
                 // A member that nobody understands gets nothing.
-                joined[member.memberId] = []
+                joined[member.memberId] = GroupFraming.Subscription()
             }
         }
-        for topic in joined.values.joined() { counts[topic] = known[topic] ?? 0 }
+        for topic in joined.values.flatMap(\.topics) { counts[topic] = known[topic] ?? 0 }
         // A static leader that came back: what was assigned stays (KIP-814).
         if answer.skipAssignment { joined = [:] }
         phase = .counting
@@ -374,7 +384,11 @@ package struct GroupMember {
         counts.merge(found) { max($0, $1) }
         doubts = found == counts ? 0 : 1
         followTopics(from: now)
-        let assignments = RangeAssignor.assign(members: joined, partitionCounts: counts)
+        let assignments =
+            protocolName == StickyAssignor.name
+            ? StickyMembership.assign(members: joined, partitionCounts: counts)
+            : RangeAssignor.assign(members: joined.mapValues(\.topics), partitionCounts: counts)
+                .mapValues { GroupFraming.Assignment(partitions: $0) }
         joined = [:]
         guard let coordinator else { return }
         phase = .syncing
@@ -393,7 +407,9 @@ package struct GroupMember {
             return refused(code, at: now, into: &effects)
         }
         do throws(CodecError) {
-            assigned = try GroupFraming.partitions(answer.assignment)
+            let assignment = try GroupFraming.readAssignment(answer.assignment)
+            assigned = assignment.partitions
+            sticky?.synced(assignment.userData)
         } catch { return stop(.malformed("group assignment: \(error)"), into: &effects) }
         beatAt = now + settings.heartbeatInterval
         phase = .loading
@@ -429,6 +445,7 @@ package struct GroupMember {
         attempts = 0
         hasRestarted = false
         hasPartitions = true
+        sticky?.started(assigned, generation: generation)
         effects.append(.assigned(committed, generation: generation))
     }
 

@@ -1,5 +1,5 @@
 /// A local, ordered copy of one lane's changelog partition. The changelog is authoritative, so the
-/// copy may be discarded at any time.
+/// copy may be discarded at any time. The empty key is reserved.
 package protocol StateCopy: AnyObject {
     /// The changelog offset from which the copy must be replayed; 0 if it is empty.
     var offset: Int64 { get }
@@ -7,7 +7,8 @@ package protocol StateCopy: AnyObject {
     var cacheBytes: Int { get }
     /// Calls `body` with the key's value, if it has one.
     func get(_ key: Bytes, _ body: (Bytes) -> Void) throws -> Bool
-    /// Calls `body` with the entries in `from..<to` until it returns false. `body` may read the copy.
+    /// Calls `body` with the entries in `from..<to` until it returns false.
+    /// `body` may read the copy.
     func scan(from: Bytes, to: Bytes, reversed: Bool, _ body: (Bytes, Bytes) -> Bool) throws
     /// Buffers a change, which reads do not see yet. A nil value deletes the key.
     func stage(_ key: Bytes, _ value: Bytes?)
@@ -16,6 +17,13 @@ package protocol StateCopy: AnyObject {
     func discardStaged()
     /// Deletes all entries and resets the offset.
     func clear() throws
+    /// Saves the copy and lets others open it. Releasing the copy does the same.
+    func close()
+}
+
+extension StateCopy {
+    /// A copy that holds no files needs no closing.
+    package func close() {}
 }
 
 /// A failure of a local copy.
@@ -37,21 +45,63 @@ package struct StateCopyLocation: Sendable {
     package var lanes: Int32
     /// The id of the changelog topic, if the cluster has topic ids.
     package var topicID: String?
+    /// An older copy is rebuilt, because compaction may have removed tombstones that it needs.
+    package var maxAge: Duration = .seconds(12 * 3600)
+    /// How long to wait for another owner to close the copy before using another directory.
+    package var lockWait: Duration = .seconds(2)
+    /// Receives the cause when an existing copy is discarded.
+    package var onRebuild: @Sendable (String) -> Void = { _ in }
 
     package init(directory: String, lane: Int32, lanes: Int32, topicID: String? = nil) {
         (self.directory, self.lane, self.lanes, self.topicID) = (directory, lane, lanes, topicID)
     }
 }
 
+/// Manages the local copies of one process.
+package protocol StateCopyProvider: Sendable {
+    /// Opens a lane's copy. A copy that cannot be continued is replaced by an empty one.
+    func open(_ location: StateCopyLocation) throws -> any StateCopy
+    /// The offset of each lane's newest usable copy in the location's directory.
+    func offsets(in location: StateCopyLocation) -> [Int32: Int64]
+    /// Deletes the copies in the location's directory that are unused and cannot be continued.
+    func removeObsoleteCopies(in location: StateCopyLocation)
+}
+
 /// Where a job's lanes keep their state while they run.
 public struct StateStorage: Sendable {
-    /// Opens a lane's copy; nil keeps all state in memory.
-    package var open: (@Sendable (StateCopyLocation) throws -> any StateCopy)?
+    /// Nil keeps all state in memory.
+    package var provider: (any StateCopyProvider)?
+    /// The number of other processes that follow each lane's changelog.
+    package var standbys: Int
+    /// An invalid setting, for which the plan is refused.
+    package var problem: String?
 
+    package init(
+        _ provider: (any StateCopyProvider)? = nil, standbys: Int = 0, problem: String? = nil
+    ) {
+        (self.provider, self.standbys, self.problem) = (provider, standbys, problem)
+    }
+
+    /// Creates a storage whose copies do not outlive the process.
     package init(open: (@Sendable (StateCopyLocation) throws -> any StateCopy)?) {
-        self.open = open
+        self.init(open.map { TransientCopies(openCopy: $0) })
+    }
+
+    /// Opens a lane's copy; nil keeps all state in memory.
+    package var open: (@Sendable (StateCopyLocation) throws -> any StateCopy)? {
+        guard let provider else { return nil }
+        return { try provider.open($0) }
     }
 
     /// All state is in memory, and a lane reads its whole changelog when it starts.
-    public static var memory: StateStorage { StateStorage(open: nil) }
+    public static var memory: StateStorage { StateStorage() }
+}
+
+/// Copies that leave nothing in a directory.
+private struct TransientCopies: StateCopyProvider {
+    let openCopy: @Sendable (StateCopyLocation) throws -> any StateCopy
+
+    func open(_ location: StateCopyLocation) throws -> any StateCopy { try openCopy(location) }
+    func offsets(in location: StateCopyLocation) -> [Int32: Int64] { [:] }
+    func removeObsoleteCopies(in location: StateCopyLocation) {}
 }

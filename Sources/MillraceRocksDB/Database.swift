@@ -1,0 +1,178 @@
+internal import CMillraceRocksDB
+internal import Glibc
+internal import MillraceStreams
+
+/// An open RocksDB database without a write-ahead log. Releasing it flushes and closes it.
+final class Database {
+    private let path: String
+    private let handle: OpaquePointer
+    private let readOptions = rocksdb_readoptions_create()
+    private let writeOptions = rocksdb_writeoptions_create()
+
+    init(
+        _ path: String, _ budget: MemoryBudget, _ blockCache: OpaquePointer?, create: Bool
+    ) throws(StateCopyError) {
+        let options = Self.options(budget, blockCache)
+        defer { rocksdb_options_destroy(options) }
+        rocksdb_options_set_create_if_missing(options, create ? 1 : 0)
+        rocksdb_writeoptions_disable_WAL(writeOptions, 1)
+        var error: UnsafeMutablePointer<CChar>?
+        guard let handle = rocksdb_open(options, path, &error) else {
+            rocksdb_readoptions_destroy(readOptions)
+            rocksdb_writeoptions_destroy(writeOptions)
+            throw Self.failure(error, at: path)
+        }
+        (self.path, self.handle) = (path, handle)
+    }
+
+    deinit {
+        rocksdb_close(handle)
+        rocksdb_readoptions_destroy(readOptions)
+        rocksdb_writeoptions_destroy(writeOptions)
+    }
+
+    /// `Benchmarks/load/rocksdb_updates.c` uses the same options.
+    private static func options(
+        _ budget: MemoryBudget, _ blockCache: OpaquePointer?
+    ) -> OpaquePointer? {
+        let table = rocksdb_block_based_options_create()
+        defer { rocksdb_block_based_options_destroy(table) }
+        rocksdb_block_based_options_set_block_cache(table, blockCache)
+        rocksdb_block_based_options_set_filter_policy(table, rocksdb_filterpolicy_create_bloom(10))
+        // Indexes and filters grow with the state, so they are charged to the cache. Partitioning
+        // makes a miss cost one small block.
+        rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1)
+        rocksdb_block_based_options_set_index_type(
+            table, Int32(rocksdb_block_based_table_index_type_two_level_index_search))
+        rocksdb_block_based_options_set_partition_filters(table, 1)
+        rocksdb_block_based_options_set_pin_top_level_index_and_filter(table, 1)
+
+        let options = rocksdb_options_create()
+        rocksdb_options_set_block_based_table_factory(options, table)
+        rocksdb_options_set_compression(options, Int32(rocksdb_lz4_compression))
+        rocksdb_options_set_write_buffer_size(options, budget.writeBuffer)
+        rocksdb_options_set_max_write_buffer_number(options, 2)
+        // Most reads miss the memtable; its filter saves the search.
+        rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02)
+        rocksdb_options_set_memtable_whole_key_filtering(options, 1)
+        rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
+        let level = UInt64(max(4 * budget.writeBuffer, 16 << 20))
+        rocksdb_options_set_max_bytes_for_level_base(options, level)
+        rocksdb_options_set_target_file_size_base(options, min(level, 64 << 20))
+        // Thread stacks count towards a worker's memory limit. The pools are process-wide.
+        rocksdb_options_set_max_background_jobs(options, Int32(backgroundThreads))
+        rocksdb_options_set_max_file_opening_threads(options, 1)
+        rocksdb_options_set_max_manifest_file_size(options, 16 << 20)
+        rocksdb_options_set_max_log_file_size(options, 1 << 20)
+        rocksdb_options_set_keep_log_file_num(options, 2)
+        return options
+    }
+
+    private static var backgroundThreads: Int {
+        min(max(sysconf(Int32(_SC_NPROCESSORS_ONLN)), 2), 4)
+    }
+
+    private static func failure(
+        _ error: UnsafeMutablePointer<CChar>?, at path: String
+    ) -> StateCopyError {
+        defer { rocksdb_free(error) }
+        return .rocksDB(error.map { String(cString: $0) } ?? "no cause was given", at: path)
+    }
+
+    private func check(_ error: UnsafeMutablePointer<CChar>?) throws(StateCopyError) {
+        if error != nil { throw Self.failure(error, at: path) }
+    }
+
+    func get(_ key: Bytes, _ body: (Bytes) -> Void) throws(StateCopyError) -> Bool {
+        var error: UnsafeMutablePointer<CChar>?
+        guard let slice = rocksdb_get_pinned(handle, readOptions, key.chars, key.count, &error)
+        else {
+            try check(error)
+            return false
+        }
+        defer { rocksdb_pinnableslice_destroy(slice) }
+        var count = 0
+        let value = rocksdb_pinnableslice_value(slice, &count)
+        body(Bytes(chars: value, count: count))
+        return true
+    }
+
+    /// Visits the keys in `from..<to` until `body` returns false. `body` may start other reads.
+    func scan(
+        from: Bytes, to: Bytes, reversed: Bool, _ body: (Bytes, Bytes) -> Bool
+    ) throws(StateCopyError) {
+        guard from.lexicographicallyPrecedes(to) else { return }
+        // Bounds stop the iterator from skipping deleted entries outside the range. RocksDB keeps
+        // pointers to them, and `body` may reuse the caller's buffers.
+        let bounds = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: from.count + to.count)
+        defer { bounds.deallocate() }
+        _ = bounds[bounds.initialize(fromContentsOf: from)...].initialize(fromContentsOf: to)
+        let lower = Bytes(rebasing: bounds[..<from.count])
+        let upper = Bytes(rebasing: bounds[from.count...])
+        let options = rocksdb_readoptions_create()
+        defer { rocksdb_readoptions_destroy(options) }
+        rocksdb_readoptions_set_iterate_lower_bound(options, lower.chars, lower.count)
+        rocksdb_readoptions_set_iterate_upper_bound(options, upper.chars, upper.count)
+        let iterator = rocksdb_create_iterator(handle, options)
+        defer { rocksdb_iter_destroy(iterator) }
+        if reversed {
+            rocksdb_iter_seek_to_last(iterator)
+        } else {
+            rocksdb_iter_seek(iterator, lower.chars, lower.count)
+        }
+        while rocksdb_iter_valid(iterator) != 0 {
+            var (keyCount, valueCount) = (0, 0)
+            let key = rocksdb_iter_key(iterator, &keyCount)
+            let value = rocksdb_iter_value(iterator, &valueCount)
+            guard
+                body(
+                    Bytes(chars: key, count: keyCount), Bytes(chars: value, count: valueCount)
+                )
+            else { break }
+            if reversed { rocksdb_iter_prev(iterator) } else { rocksdb_iter_next(iterator) }
+        }
+        var error: UnsafeMutablePointer<CChar>?
+        rocksdb_iter_get_error(iterator, &error)
+        try check(error)
+    }
+
+    func write(_ batch: WriteBatch) throws(StateCopyError) {
+        var error: UnsafeMutablePointer<CChar>?
+        rocksdb_write(handle, writeOptions, batch.handle, &error)
+        try check(error)
+    }
+
+    /// Starts writing the memtable to disk.
+    func startFlush() throws(StateCopyError) {
+        let options = rocksdb_flushoptions_create()
+        defer { rocksdb_flushoptions_destroy(options) }
+        rocksdb_flushoptions_set_wait(options, 0)
+        var error: UnsafeMutablePointer<CChar>?
+        rocksdb_flush(handle, options, &error)
+        try check(error)
+    }
+}
+
+/// Changes that RocksDB applies atomically.
+final class WriteBatch {
+    fileprivate let handle = rocksdb_writebatch_create()
+
+    deinit { rocksdb_writebatch_destroy(handle) }
+
+    /// A nil value deletes the key.
+    func set(_ key: Bytes, _ value: Bytes?) {
+        guard let value else { return rocksdb_writebatch_delete(handle, key.chars, key.count) }
+        rocksdb_writebatch_put(handle, key.chars, key.count, value.chars, value.count)
+    }
+}
+
+extension Bytes {
+    fileprivate init(chars: UnsafePointer<CChar>?, count: Int) {
+        self.init(start: UnsafeRawPointer(chars)?.assumingMemoryBound(to: UInt8.self), count: count)
+    }
+
+    /// Never nil: RocksDB asserts that a slice has an address.
+    fileprivate var chars: UnsafePointer<CChar> {
+        UnsafeRawPointer(baseAddress ?? emptyBytes).assumingMemoryBound(to: CChar.self)
+    }
+}

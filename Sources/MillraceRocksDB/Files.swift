@@ -1,0 +1,72 @@
+internal import Glibc
+internal import MillraceStreams
+
+/// The file system operations of a state directory.
+enum Files {
+    static func exists(_ path: String) -> Bool {
+        var status = stat()
+        return lstat(path, &status) == 0
+    }
+
+    /// Empty if the directory cannot be read.
+    static func names(in directory: String) -> [String] {
+        guard let stream = opendir(directory) else { return [] }
+        defer { closedir(stream) }
+        var names: [String] = []
+        while let entry = readdir(stream) {
+            // An entry is only as long as its name, so the field must not be copied.
+            let offset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 0
+            let start = UnsafeRawPointer(entry) + offset
+            let name = String(cString: start.assumingMemoryBound(to: CChar.self))
+            if name != ".", name != ".." { names.append(name) }
+        }
+        return names
+    }
+
+    /// New directories are private to the user: state may be confidential.
+    static func createDirectories(_ path: String) throws(StateCopyError) {
+        var partial = path.hasPrefix("/") ? "" : "."
+        for part in path.split(separator: "/") {
+            partial += "/" + part
+            guard mkdir(partial, 0o700) != 0 else { continue }
+            let code = errno
+            guard !exists(partial) else { continue }
+            throw .system("cannot create the state directory \(partial)", code)
+        }
+    }
+
+    /// Removes a file or a directory tree. Symbolic links are not followed.
+    static func remove(_ path: String) throws(StateCopyError) {
+        guard unlink(path) != 0, errno != ENOENT else { return }
+        guard errno == EISDIR else { throw .system("cannot remove \(path)", errno) }
+        for name in names(in: path) { try remove("\(path)/\(name)") }
+        guard rmdir(path) == 0 else { throw .system("cannot remove \(path)", errno) }
+    }
+}
+
+extension StateCopyError {
+    private static let fullDisk = [ENOSPC, EDQUOT, EFBIG]
+    private static let exhaustion = [EMFILE, ENFILE, ENOMEM]
+
+    static func system(_ failure: String, _ code: Int32) -> StateCopyError {
+        let cause = "\(failure): \(String(cString: strerror(code)))"
+        guard !fullDisk.contains(code) else { return diskFull(cause) }
+        return StateCopyError(
+            description: "\(cause); fix this or choose another --state-dir", isDamage: false)
+    }
+
+    /// Classifies an error of RocksDB, whose C API reports only text. A lack of resources leaves
+    /// the files consistent. Anything else counts as damage.
+    static func rocksDB(_ message: String, at path: String) -> StateCopyError {
+        func mentions(_ code: Int32) -> Bool { strstr(message, strerror(code)) != nil }
+        let cause = "RocksDB failed in \(path): \(message)"
+        guard !fullDisk.contains(where: mentions) else { return diskFull(cause) }
+        return StateCopyError(description: cause, isDamage: !exhaustion.contains(where: mentions))
+    }
+
+    private static func diskFull(_ cause: String) -> StateCopyError {
+        StateCopyError(
+            description: "the state disk is full; free space or choose another --state-dir "
+                + "(\(cause))", isDamage: false)
+    }
+}

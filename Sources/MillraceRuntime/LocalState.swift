@@ -1,0 +1,73 @@
+internal import Glibc
+internal import MillraceBase
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceStreamCore
+internal import MillraceStreams
+
+/// A process's local copies of its job's state.
+struct LocalState: Sendable {
+    private let storage: StateStorage
+    private let location: StateCopyLocation
+    private let log: Log?
+
+    init(_ plan: Plan, _ options: JobOptions, _ layout: JobLayout, log: Log?) {
+        let root = options.stateDirectory ?? Self.defaultDirectory
+        var location = StateCopyLocation(
+            directory: "\(root)/\(plan.job).state", lane: 0, lanes: layout.lanes,
+            topicID: layout.stateID)
+        location.maxAge = layout.tombstoneRetention / 2
+        (storage, self.location, self.log) = (plan.state, location, log)
+    }
+
+    /// Copies are disposable, so they belong in the user's cache. A shared directory such as /tmp
+    /// would let other users replace them.
+    private static var defaultDirectory: String {
+        func variable(_ name: String) -> String? {
+            getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+        }
+        if let directory = variable("MILLRACE_STATE_DIR") { return directory }
+        let cache = variable("XDG_CACHE_HOME") ?? variable("HOME").map { "\($0)/.cache" }
+        return "\(cache ?? ".cache")/millrace"
+    }
+
+    var maxAge: Duration { location.maxAge }
+
+    /// The process's part in sticky assignment.
+    var membership: StickyMembership {
+        StickyMembership(standbys: storage.standbys) {
+            storage.provider?.offsets(in: location) ?? [:]
+        }
+    }
+
+    /// The function that opens a lane's copy; nil if the state is in memory.
+    func opener(for lane: Int32) -> (@Sendable () throws -> any StateCopy)? {
+        guard let open = storage.open else { return nil }
+        var own = location
+        own.lane = lane
+        own.onRebuild = { [log] cause in
+            log?.warn(
+                "lane \(lane) is rebuilding its local state from the changelog",
+                code: "job.state.rebuild", about: "\(lane)", ["cause": "\(cause)"])
+        }
+        return { [own, log] in
+            let copy = try open(own)
+            log?.info(
+                "opened the local state of lane \(lane)",
+                ["directory": "\(own.directory)", "offset": LogValue(copy.offset)])
+            return copy
+        }
+    }
+
+    func removeObsoleteCopies() { storage.provider?.removeObsoleteCopies(in: location) }
+}
+
+extension Admin {
+    /// How long a compacted topic keeps tombstones (`delete.retention.ms`).
+    /// - Returns: 10 minutes if the value cannot be read. A low guess only costs a rebuild.
+    func tombstoneRetention(of topic: String) async -> Duration {
+        let configs = try? await describeConfigs(of: .topic(topic))
+        let value = configs?.first { $0.name == "delete.retention.ms" }?.value
+        return value.flatMap { Int64($0) }.map { .milliseconds($0) } ?? .seconds(600)
+    }
+}
