@@ -140,7 +140,7 @@ struct JobSetup {
         if await wasWritten(topics.shuffle, partitions) == true,
             await wasWritten(topics.state, lanes) == false
         {
-            throw .settings(JobClaim.stateIsLost(of: plan.job))
+            throw .settings(JobClaim.stateIsLost(of: topics))
         }
         guard partitions >= lanes else {
             throw .settings(
@@ -179,7 +179,7 @@ struct JobSetup {
     /// Why the job must stop, if its state or shuffle topic was deleted since the lanes started.
     func lostTopic(of layout: JobLayout) async throws(ClientError) -> String? {
         if try await wasDeleted(topics.state, id: layout.stateID) {
-            return JobClaim.stateIsLost(of: plan.job)
+            return JobClaim.stateIsLost(of: topics)
         }
         guard hasShuffle(layout), try await wasDeleted(topics.shuffle, id: layout.shuffleID) else {
             return nil

@@ -1,0 +1,132 @@
+internal import MillraceBase
+package import MillraceClient
+package import MillraceClientCore
+package import MillraceStreamCore
+
+/// What a job's status topic says about its lanes and topics.
+package struct JobSummary: Equatable, Sendable {
+    /// Nil if the job was claimed by version 0.1.
+    package var lanes: Int32?
+    /// The fingerprint of the current build.
+    package var plan: String
+    package var stateTopic: String
+    /// The request that is running or waiting.
+    package var pending: String?
+    /// The job's existing state, shuffle, savepoint and status topics.
+    package var topics: [String]
+}
+
+/// Requests changes to a job without its executable. A process of the job performs them.
+package struct JobControl: Sendable {
+    private let job: String
+    private let client: ClientSettings
+
+    package init(job: String, client: ClientSettings) { (self.job, self.client) = (job, client) }
+
+    /// Records a request.
+    /// - Returns: its ID.
+    /// - Throws: `.settings` if the request is not valid for this job.
+    package func submit(_ action: JobRequest.Action) async throws(ClientError) -> String {
+        try await withLedger { ledger, _ throws(ClientError) in
+            let history = await ledger.history
+            if let problem = history.problem(with: action, of: job) { throw .settings(problem) }
+            guard history.claim?.manifest != nil else {
+                throw .settings(
+                    "job '\(job)' runs an older version of Millrace that cannot perform a "
+                        + "\(action); rebuild and upgrade the job first")
+            }
+            let request = JobRequest(id: randomName(), action)
+            try await ledger.append(.requested(request: request))
+            return request.id
+        }
+    }
+
+    /// Waits until a request is done.
+    /// - Throws: `.settings` if it failed; `.timedOut` if it is still pending.
+    package func wait(for id: String, timeout: Duration) async throws(ClientError) {
+        try await wait(timeout) { _ in id }
+    }
+
+    /// Waits until the newest upgrade request is done. Throws like `wait(for:timeout:)`.
+    package func waitForUpgrade(timeout: Duration) async throws(ClientError) {
+        // A job that has never run needs no upgrade.
+        guard try await summary() != nil else { return }
+        try await wait(timeout, for: \.lastUpgrade)
+    }
+
+    private func wait(
+        _ timeout: Duration, for request: (JobHistory) -> String?
+    ) async throws(ClientError) {
+        let limit = ContinuousClock.now + timeout
+        try await withLedger { ledger, _ throws(ClientError) in
+            guard let id = request(await ledger.history) else { return }
+            while .now < limit, !Task.isCancelled {
+                switch await ledger.history.outcomes[id] {
+                case .done: return
+                case .failed(let cause): throw .settings(cause)
+                case nil: try? await Task.sleep(for: .milliseconds(50))
+                }
+            }
+            throw .timedOut("a process of job '\(job)' to perform the request, which stays pending")
+        }
+    }
+
+    /// The job's savepoints, oldest first.
+    package func savepoints() async throws(ClientError) -> [Savepoint] {
+        try await withLedger { ledger, _ in await ledger.history.savepoints }
+    }
+
+    /// Deletes a savepoint and its topics.
+    package func deleteSavepoint(_ name: String) async throws(ClientError) {
+        try await withLedger { ledger, admin throws(ClientError) in
+            if let problem = await ledger.history.problem(with: .restore(name: name), of: job) {
+                throw .settings(problem)
+            }
+            let history = try await ledger.append(.savepointDeleted(name: name))
+            try await admin.deleteObsoleteTopics(of: job, history)
+        }
+    }
+
+    /// Nil if the job has never run.
+    package func summary() async throws(ClientError) -> JobSummary? {
+        try await withHistory { ledger, admin throws(ClientError) -> JobSummary? in
+            let history = await ledger.history
+            guard let claim = history.claim else { return nil }
+            let topics = try await admin.generations(of: job)
+                .filter { history.generations.contains($0.value) }.keys
+            return JobSummary(
+                lanes: claim.lanes, plan: claim.plan, stateTopic: claim.topics(of: job).state,
+                pending: (history.attempt?.request ?? history.requests.first)?.action.description,
+                topics: topics.sorted() + [JobTopics(job).status])
+        } ?? nil
+    }
+
+    private func withLedger<Value>(
+        _ body: (JobLedger, Admin) async throws(ClientError) -> Value
+    ) async throws(ClientError) -> Value {
+        guard let value = try await withHistory(body) else {
+            throw .settings(JobHistory.hasNeverRun(job))
+        }
+        return value
+    }
+
+    /// - Returns: nil if the job has no status topic.
+    private func withHistory<Value>(
+        _ body: (JobLedger, Admin) async throws(ClientError) -> Value
+    ) async throws(ClientError) -> Value? {
+        let admin = try await Admin.open(client)
+        do throws(ClientError) {
+            var value: Value?
+            if try await !admin.isMissing(JobTopics(job).status) {
+                value = try await JobLedger.following(job, client, admin) {
+                    ledger throws(ClientError) in try await body(ledger, admin)
+                }
+            }
+            await admin.close()
+            return value
+        } catch {
+            await admin.close()
+            throw error
+        }
+    }
+}
