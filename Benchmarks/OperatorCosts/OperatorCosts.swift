@@ -79,7 +79,7 @@ struct Reading: Codable, Sendable {
         var least = Double.infinity
         for _ in 0..<5 {
             let task = StreamTask(
-                plan, lane: 0, lanes: 1, partitions: [NamedPartition("in", 0)])
+                LaneScope(plan, lane: 0, lanes: 1, partitions: [NamedPartition("in", 0)]))
             let began = ContinuousClock.now
             for (index, batch) in records.enumerated() {
                 try task.read(batch)

@@ -14,6 +14,8 @@ struct LaneKey: Equatable {
         case time = 3
         /// Whose state it is: the fingerprint of the plan.
         case plan = 4
+        /// Several elements for one input of an operator in another lane.
+        case block = 5
     }
 
     var kind: Kind
@@ -42,14 +44,19 @@ struct LaneKey: Equatable {
     }
 
     /// Takes a record's key apart.
+    /// - Parameter likelyName: is reused if the key has it, which saves an allocation.
     /// - Returns: the record with the element's own key, and with the slice as its time; nil if the
     ///   key is none of ours.
-    static func split(_ record: RawRecord) -> (LaneKey, RawRecord)? {
+    static func split(_ record: RawRecord, likelyName: String = "") -> (LaneKey, RawRecord)? {
         guard let bytes = record.keyBytes, bytes.count >= 11, let kind = Kind(rawValue: bytes[0])
         else { return nil }
         let length = Int(bytes[1]) << 8 | Int(bytes[2])
         guard bytes.count >= 11 + length else { return nil }
-        let name = String(decoding: bytes[3..<3 + length], as: UTF8.self)
+        let text = Bytes(rebasing: bytes[3..<3 + length])
+        var name = likelyName
+        if name.withUTF8({ compareBytes($0, text) }) != 0 {
+            name = String(decoding: text, as: UTF8.self)
+        }
         let slice = Int64(
             bigEndian: UnsafeRawBufferPointer(bytes).loadUnaligned(
                 fromByteOffset: 3 + length, as: Int64.self))

@@ -61,6 +61,12 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
     package var restarts = 0
     /// Why it has stopped. It is tried again after pauses, and this stays until it gets on.
     package var stoppedBy: String?
+    /// Likely mistakes in the job or its input.
+    package var warnings: [String]?
+    /// Why the lane is not reading all of its sources. It completes the words "waiting for".
+    package var waitingFor: String?
+    /// True once a lane that runs to the end of its input, or drains, has nothing left to do.
+    package var isComplete: Bool?
 
     /// One that has told nothing yet.
     package init(lane: Int32) { self.lane = lane }
@@ -85,19 +91,19 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
 extension StreamTask {
     /// What it has done; the lane adds the rest.
     package var status: LaneStatus {
-        var status = LaneStatus(lane: lane)
-        status.operators = plan.nodes.map { node in
+        var status = LaneStatus(lane: scope.lane)
+        status.operators = scope.plan.nodes.map { node in
             // What is moved here comes in through a topic.
             let before = node.inputs.reduce(0) { $0 + made(by: $1) }
             let recordsIn = node.inputs.isEmpty ? received(by: node.id) : before
             return LaneStatus.Operator(
                 id: node.id, name: node.kind, recordsIn: recordsIn, recordsOut: made(by: node.id))
         }
-        status.times = times.sorted { $0.key < $1.key }.map { _, line in
+        status.times = watermarks.operators.sorted { $0.key < $1.key }.map { _, line in
             let slowest = line.lanes.indices.min { line.lanes[$0] < line.lanes[$1] }
             return LaneStatus.Time(
-                name: line.label, reached: line.arrival == .min ? nil : Timestamp(line.arrival),
-                heldBackBy: lanes > 1 ? slowest : nil)
+                name: line.label, reached: line.value == .min ? nil : Timestamp(line.value).bounded,
+                heldBackBy: scope.lanes > 1 ? slowest : nil)
         }
         status.stateKeys = stateCount
         (status.badRecords, status.lateRecords) = (counts.bad, counts.late)

@@ -1,6 +1,7 @@
 package import MillraceBase
 package import MillraceClientCore
 internal import MillraceProtocol
+package import MillraceStreams
 
 /// Names a request of one lane's life; the answer bears it.
 package struct LaneCall: Hashable, Sendable {
@@ -16,14 +17,24 @@ package struct LaneCall: Hashable, Sendable {
     }
 }
 
+/// How long a lane reads its sources.
+package enum LaneMode: Sendable {
+    case continuous
+    /// It reads up to where the partitions ended at its start, then ends event time.
+    case untilEnd
+    /// It reads no sources. The lanes process what they sent each other and equalize watermarks.
+    case draining
+}
+
 /// How a lane works.
 package struct LaneSettings: Equatable, Sendable {
     /// From one commit's beginning to the next one's.
     package var interval: Duration = .milliseconds(100)
     /// Fetched bytes that wait for the next batch at most.
     package var batchBytes = 32 << 20
-    /// A partition that was silent for so long holds up nobody's time.
-    package var idleAfter: Duration = .seconds(30)
+    package var mode = LaneMode.continuous
+    /// What the output topics accept, where it is known.
+    package var outputLimits: [String: TopicLimits] = [:]
     /// After it the coordinator aborts the transaction of a lane that is silent.
     package var transactionTimeoutMs: Int32 = 10_000
     /// Who answers nothing for so long may have lost its power, which no connection tells. The
@@ -33,8 +44,24 @@ package struct LaneSettings: Equatable, Sendable {
     package var fencedBackoff = Backoff(first: .seconds(1), longest: .seconds(10))
     /// Of a lane that cannot go on before somebody has mended what stops it.
     package var stoppedBackoff = Backoff(first: .seconds(5), longest: .seconds(300))
+    /// Between the calls of a sink's function that throws.
+    package var sinkBackoff = Backoff(first: .milliseconds(250), longest: .seconds(30))
 
     package init() {}
+
+    func producer(for scope: LaneScope, timeoutMs: Int32) -> ProducerSettings {
+        var producer = ProducerSettings()
+        producer.transactionalID = "\(scope.plan.job)/\(scope.lane)"
+        producer.transactionTimeoutMs = timeoutMs
+        producer.requestTimeoutMs = Int32(clamping: answerTimeout.nanosecondsClamped / 1_000_000)
+        // By then the transaction has timed out.
+        producer.deliveryTimeout = .milliseconds(Int64(timeoutMs))
+        (producer.linger, producer.createsTopics) = (.zero, false)
+        producer.batchBytes = 512 << 10
+        // All records of a batch must fit; the task limits their size.
+        producer.bufferBytes = .max / 2
+        return producer
+    }
 }
 
 /// A batch that was committed.
@@ -43,6 +70,8 @@ package struct LaneBatch: Equatable, Sendable {
     package var began = Instant.zero
     package var duration = Duration.zero
     package var bytes = 0
+    /// The part of `bytes` that came from the shuffle topic.
+    package var shuffleBytes = 0
     package var records = 0
     /// Where it has ended in each partition.
     package var offsets: [NamedPartition: Offset] = [:]
@@ -58,6 +87,14 @@ package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
     case unreadable(NamedPartition, ClientError)
     case truncated(LogTruncation)
     case client(ClientError)
+    /// The local copy of the state cannot be read or written.
+    case storage(String)
+
+    /// A damaged copy only restarts the lane, because opening it again rebuilds it.
+    init(storage error: any Error) {
+        let isDamage = (error as? StateCopyError)?.isDamage == true
+        self = isDamage ? .client(.unreachable("\(error)")) : .storage("\(error)")
+    }
 
     package var description: String {
         switch self {
@@ -74,6 +111,7 @@ package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
                 + "job.lostRecords = .skip to keep the results and continue from offset "
                 + "\(truncation.offset.rawValue), or run the job under a new --name to recompute"
         case .client(let error): "\(error)"
+        case .storage(let cause): cause
         }
     }
 }

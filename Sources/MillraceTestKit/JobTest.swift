@@ -13,7 +13,8 @@ public import MillraceStreams
 /// #expect(test.table("words")["be"] == "2")
 /// ```
 public final class JobTest {
-    private let run: LocalRun
+    let run: LocalRun
+    private let parameters: [String: String]
 
     /// A record of a topic, as text.
     public struct Record: Hashable, Sendable, CustomStringConvertible {
@@ -36,7 +37,8 @@ public final class JobTest {
         let graph = Job(name: "\(type(of: job))", parameters: JobParameters(parameters))
         try job.build(graph)
         try graph.parameters.requireAllRead()
-        run = LocalRun(
+        self.parameters = parameters
+        run = try LocalRun(
             try Plan(graph), lanes: Int32(clamping: lanes), partitions: Int32(clamping: partitions))
     }
 
@@ -75,6 +77,20 @@ public final class JobTest {
         try send(lines, to: topic, as: .string)
     }
 
+    /// Sends a record with a key and no value, which deletes the key from a table.
+    public func sendTombstone(key: String, to topic: String, time: Timestamp = Timestamp(0)) throws {
+        let record = ProducerRecord(topic: topic, key: Array(key.utf8), value: nil, timestamp: time)
+        try run.feed(topic, [record])
+        try run.commit()
+    }
+
+    /// The virtual wall clock. It starts at `Timestamp(0)` and moves only with `advance(by:)`.
+    public var now: Timestamp { run.wallTime }
+
+    /// Advances the wall clock. Processing-time timers fire, processing-time windows close, and
+    /// partitions without records become idle after `job.idleTimeout`.
+    public func advance(by duration: Duration) throws { try run.advance(by: duration) }
+
     /// Lets time pass the end of all windows. What is sent afterwards is late.
     public func endTime() throws { try run.endTime() }
 
@@ -84,7 +100,7 @@ public final class JobTest {
     /// The same, and the others are of another build of the job.
     /// - Throws: if that cannot go on with what this one keeps.
     public func restart(as job: some StreamJob) throws {
-        let graph = Job(name: run.plan.job)
+        let graph = Job(name: run.plan.job, parameters: JobParameters(parameters))
         try job.build(graph)
         try run.restart(as: Plan(graph))
     }
@@ -107,6 +123,8 @@ public final class JobTest {
 
     /// Records that came after all their windows had closed.
     public var lateCount: Int { run.counts.late }
+    /// The warnings that the job's log would show.
+    public var warnings: [String] { run.warnings }
     /// What the job does, as `NAME plan` shows it.
     public var plan: Plan { run.plan }
 }

@@ -322,14 +322,16 @@ final class LaneRun {
     private var asked: [(due: Instant, call: LaneCall, request: ClientRequest)] = []
 
     init(
-        _ cluster: FakeCluster, _ plan: Plan, topicIDs: [String: String] = [:], seed: UInt64 = 1
+        _ cluster: FakeCluster, _ plan: Plan, topicIDs: [String: String] = [:], seed: UInt64 = 1,
+        settings: LaneSettings = LaneSettings(), openCopy: (() throws -> any StateCopy)? = nil
     ) {
         self.cluster = cluster
         lane = Lane(
-            plan, lane: 0, lanes: cluster.lanes,
-            partitions: plan.inputTopics.flatMap(cluster.partitions)
-                .filter { $0.index % cluster.lanes == 0 }, topicIDs: topicIDs,
-            settings: LaneSettings(), seed: seed)
+            LaneScope(
+                plan, lane: 0, lanes: cluster.lanes,
+                partitions: plan.inputTopics.flatMap(cluster.partitions)
+                    .filter { $0.index % cluster.lanes == 0 }, topicIDs: topicIDs),
+            settings: settings, seed: seed, openCopy: openCopy)
         step(.granted)
     }
 

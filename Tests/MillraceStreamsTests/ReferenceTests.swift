@@ -236,7 +236,7 @@ struct ReferenceTests {
     ) throws -> LocalRun {
         let job = Job(name: "reference")
         build(job.topic("events", as: .json))
-        let run = LocalRun(
+        let run = try LocalRun(
             try Plan(job), lanes: Int32.random(in: 1...4, using: &random),
             partitions: input.partitions)
         var rest = input.events[...]

@@ -18,7 +18,7 @@ struct SilenceTests {
         job.topic("in", as: .json(Int.self)).keyBy { $0 }.window(.tumbling(.minutes(1)))
             .countByKey()
             .to(.topic("out", as: .json))
-        let run = LocalRun(try Plan(job), lanes: lanes, partitions: 4)
+        let run = try LocalRun(try Plan(job), lanes: lanes, partitions: 4)
         // Without a key each goes to the next partition.
         try run.feed("in", records(4, minute: 0))
         try run.commit()

@@ -20,6 +20,8 @@ package struct ConsumerCore {
         case sought(NamedPartition, StartPosition)
         /// What was fetched of it cannot be read: it is stopped.
         case spoiled(NamedPartition)
+        /// No new fetches are sent for these partitions; all others are resumed.
+        case paused(Set<NamedPartition>)
         /// So many fetched bytes have left the buffer.
         case taken(bytes: Int)
         case answered(RequestToken, ClientResponse)
@@ -78,6 +80,7 @@ package struct ConsumerCore {
     private var topicIDs: [String: Uuid] = [:]
     private var calls: [RequestToken: Call] = [:]
     private var fetching: Set<NodeID> = []
+    private var paused: Set<NamedPartition> = []
     private var bufferedBytes = 0
     private var lastToken: RequestToken = 0
     private var lastGeneration: UInt64 = 0
@@ -105,6 +108,7 @@ package struct ConsumerCore {
             guard partitions[partition] != nil else { return }
             partitions[partition] = begin(at: .latest)
             partitions[partition]?.position = .stopped
+        case .paused(let partitions): paused = partitions
         case .taken(let bytes):
             precondition(bytes <= bufferedBytes, "more bytes were taken than fetched")
             bufferedBytes -= bytes
@@ -194,6 +198,7 @@ package struct ConsumerCore {
                 continue
             }
             switch partition.position {
+            case .at where paused.contains(name): break
             case .at(let offset): fetches[leader, default: []].append((name, offset))
             case .unknown(let start): lookups[leader, default: []].append((name, start))
             case .stopped: break

@@ -32,7 +32,7 @@ public struct Plan: Sendable {
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)
-        if let problem = job.problems.first { throw Invalid(description: problem) }
+        if let problem = job.problems.first ?? job.state.problem { throw Invalid(description: problem) }
         if let idleTimeout, idleTimeout <= .zero {
             throw Invalid(description: "job.idleTimeout must be positive; use nil to turn it off")
         }
@@ -114,6 +114,12 @@ public struct Plan: Sendable {
             open += nodes[next].inputs
         }
         return sources
+    }
+
+    /// The topics whose records reach a node, also through shuffles.
+    package func topics(before node: Int) -> Set<String> {
+        if nodes[node].role == .source { return Set([nodes[node].topic].compactMap(\.self)) }
+        return Set((nodes[node].inputs + nodes[node].writers).flatMap(topics(before:)))
     }
 
     /// The nearest operators before a node whose results come from a shuffle.

@@ -21,12 +21,16 @@ package final class ExchangeReceiver {
     /// The sequence numbers in the backlog; nil until the restored store was examined.
     private var waiting: Range<Int64>?
     private let (entryKey, entry) = (StoreKey(), StoreKey())
+    private var isPostponed = false
 
     init(_ wiring: Wiring, node: Int, state: String, lateness: [Int64?], handlers: Handlers) {
         (self.wiring, self.node, self.lateness, self.handlers) = (wiring, node, lateness, handlers)
         (arrival, clock) = (wiring.arrival(node), wiring.clock(node))
         backlog = wiring.stateStore(StateSchema.backlogName(of: state))
     }
+
+    /// Whether the operator holds elements until its watermark passes them.
+    package var waitsForTime: Bool { lateness.contains { $0 != nil } }
 
     /// Processes a block of one input's elements.
     /// - Returns: the number of elements.
@@ -42,9 +46,8 @@ package final class ExchangeReceiver {
             if element.time < limit {
                 wiring.lateCount.pointee += 1
                 if let late = handlers.late { run(element, late) }
-            } else if queue.isEmpty, wiring.hasBudget {
-                run(element, handlers.element)
             } else {
+                if queue.isEmpty, wiring.hasBudget, process(element) { return }
                 entry.reset().append(byte: UInt8(input)).append(bytes: encoded)
                 let key = entryKey.reset().append(number: queue.upperBound).bytes
                 backlog.put(key, entry.bytes, isNew: true)
@@ -54,6 +57,18 @@ package final class ExchangeReceiver {
         waiting = queue
         if !isValid { wiring.fail(node, MalformedBlock()) }
         return count
+    }
+
+    /// Keeps the current element at the head of the backlog, so that the operator gets it again
+    /// before anything else. The operator calls this when the budget runs out within an element.
+    func postpone() { isPostponed = true }
+
+    /// - Returns: false if the operator postponed the element.
+    @inline(__always)
+    private func process(_ element: ExchangeElement) -> Bool {
+        isPostponed = false
+        run(element, handlers.element)
+        return !isPostponed
     }
 
     @inline(__always)
@@ -68,16 +83,19 @@ package final class ExchangeReceiver {
     func flush() {
         var queue = sequenceNumbers()
         while !queue.isEmpty, wiring.hasBudget {
-            let key = entryKey.reset().append(number: queue.removeFirst()).bytes
+            let key = entryKey.reset().append(number: queue.lowerBound).bytes
             entry.reset()
             backlog.get(key) { entry.append(bytes: $0) }
-            backlog.remove(key)
+            var isFinished = true
             var reader = StoreKeyReader(entry.bytes)
             let input = Int(reader.byte())
             let isValid = ExchangeElement.forEach(in: reader.rest, input: input) { element, _ in
-                run(element, handlers.element)
+                isFinished = process(element)
             }
             if !isValid { wiring.fail(node, MalformedBlock()) }
+            guard isFinished else { break }
+            backlog.remove(key)
+            queue.removeFirst()
         }
         waiting = queue
         if queue.isEmpty {

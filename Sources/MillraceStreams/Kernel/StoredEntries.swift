@@ -13,6 +13,11 @@ public final class StoredEntries {
         (self.copy, self.prefix, self.onError) = (copy, prefix, onError)
     }
 
+    /// The entries of all slices of this store. Each key starts with its slice in 8 bytes.
+    package var allSlices: StoredEntries {
+        StoredEntries(copy, prefix: Array(prefix.dropLast(8)), onError: onError)
+    }
+
     /// Calls `body` with the key's value, if it has one.
     /// - Returns: whether the key has a value.
     @discardableResult @usableFromInline

@@ -92,7 +92,22 @@ extension Wiring {
         onFlush(node) { receiver.flush() }
     }
 
+    // MARK: End of time
+
+    /// The watermark of an input that has ended. It is above every time plus every duration.
+    @inlinable package static var endOfTime: Int64 { 1 << 60 }
+
+    /// Whether a watermark is `endOfTime`, less whatever operators have held it back by.
+    @inlinable package static func hasEnded(_ watermark: Int64) -> Bool { watermark > endOfTime / 2 }
+
     // MARK: Work budget
+
+    /// The size of what operators have written in this batch.
+    package var writtenBytes: Int {
+        let records = outputs.map(\.records) + changes.values + shuffles.values
+        return records.reduce(0) { $0 + $1.byteCount }
+            + senders.values.reduce(0) { $0 + $1.block.bytes.count }
+    }
 
     /// What keyed operators may spend on results and timers in one transaction, in bytes.
     package static var workBudget: Int { 24 << 20 }

@@ -60,9 +60,11 @@ extension DataStream where Element: ~Escapable {
             let (arrival, clock, now) = (wiring.arrival(final), wiring.clock(final), wiring.now)
             let made = wiring.counter(final)
             wiring.onFlush(final) {
+                // The last results of an input that has ended get the watermark before its end.
+                now.pointee = Wiring.hasEnded(arrival.pointee) ? clock.pointee : arrival.pointee
                 clock.pointee = arrival.pointee
-                now.pointee = arrival.pointee
-                let time = arrival.pointee == .min ? Timestamp.none : Timestamp(arrival.pointee)
+                let hasTime = now.pointee > .min && !Wiring.hasEnded(now.pointee)
+                let time = hasTime ? Timestamp(now.pointee) : .none
                 totals.forEachTouched { key, value in
                     guard let result = present(value) else { return }
                     wiring.resultKey.pointee = key
@@ -142,7 +144,7 @@ extension DataStream where Element == Text {
     public func countByValue(name: String? = nil) -> Table<String, Int> {
         aggregated(
             "countByValue", name: name, initial: 0,
-            withKey: { _, text, body in body(KeyBytes(text.base, text.count)) },
+            withKey: { _, text, body in text.withKeyBytes(body) },
             add: { count, _ in count += 1 }, merge: { $0 += $1 }, present: { $0 })
     }
 }

@@ -28,7 +28,7 @@ extension DataStream where Element: Codable & SendableMetatype {
     /// It may get a batch twice if a process dies while it runs; then with the same elements in the
     /// same order and with the same id. Who writes the id in the same transaction as the elements,
     /// and passes over what is there, has each of them once. What the function throws is logged,
-    /// and the batch is tried again later; meanwhile the lane waits.
+    /// and the batch is tried again after growing pauses; meanwhile the lane waits.
     ///
     /// ```swift
     /// sales.foreachBatch { sales, id in

@@ -71,9 +71,10 @@ final class SimulatedJob {
         let lane = SimulatedLane(
             world,
             Lane(
-                plan, lane: lane, lanes: lanes, partitions: own,
-                topicIDs: id.map { [Self.topic: "\($0)"] } ?? [:], settings: settings,
-                seed: world.random.next()))
+                LaneScope(
+                    plan, lane: lane, lanes: lanes, partitions: own,
+                    topicIDs: id.map { [Self.topic: "\($0)"] } ?? [:]),
+                settings: settings, seed: world.random.next()))
         lane.isMortal = !isCalm
         return lane
     }

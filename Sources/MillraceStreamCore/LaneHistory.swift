@@ -1,0 +1,54 @@
+internal import MillraceBase
+internal import MillraceClientCore
+internal import MillraceStreams
+
+/// What a lane remembers across its runs in one process, for its status.
+struct LaneHistory {
+    /// The committed position of each source partition.
+    var committed: [NamedPartition: Offset] = [:]
+    /// Where partitions ended when earlier runs last fetched them.
+    var ends: [NamedPartition: Offset] = [:]
+    /// Why the lane stopped, until it gets past the cause.
+    var failure: String?
+    /// Why a sink's function is being retried.
+    var sinkFailure: String?
+    private var lostRecords: Int64 = 0
+    private var batches = 0
+    private var lastBatch = LaneBatch()
+
+    mutating func note(_ effects: ArraySlice<Lane.Effect>) {
+        for effect in effects {
+            switch effect {
+            case .committed(let batch):
+                committed.merge(batch.offsets) { $1 }
+                (lastBatch, batches) = (batch, batches + 1)
+            case .lost(_, let count): lostRecords += count
+            case .truncated(let truncation): lostRecords += truncation.position - truncation.offset
+            default: break
+            }
+        }
+    }
+
+    func status(of task: StreamTask, _ inputs: LaneInputs?, at time: Timestamp) -> LaneStatus {
+        var status = task.status
+        status.at = time
+        status.sources = task.scope.partitions.map { partition in
+            let position = committed[partition] ?? .zero
+            let end = max(inputs?.ends[partition] ?? ends[partition] ?? position, position)
+            let last = task.lastTimes[partition]?.rawValue ?? time.rawValue
+            return LaneStatus.Source(
+                partition: "\(partition)", position: position.rawValue, end: end.rawValue,
+                behindMs: position < end ? max(time.rawValue - last, 0) : 0)
+        }
+        (status.batches, status.lostRecords) = (batches, Int(lostRecords))
+        (status.lastBatch.bytes, status.lastBatch.records) = (lastBatch.bytes, lastBatch.records)
+        status.stoppedBy = failure ?? sinkFailure
+        let warnings =
+            task.scope.plan.warnings + task.wiring.warnings + [sinkFailure].compactMap(\.self)
+        status.warnings = warnings.isEmpty ? nil : warnings
+        status.waitingFor =
+            task.isBehind
+            ? "its operators to work off a backlog of results or timers" : inputs?.pauseCause
+        return status
+    }
+}

@@ -1,0 +1,227 @@
+internal import MillraceBase
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceStreams
+
+/// Fetches a lane's source and shuffle partitions for one task, and applies `job.lostRecords` to
+/// records that are missing.
+final class LaneInputs {
+    private let scope: LaneScope
+    private let task: StreamTask
+    private let mode: LaneMode
+    /// The lane's run that requests belong to.
+    private let life: UInt64
+    private var consumer: ConsumerCore
+    var idleness: IdleDetector
+    /// Fetched, and not yet run through the operators.
+    private(set) var pending: [FetchedRecords] = []
+    /// The next offset to fetch in each partition.
+    private var next: [NamedPartition: Offset] = [:]
+    /// Where each partition ended at its last fetch.
+    private(set) var ends: [NamedPartition: Offset] = [:]
+    /// Where each source partition ended at its first fetch.
+    private var initialEnds: [NamedPartition: Offset] = [:]
+    /// When each unanswered request was sent.
+    private var sentAt: [RequestToken: Instant] = [:]
+    private var paused: Set<NamedPartition> = []
+    /// What paused partitions wait for.
+    private(set) var pauseCause: String?
+    /// Whether a partition that ends before the position stops the lane, instead of restarting it.
+    var isOutOfPatience = false
+
+    init(_ task: StreamTask, _ settings: LaneSettings, life: UInt64, seed: UInt64) {
+        (scope, self.task, mode, self.life) = (task.scope, task, settings.mode, life)
+        var reading = ConsumerSettings()
+        (reading.isolation, reading.bufferBytes) = (.readCommitted, settings.batchBytes)
+        // The offset at which it then continues is compared with the position.
+        reading.reset = .earliest
+        consumer = ConsumerCore(reading, seed: seed)
+        idleness = IdleDetector(timeout: mode == .draining ? nil : scope.plan.idleTimeout)
+    }
+
+    var deadline: Instant { consumer.deadline }
+
+    /// Whether a pending partition has more records than were fetched.
+    var isCatchingUp: Bool {
+        pending.contains { next[$0.partition] ?? .zero < ends[$0.partition] ?? .zero }
+    }
+
+    var hasReadAll: Bool { pending.isEmpty && scope.inputs.allSatisfy(idleness.isEmpty) }
+
+    /// Starts at the task's positions. What an earlier run read and did not commit is read again.
+    func start(at now: Instant, into out: inout [Lane.Effect]) throws(LaneFailure) {
+        var starts: [NamedPartition: StartPosition] = [:]
+        for partition in scope.inputs where mode != .draining || partition == scope.shuffle {
+            let start =
+                task.position(of: partition).map { .offset($0) }
+                ?? task.progress.start(of: partition)
+            if case .offset(let offset) = start { next[partition] = offset }
+            starts[partition] = start
+        }
+        try updatePauses(at: now, into: &out)
+        // With the ids, records of a recreated topic are never taken for the old one's.
+        let ids = scope.topicIDs.compactMapValues { Uuid($0) }
+        let epochs = task.changelog.positions.compactMapValues {
+            $0.leaderEpoch.map { LeaderEpoch($0) }
+        }
+        try step(.assigned(starts, topicIDs: ids, epochs: epochs), at: now, into: &out)
+    }
+
+    // MARK: Batches
+
+    /// Runs pending fetches through the task until its batch is full.
+    func feed(_ batch: inout LaneBatch) throws(LaneFailure) {
+        var count = 0
+        while count < pending.count, count == 0 || !task.isBatchFull {
+            let fetched = pending[count]
+            count += 1
+            batch.bytes += fetched.bytes.count
+            if fetched.partition == scope.shuffle { batch.shuffleBytes += fetched.bytes.count }
+            do throws(ClientError) { try task.read(fetched) } catch { throw .client(error) }
+        }
+        pending.removeFirst(count)
+        noteCaughtUp()
+    }
+
+    private func noteCaughtUp() {
+        for (partition, end) in initialEnds where !task.caughtUp.contains(partition) {
+            let unread = pending.first { $0.partition == partition }?.from ?? next[partition]
+            let mayHaveMore = mode == .untilEnd && pending.contains { $0.partition == partition }
+            if let unread, unread >= end, !mayHaveMore { task.didCatchUp(partition) }
+        }
+    }
+
+    /// Pauses and resumes source partitions after a batch.
+    func updatePauses(at now: Instant, into out: inout [Lane.Effect]) throws(LaneFailure) {
+        var (wanted, tables) = (Set<NamedPartition>(), task.progress.loadingTables)
+        if mode == .draining { tables = [] }
+        pauseCause = nil
+        if !tables.isEmpty {
+            // Tables stay exempt from backpressure: their watermark waits for the paused streams.
+            wanted = Set(scope.partitions.filter { !scope.plan.tableTopics.contains($0.topic) })
+            pauseCause = "all lanes to load \(tables.joined(separator: ", "))"
+        } else if let pause = task.backpressure.pause {
+            (wanted, pauseCause) = pause
+        }
+        for partition in wanted { idleness.noteActive(partition) }
+        guard wanted != paused else { return }
+        paused = wanted
+        try step(.paused(wanted), at: now, into: &out)
+    }
+
+    // MARK: Fetching
+
+    func step(
+        _ event: ConsumerCore.Event, at now: Instant, into out: inout [Lane.Effect]
+    ) throws(LaneFailure) {
+        var asked = now
+        switch event {
+        case .answered(let token, _): asked = sentAt.removeValue(forKey: token) ?? now
+        case .failed(let token, _):
+            sentAt[token] = nil
+            idleness.noteOutage()
+        default: break
+        }
+        var effects: [ConsumerCore.Effect] = []
+        consumer.step(event, at: now, into: &effects)
+        for effect in effects {
+            switch effect {
+            case .send(let token, let target, let request):
+                sentAt[token] = now
+                out.append(.send(LaneCall(life, .input, token), target, request))
+            case .fetched(let fetched): try receive(fetched, askedAt: asked, now, into: &out)
+            case .reachedEnd(let partition, let offset, let highWatermark):
+                if partition != scope.shuffle {
+                    initialEnds[partition] = min(initialEnds[partition] ?? offset, offset)
+                    next[partition] = max(next[partition] ?? offset, offset)
+                }
+                // Records of an open transaction are still to come.
+                if offset < highWatermark || paused.contains(partition) {
+                    idleness.noteActive(partition, askedAt: asked)
+                } else {
+                    let isSource = partition != scope.shuffle
+                    idleness.noteEmpty(partition, isSource: isSource, askedAt: asked, now)
+                }
+                noteCaughtUp()
+            case .stopped(let partition, let error): throw .unreadable(partition, error)
+            case .found(let partition, let offset): try found(partition, offset, into: &out)
+            case .truncated(let truncation): try rewind(after: truncation, into: &out)
+            }
+        }
+    }
+
+    private func receive(
+        _ fetched: FetchedRecords, askedAt asked: Instant, _ now: Instant,
+        into out: inout [Lane.Effect]
+    ) throws(LaneFailure) {
+        let partition = fetched.partition
+        ends[partition] = fetched.highWatermark
+        if mode == .untilEnd, let end = initialEnds[partition], fetched.from >= end {
+            // These records were written after the job started.
+            try step(.spoiled(partition), at: now, into: &out)
+            return try step(.taken(bytes: fetched.bytes.count), at: now, into: &out)
+        }
+        if partition == scope.shuffle {
+            // A gap in the shuffle topic means that it was compacted.
+            try skip(fetched.missing, of: partition, into: &out)
+        } else if initialEnds[partition] == nil {
+            initialEnds[partition] = fetched.readableEnd
+        }
+        idleness.noteActive(partition, askedAt: asked)
+        next[partition] = fetched.next
+        pending.append(fetched)
+    }
+
+    // MARK: Missing records
+
+    /// Handles the first offset of a partition that has no position or whose position is gone.
+    private func found(
+        _ partition: NamedPartition, _ offset: Offset, into out: inout [Lane.Effect]
+    ) throws(LaneFailure) {
+        // Every record of the shuffle topic counts, from offset 0 on.
+        guard let before = next[partition] ?? (partition == scope.shuffle ? Offset.zero : nil)
+        else {
+            next[partition] = offset
+            // The position is stored at once, so that records deleted later are noticed.
+            return task.changelog.move(partition, to: offset)
+        }
+        guard before <= offset else {
+            // Either the leader was replaced and does not know it yet, or records are lost.
+            let error = ClientError.unreachable(
+                "the leader's log of \(partition) ends before the job's position")
+            throw isOutOfPatience ? .unreadable(partition, error) : .client(error)
+        }
+        next[partition] = offset
+        try skip(offset - before, of: partition, into: &out)
+    }
+
+    /// Handles records that were deleted before the lane read them.
+    private func skip(
+        _ count: Int64, of partition: NamedPartition, into out: inout [Lane.Effect]
+    ) throws(LaneFailure) {
+        guard count > 0 else { return }
+        guard scope.plan.lostRecords == .skip else {
+            throw .unreadable(partition, .refused(.offsetOutOfRange, "\(partition)"))
+        }
+        out.append(.lost(partition, count))
+    }
+
+    /// Handles records that the broker lost after the lane fetched them.
+    private func rewind(
+        after truncation: LogTruncation, into out: inout [Lane.Effect]
+    ) throws(LaneFailure) {
+        let (partition, offset) = (truncation.partition, truncation.offset)
+        // The lost records were not processed yet, and a restart discards them.
+        guard offset < task.position(of: partition) ?? .zero else {
+            throw .client(.unreachable("\(truncation)"))
+        }
+        guard scope.plan.lostRecords == .skip else { throw .truncated(truncation) }
+        // An empty fetch stores the new position even if no record follows.
+        var rewind = FetchedRecords(
+            partition: partition, from: offset, next: offset, bytes: [], highWatermark: offset)
+        rewind.leaderEpoch = truncation.epoch
+        pending.append(rewind)
+        (next[partition], ends[partition]) = (offset, offset)
+        out.append(.truncated(truncation))
+    }
+}

@@ -1,0 +1,105 @@
+internal import MillraceBase
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceStreams
+
+/// Reads a lane's changelog into a new task.
+///
+/// The lane first commits a marker to the changelog, and the loader reads up to it. The end offset
+/// that a leader reports would not do: a leader that was cut off and replaced reports an old one.
+struct StateLoader {
+    enum Effect {
+        case send(RequestToken, RequestTarget, ClientRequest)
+        /// The changelog is complete, so the lane may write its marker.
+        case located
+        case loaded
+    }
+
+    private let scope: LaneScope
+    private let task: StreamTask
+    private let timeout: Duration
+    private var consumer: ConsumerCore
+    /// The offset of the marker, once it is committed.
+    private var end: Offset?
+    /// Until when the leader may lack committed records.
+    private var behindUntil: Instant?
+
+    init(_ task: StreamTask, _ settings: LaneSettings, seed: UInt64) {
+        (scope, self.task, timeout) = (task.scope, task, settings.answerTimeout)
+        var reading = ConsumerSettings()
+        (reading.isolation, reading.bufferBytes) = (.readCommitted, settings.batchBytes)
+        // No record may be skipped, and the marker is there or about to be.
+        (reading.reset, reading.maxWaitMs) = (nil, 10)
+        consumer = ConsumerCore(reading, seed: seed)
+    }
+
+    /// The marker. It has no value, so restoring skips it and compaction removes it.
+    var marker: ProducerRecord {
+        let key = LaneKey(kind: .moved, name: "", slice: 0).bytes()
+        return ProducerRecord(
+            topic: scope.topics.state, partition: scope.lane, key: key, value: nil)
+    }
+
+    var deadline: Instant { min(consumer.deadline, behindUntil ?? .distantFuture) }
+
+    private var leaderIsBehind: LaneFailure {
+        .client(.unreachable("the leader of \(scope.changelog) is missing committed records"))
+    }
+
+    mutating func start(at now: Instant, into out: inout [Effect]) throws(LaneFailure) {
+        let id = scope.topicIDs.filter { $0.key == scope.topics.state }.compactMapValues {
+            Uuid($0)
+        }
+        try step(.assigned([scope.changelog: .earliest], topicIDs: id), at: now, into: &out)
+    }
+
+    /// The marker is committed at `offset`.
+    mutating func marked(
+        at offset: Offset, _ now: Instant, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        end = offset
+        guard let copy = task.changelog.copy else { return }
+        // The copy has records that the changelog has lost.
+        do { if copy.offset > offset.rawValue { try copy.clear() } } catch {
+            throw LaneFailure(storage: error)
+        }
+        try step(.sought(scope.changelog, .offset(Offset(copy.offset))), at: now, into: &out)
+    }
+
+    mutating func step(
+        _ event: ConsumerCore.Event, at now: Instant, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        if case .tick = event, let behindUntil, now >= behindUntil { throw leaderIsBehind }
+        var effects: [ConsumerCore.Effect] = []
+        consumer.step(event, at: now, into: &effects)
+        for effect in effects {
+            switch effect {
+            case .send(let token, let target, let request):
+                out.append(.send(token, target, request))
+            case .found(_, let start):
+                // Compaction never moves the log start offset; retention and DeleteRecords do.
+                guard start == .zero else {
+                    let why = JobClaim.stateStartIsLost(
+                        of: scope.plan.job, in: scope.changelog, before: start)
+                    throw .client(.settings(why))
+                }
+                out.append(.located)
+                // A local copy is continued from its own offset, which `marked` checks first.
+                if task.changelog.copy != nil {
+                    try step(.spoiled(scope.changelog), at: now, into: &out)
+                }
+            case .reachedEnd(_, let offset, _):
+                guard let end else { continue }
+                if offset >= end { return out.append(.loaded) }
+                behindUntil = behindUntil ?? now + timeout
+            case .fetched(let fetched):
+                behindUntil = nil
+                try task.restore(fetched)
+                if let end, fetched.next >= end { return out.append(.loaded) }
+                try step(.taken(bytes: fetched.bytes.count), at: now, into: &out)
+            case .stopped(_, .refused(.offsetOutOfRange, _)), .truncated: throw leaderIsBehind
+            case .stopped(_, let error): throw .client(error)
+            }
+        }
+    }
+}
