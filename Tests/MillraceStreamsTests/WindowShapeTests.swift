@@ -1,6 +1,5 @@
 import MillraceBase
 import MillraceClientCore
-import MillraceProtocol
 import MillraceStreamCore
 import MillraceStreams
 import Testing
@@ -59,8 +58,7 @@ struct WindowShapeTests {
             var watermarks: [Int32: Int64] = [:]
             var result: (windows: [Range<Int64>: [Event]], late: [Event]) = ([:], [])
             for event in input.events {
-                let partition = Array(event.key.utf8)
-                    .withUnsafeBytes { Hashes.partition(forKey: $0, count: input.partitions) }
+                let partition = Int32(event.value % 5)
                 let watermark = watermarks[partition] ?? .min
                 let all = bounds.filter { $0.contains(event.time) }
                 let open = all.filter { $0.upperBound + lateness > watermark }
@@ -80,6 +78,24 @@ struct WindowShapeTests {
         Shape(minutes: 200, every: 45, change: 1_729_990_800, isSpring: false),
         Shape(minutes: 100, every: 25, change: 1_711_846_800, isSpring: true),
     ]
+
+    /// Runs a job to the end of time, with random commits and restarts.
+    static func run(
+        _ setup: Setup, _ input: ReferenceTests.Input, _ random: inout SeededGenerator,
+        _ build: (DataStream<Event>) -> Void
+    ) throws -> LocalRun {
+        let budget = Bool.random(using: &random) ? 3000 : Int.max
+        let run = try LocalRun.start(setup) {
+            build($0.topic("events", as: .json(Event.self)).limitingWork(to: budget))
+        }
+        let records = try input.events.map {
+            try ProducerRecord.json($0, topic: "events", partition: Int32($0.value % 5))
+        }
+        try run.feedRandomly(records, using: &random)
+        try run.endTime()
+        #expect(run.windowEntries.isEmpty)
+        return run
+    }
 
     static func lines(_ run: LocalRun, _ topic: String) -> [(key: String, value: String)] {
         run.records(of: topic).map {
@@ -108,21 +124,20 @@ struct WindowShapeTests {
         }.sorted()
     }
 
-    @Test(arguments: shapes, 1...3) func keyedResultsEqualTheReference(
-        shape: Shape, seed: UInt64
+    @Test(arguments: shapes, Setup.all) func keyedResultsEqualTheReference(
+        shape: Shape, setup: Setup
     ) throws {
-        var random = SeededGenerator(seed: seed)
+        var random = SeededGenerator(seed: UInt64(shape.bounds.count) * 8 + UInt64(setup.lanes))
         let input = shape.input(&random)
-        let run = try ReferenceTests().run(
-            {
-                let windows = shape.timed($0).keyBy(\.key)
-                    .window(shape.window, allowedLateness: .milliseconds(50 * shape.unit))
-                let counts = windows.countByKey()
-                counts.to(.topic("counts", as: .json))
-                counts.topK(2).to(.topic("top", as: .json))
-                windows.emit(.onUpdate).countByKey(name: "updates").to(.topic("updates", as: .json))
-                windows.late.to(.topic("late", as: ReferenceTests.lines))
-            }, input, &random)
+        let run = try Self.run(setup, input, &random) {
+            let windows = shape.timed($0).keyBy(\.key)
+                .window(shape.window, allowedLateness: .milliseconds(50 * shape.unit))
+            let counts = windows.countByKey()
+            counts.to(.topic("counts", as: .json))
+            counts.topK(2).to(.topic("top", as: .json))
+            windows.emit(.onUpdate).countByKey(name: "updates").to(.topic("updates", as: .json))
+            windows.late.to(.topic("late", as: ReferenceTests.lines))
+        }
         let (windows, late) = shape.assign(input, lateness: 50 * shape.unit)
         #expect(Self.table(run, "counts") == Self.byKey(windows) { $0.count })
         #expect(Self.lines(run, "late").map(\.value).sorted() == late.map(\.line).sorted())
@@ -141,24 +156,23 @@ struct WindowShapeTests {
             updates.map { "\($0.key) \($0.value.last ?? 0)" }.sorted() == Self.table(run, "counts"))
     }
 
-    @Test(arguments: shapes.prefix(3), 1...3) func unkeyedAndGroupedResultsEqualTheReference(
-        shape: Shape, seed: UInt64
+    @Test(arguments: shapes.prefix(2), Setup.all) func unkeyedAndGroupedResultsEqualTheReference(
+        shape: Shape, setup: Setup
     ) throws {
-        var random = SeededGenerator(seed: seed)
+        var random = SeededGenerator(seed: UInt64(shape.bounds.count) * 8 + UInt64(setup.lanes))
         let input = shape.input(&random)
-        let run = try ReferenceTests().run(
-            {
-                let events = shape.timed($0)
-                events.map(\.value).reduceByWindow(shape.window, +).to(.topic("sums", as: .json))
-                events.map(\.key).countByValueAndWindow(shape.window).to(.topic("keys", as: .json))
-                events.keyBy(\.key).window(shape.window).groupByKey().changes
-                    .map { KeyValue(key: $0.key, value: $0.value.map(\.value).sorted()) }
-                    .map { entry in
-                        let window = entry.key.start.rawValue..<entry.key.end.rawValue
-                        return
-                            #"{\#(Self.fields(window)),"key":"\#(entry.key.key)"} \#(entry.value)"#
-                    }.to(.topic("groups", as: .string))
-            }, input, &random)
+        let run = try Self.run(setup, input, &random) {
+            let events = shape.timed($0)
+            events.map(\.value).reduceByWindow(shape.window, +).to(.topic("sums", as: .json))
+            events.map(\.key).countByValueAndWindow(shape.window).to(.topic("keys", as: .json))
+            events.keyBy(\.key).window(shape.window).groupByKey().changes
+                .map { KeyValue(key: $0.key, value: $0.value.map(\.value).sorted()) }
+                .map { entry in
+                    let window = entry.key.start.rawValue..<entry.key.end.rawValue
+                    return
+                        #"{\#(Self.fields(window)),"key":"\#(entry.key.key)"} \#(entry.value)"#
+                }.to(.topic("groups", as: .string))
+        }
         let windows = shape.assign(input).windows
         let sums = windows.map {
             "{\(Self.fields($0.key))} \($0.value.reduce(0) { $0 + $1.value })"

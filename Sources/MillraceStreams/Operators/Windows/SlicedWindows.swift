@@ -14,51 +14,52 @@ extension WindowedStream {
         let (job, window, lateness) = (punctual.job, self.window, self.lateness)
         let combine = addCombine(initial, add)
         let final = combine + 1
+        let schemas = WindowTables.schemas(
+            name: state, key: Key.self, value: State.self, initial: initial)
         job.add(
             kind, window.details, state: state, shuffled: combine,
-            types: "\(Key.self):\(State.self)", role: .window
+            types: "\(Key.self):\(State.self)", role: .window, schemas: schemas
         ) { wiring in
-            let tables = wiring.windowTables(
-                state, of: final, WindowTables<State>(window, lateness: lateness),
-                initial: initial, merge: merge)
+            let tables = WindowTables(
+                wiring, node: final, name: state, window: window, lateness: lateness,
+                initial: initial)
+            tables.addStores()
+            wiring.receiveSlices(into: tables, node: final, initial: initial, merge: merge)
             let output: Receive<KeyValue<Windowed<Key>, Result>> = wiring.output(of: final)
-            let coding = KeyCoding<Key>()
+            let (coding, made) = (KeyCoding<Key>(), wiring.counter(final))
             let (arrival, clock, now) = (wiring.arrival(final), wiring.clock(final), wiring.now)
-            let (changes, writer) = (wiring.changeLog(state), JSONWriter())
-            let closings = wiring.changeLog("\(state)/closed")
-            let made = wiring.counter(final)
             wiring.onFlush(final) {
-                let last = window.lastClosed(at: arrival.pointee, lateness: lateness)
                 let reached = arrival.pointee == .min ? .min : arrival.pointee - lateness
-                let isOnUpdate = window.emitsUpdates
-                tables.forEachWindow(after: tables.closed, through: isOnUpdate ? .max : last) {
-                    number, parts in
-                    let start = Timestamp(window.start(ofWindow: number))
-                    let end = Timestamp(window.end(ofWindow: number))
-                    // The end of an open window may be in the future, which a broker would reject.
-                    let time = min(max(reached, start.rawValue), end.rawValue - 1)
-                    now.pointee = time
-                    let results =
-                        isOnUpdate ? updated(parts, initial, merge) : merged(parts, initial, merge)
-                    results.forEachSorted { key, value in
-                        guard let result = present(value) else { return }
-                        do {
-                            let key = Windowed(
-                                start: start, end: end, key: try coding.key(key.bytes))
-                            var entry = KeyValue(key: key, value: result)
-                            made.pointee += 1
-                            output(&entry, Timestamp(time))
-                        } catch { wiring.reject(final, error) }
-                    }
-                    return true
+                func emit(start: Int64, end: Int64, key: KeyBytes, state: State) {
+                    guard let result = present(state) else { return }
+                    // An open window may end in the future, and a broker rejects such a timestamp.
+                    let time = min(max(reached, start), end - 1)
+                    (now.pointee, wiring.resultKey.pointee) = (time, key)
+                    do {
+                        let key = Windowed(
+                            start: Timestamp(start), end: Timestamp(end),
+                            key: try coding.key(key.bytes))
+                        var entry = KeyValue(key: key, value: result)
+                        made.pointee += 1
+                        output(&entry, Timestamp(time))
+                    } catch { wiring.fail(final, error) }
                 }
-                tables.closed = max(tables.closed, last)
-                clock.pointee = reached
-                wiring.log(tables, to: changes, closings, by: writer, of: final)
+                let last = window.lastClosed(at: arrival.pointee, lateness: lateness)
+                if window.emitsUpdates {
+                    tables.update(closing: last, merge: merge, emit)
+                } else {
+                    tables.close(through: last, merge: merge, emit)
+                }
+                wiring.resultKey.pointee = nil
+                clock.pointee = min(reached, tables.pendingTime ?? .max)
+                tables.log()
             }
         }
         return final
     }
+
+    /// The memory of an empty table, counted in keys.
+    @inlinable package static var tableCost: Int { 32 }
 
     /// - Returns: the node that combines before the shuffle.
     @inlinable
@@ -96,12 +97,13 @@ extension WindowedStream {
                     }
                 } catch { wiring.reject(combine, error) }
             }
-            let (moved, writer) = (wiring.shuffle(to: combine + 1), JSONWriter())
+            let (moved, codec) = (wiring.shuffle(to: combine + 1), StateCodec<State>())
+            wiring.countWork { slices.pointee.values.reduce(0) { $0 + $1.count + Self.tableCost } }
             wiring.onFlush(combine) {
                 for id in slices.pointee.keys.sorted() {
                     guard let table = slices.pointee[id] else { continue }
                     wiring.move(
-                        table, to: moved, by: writer, of: combine, initial: initial, slice: id)
+                        table, to: moved, by: codec, of: combine, initial: initial, slice: id)
                 }
                 slices.pointee = [:]
                 current.pointee.start = .max
@@ -111,34 +113,32 @@ extension WindowedStream {
     }
 }
 
-/// The state of each key in a window, merged from the window's slices.
-@inlinable
-package func merged<State>(
-    _ parts: [KeyedTable<State>], _ initial: State, _ merge: (inout State, State) -> Void
-) -> KeyedTable<State> {
-    if parts.count == 1 { return parts[0] }
-    let all = KeyedTable<State>()
-    for part in parts {
-        part.forEach { key, value in
-            merge(&all.entry(key, initial: initial).pointee.value, value)
+extension Wiring {
+    /// Merges the values that the lanes have combined into their slices.
+    @inlinable
+    package func receiveSlices<State>(
+        into tables: WindowTables<State>, node: Int, initial: State,
+        merge: @escaping (inout State, State) -> Void
+    ) {
+        let late = lateCount
+        source(node) { records in
+            var current: (id: Int64, slice: SliceTable<State>?)?
+            records.forEachRecord { record in
+                guard let bytes = record.keyBytes, let value = record.valueBytes else { return }
+                if current?.id != record.time {
+                    current = (record.time, tables.openSlice(record.time))
+                }
+                guard let slice = current?.slice else {
+                    // The sending lane was idle, so this one closed the windows without it.
+                    late.pointee += 1
+                    return
+                }
+                guard let part = tables.decode(value) else { return }
+                let key = KeyBytes(bytes)
+                let entry = slice.entries.entry(
+                    key, initial: tables.load(key, from: slice) ?? initial)
+                merge(&entry.pointee.value, part)
+            }
         }
     }
-    return all
-}
-
-/// Like `merged`, but only for the keys that changed since the last checkpoint.
-@inlinable
-package func updated<State>(
-    _ parts: [KeyedTable<State>], _ initial: State, _ merge: (inout State, State) -> Void
-) -> KeyedTable<State> {
-    let changed = KeyedTable<State>()
-    for part in parts {
-        part.forEachTouched { key, _ in _ = changed.entry(key, initial: initial) }
-    }
-    changed.takeTouched { key, state in
-        for part in parts {
-            if let entry = part.find(key) { merge(&state, entry.pointee.value) }
-        }
-    }
-    return changed
 }

@@ -1,68 +1,96 @@
-/// What the change log says of the windows that have closed.
+/// The changelog record of how far an operator's windows have closed.
 public struct ClosedWindows: Codable, Equatable, Sendable {
-    /// The last one ends with this slice.
+    /// The number of the last window that accepts no more elements.
     @usableFromInline package var last: Int64
-    /// How many milliseconds longer than its end a window was waited for.
+    /// The allowed lateness at that time, in milliseconds.
     @usableFromInline package var lateness: Int64
+    /// The first closed window whose results are not all emitted, and its next key. Both are nil
+    /// unless the work budget interrupted the output.
+    @usableFromInline package var pending: Int64?
+    @usableFromInline package var nextKey: [UInt8]?
 
     @inlinable
     package init(last: Int64, lateness: Int64) { (self.last, self.lateness) = (last, lateness) }
 }
 
-/// The states of an aggregation by windows: a table for each slice of time.
-public final class WindowTables<State> {
-    @usableFromInline package var tables: [Int64: KeyedTable<State>] = [:]
-    /// Slices of which the change log has something.
-    @usableFromInline package var logged: Set<Int64> = []
-    /// Windows up to this one have closed: it ends with slice `closed`.
-    @usableFromInline package var closed = Int64.min
-    /// What the change log says of `closed`. A build that waits longer or shorter than the last one
-    /// would find another window by the time alone.
-    @usableFromInline package var loggedClosed: ClosedWindows
-    @usableFromInline package let window: Window
-    @usableFromInline package let lateness: Int64
+/// The state of a tumbling or sliding aggregation in one lane: a table for each slice of time.
+public final class WindowTables<State: Codable> {
+    @usableFromInline unowned(unsafe) let wiring: Wiring
+    @usableFromInline let node: Int
+    @usableFromInline let name: String
+    @usableFromInline let window: Window
+    @usableFromInline let initial: State
+    @usableFromInline let codec = StateCodec<State>()
+    @usableFromInline let changes: WrittenRecords
+    @usableFromInline var slices: [Int64: SliceTable<State>] = [:]
+    @usableFromInline var progress: ClosedWindows
+    /// The changelog's version of `progress`. The watermark alone does not determine it, because
+    /// another build may have had another lateness.
+    @usableFromInline var logged: ClosedWindows
+    /// The loaded results of the pending window.
+    @usableFromInline var page: SortedKeys<State>?
 
     @inlinable
-    package init(_ window: Window, lateness: Int64) {
-        (self.window, self.lateness) = (window, lateness)
-        loggedClosed = ClosedWindows(last: .min, lateness: lateness)
+    package init(
+        _ wiring: Wiring, node: Int, name: String, window: Window, lateness: Int64, initial: State
+    ) {
+        (self.wiring, self.node, self.name) = (wiring, node, name)
+        (self.window, self.initial, changes) = (window, initial, wiring.changeLog(name))
+        progress = ClosedWindows(last: .min, lateness: lateness)
+        logged = progress
     }
 
-    /// The change log has come back, and time had come to `now`.
+    /// The last window whose results are all emitted.
+    @inlinable var lastEmitted: Int64 { progress.pending.map { $0 - 1 } ?? progress.last }
+
+    /// The table that takes new elements of a slice, or nil if all its windows are closed.
+    ///
+    /// An element from a partition that was idle may be meant for windows that are closed here. It
+    /// skips them, so that the slices of a closed window never change.
     @inlinable
-    package func settle(at now: Int64) {
-        for table in tables.values { table.takeTouched { _, _ in } }
-        // Older versions close windows too, and do not write it. The time tells which, if they have
-        // waited for as long as the build that wrote last.
-        closed = max(
-            loggedClosed.last, window.lastClosed(at: now, lateness: loggedClosed.lateness))
+    package func openSlice(_ id: Int64) -> SliceTable<State>? {
+        var slice = Slice(id: id)
+        let numbers = window.numbers(ofSlice: slice.index)
+        if numbers.lowerBound + slice.skipped <= progress.last {
+            guard numbers.upperBound - 1 > progress.last else { return nil }
+            slice.skipped = progress.last + 1 - numbers.lowerBound
+        }
+        return table(slice.id)
     }
 
-    /// The table of a slice, or nil if no window will need it any more.
     @inlinable
-    package func table(_ id: Int64) -> KeyedTable<State>? {
-        if let table = tables[id] { return table }
-        guard lastWindow(of: id) > closed else { return nil }
-        let table = KeyedTable<State>()
-        tables[id] = table
+    func table(_ id: Int64) -> SliceTable<State> {
+        if let table = slices[id] { return table }
+        let table = SliceTable<State>()
+        slices[id] = table
         return table
     }
 
-    /// The number of the last window that covers a slice.
+    /// Reads a key's state from the local copy.
     @inlinable
-    package func lastWindow(of id: Int64) -> Int64 {
-        window.numbers(ofSlice: Slice(id: id).index).upperBound - 1
+    package func load(_ key: KeyBytes, from slice: SliceTable<State>) -> State? {
+        var state: State?
+        slice.stored?.get(key.bytes) { state = decode($0) }
+        return state
+    }
+
+    @inlinable
+    package func decode(_ bytes: Bytes) -> State? {
+        do { return try codec.decode(bytes) } catch {
+            wiring.fail(node, error)
+            return nil
+        }
     }
 
     /// Visits the windows in a range that have slices, in ascending order, until `body` returns
     /// false.
     @inlinable
-    package func forEachWindow(
+    func forEachWindow(
         after previous: Int64, through last: Int64,
-        _ body: (_ number: Int64, _ parts: [KeyedTable<State>]) -> Bool
+        _ body: (_ number: Int64, _ parts: [SliceTable<State>]) -> Bool
     ) {
         guard last > previous else { return }
-        var rest = tables.sorted { $0.key < $1.key }.map { id, table in
+        var rest = slices.sorted { $0.key < $1.key }.map { id, table in
             let slice = Slice(id: id)
             return (numbers: window.numbers(ofSlice: slice.index), slice: slice, table: table)
         }[...]
@@ -76,17 +104,6 @@ public final class WindowTables<State> {
                 .filter { $0.numbers.lowerBound + $0.slice.skipped <= number }.map(\.table)
             guard parts.isEmpty || body(number, parts) else { return }
             number += 1
-        }
-    }
-
-    /// Drops the slices that no window needs any more.
-    /// - Parameter body: gets those that the change log knows of.
-    @inlinable
-    package func dropClosed(_ body: (_ id: Int64, KeyedTable<State>) -> Void) {
-        guard closed != .min else { return }
-        for id in tables.keys.sorted() where lastWindow(of: id) <= closed {
-            if logged.remove(id) != nil, let table = tables[id] { body(id, table) }
-            tables[id] = nil
         }
     }
 }
