@@ -1,0 +1,97 @@
+extension KeyedStream where Value: Codable & Sendable {
+    /// Pairs the elements that have equal keys and times at most `within` apart.
+    ///
+    /// A result is emitted as soon as both elements have arrived, with the later of their times.
+    /// - Parameters:
+    ///   - other: the right side. It may be this stream.
+    ///   - within: the largest time difference of a pair, inclusive.
+    ///   - allowedLateness: how far below its partition's watermark an element may be. The default
+    ///     is `within`.
+    ///   - name: the name of the state. The default comes from the source topics.
+    ///   - combine: creates the result of a pair.
+    ///   - late: is called once, while the job is built, with the late elements of each side.
+    @inlinable
+    public func join<Other: Codable & Sendable, Output>(
+        _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,
+        name: String? = nil, _ combine: @escaping @Sendable (Value, Other) throws -> Output,
+        late: (DataStream<Value>, DataStream<Other>) -> Void = { _, _ in }
+    ) -> DataStream<Output> {
+        intervalJoin(.join, other, within, allowedLateness, name, late) { left, right in
+            guard let left, let right else { return nil }
+            return .some(try combine(left, right))
+        }
+    }
+
+    /// Like `join(_:within:)`, and also calls `combine` once with each unmatched element of this
+    /// stream. That result has the element's time and is emitted when no match can arrive.
+    @inlinable
+    public func leftOuterJoin<Other: Codable & Sendable, Output>(
+        _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,
+        name: String? = nil, _ combine: @escaping @Sendable (Value, Other?) throws -> Output,
+        late: (DataStream<Value>, DataStream<Other>) -> Void = { _, _ in }
+    ) -> DataStream<Output> {
+        intervalJoin(.leftOuterJoin, other, within, allowedLateness, name, late) { left, right in
+            guard let left else { return nil }
+            return .some(try combine(left, right))
+        }
+    }
+
+    /// Like `join(_:within:)`, and also calls `combine` once with each unmatched element of `other`.
+    @inlinable
+    public func rightOuterJoin<Other: Codable & Sendable, Output>(
+        _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,
+        name: String? = nil, _ combine: @escaping @Sendable (Value?, Other) throws -> Output,
+        late: (DataStream<Value>, DataStream<Other>) -> Void = { _, _ in }
+    ) -> DataStream<Output> {
+        intervalJoin(.rightOuterJoin, other, within, allowedLateness, name, late) { left, right in
+            guard let right else { return nil }
+            return .some(try combine(left, right))
+        }
+    }
+
+    /// Like `join(_:within:)`, and also calls `combine` once with each unmatched element of either
+    /// side. The arguments are never both nil.
+    @inlinable
+    public func fullOuterJoin<Other: Codable & Sendable, Output>(
+        _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,
+        name: String? = nil, _ combine: @escaping @Sendable (Value?, Other?) throws -> Output,
+        late: (DataStream<Value>, DataStream<Other>) -> Void = { _, _ in }
+    ) -> DataStream<Output> {
+        intervalJoin(.fullOuterJoin, other, within, allowedLateness, name, late) { left, right in
+            .some(try combine(left, right))
+        }
+    }
+
+    @inlinable
+    package func intervalJoin<Other: Codable & Sendable, Output>(
+        _ kind: JoinKind, _ other: KeyedStream<Key, Other>, _ within: Duration,
+        _ allowedLateness: Duration?, _ name: String?,
+        _ late: (DataStream<Value>, DataStream<Other>) -> Void,
+        _ combine: @escaping JoinFunction<Value, Other, Output>
+    ) -> DataStream<Output> {
+        let (job, label) = (stream.job, kind.name)
+        let settings = IntervalJoiner.Settings(
+            kind: kind, state: name ?? job.joinName(label, stream.node, other.stream.node),
+            within: job.milliseconds(within, parameter: "within", of: label),
+            lateness: job.milliseconds(
+                allowedLateness ?? within, parameter: "allowedLateness", of: label))
+        let left = stream.splitLate(lateness: settings.lateness)
+        let right = other.stream.splitLate(lateness: settings.lateness)
+        let inputs = [left.onTime.send(by: key), right.onTime.send(by: other.key)]
+        let (id, lateLeft, lateRight) = (job.nextID, left.late.node, right.late.node)
+        job.addKeyed(
+            label, "within=\(settings.within)ms allowedLateness=\(settings.lateness)ms",
+            state: settings.state, exchange: inputs,
+            types: "\(Key.self):\(Value.self),\(Other.self)",
+            schemas: settings.schemas(key: Key.self, left: Value.self, right: Other.self)
+        ) { wiring in
+            let late = [
+                wiring.lateHandler(lateLeft, Value.self), wiring.lateHandler(lateRight, Other.self),
+            ]
+            IntervalJoiner.install(
+                in: wiring, node: id, settings, late: late, emit: wiring.joinEmitter(id, combine))
+        }
+        late(left.late, right.late)
+        return DataStream<Output>(job: job, node: id)
+    }
+}
