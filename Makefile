@@ -48,10 +48,12 @@ bench: deps ## Benchmark the broker against a minimal C server
 	swift build -c release --product millrace
 	@Benchmarks/run
 
-bench-stream: ## Benchmark streaming jobs against a word count in C: make bench-stream [INPUT=file]
+bench-stream: ## Benchmark streaming jobs: make bench-stream [INPUT=file] [SPARK=python] [FLINK=python]
 	@.ci/deps clients
-	for product in millrace WordCount EventWindows OperatorCosts; do swift build -c release --product $$product; done
-	@Benchmarks/stream $(if $(INPUT),--input $(INPUT))
+	for product in millrace WordCount EventWindows OperatorCosts AdAttribution UserSessions; do \
+	    swift build -c release --product $$product; \
+	done
+	@Benchmarks/stream $(if $(INPUT),--input $(INPUT)) $(if $(SPARK),--spark $(SPARK)) $(if $(FLINK),--flink $(FLINK))
 
 lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt
 	@.ci/deps lint
