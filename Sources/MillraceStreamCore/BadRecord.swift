@@ -3,15 +3,20 @@ package import MillraceClientCore
 internal import MillraceRecords
 internal import MillraceStreams
 
-/// A record of which no element could be made, or which a function has refused.
+/// A record or result that an operator could not decode, process or write.
 package struct BadRecord: Error, Hashable, Sendable, CustomStringConvertible {
-    /// Nil: what was refused is no record of a topic, but what became of some.
+    /// The position of the input record; nil for a result of several records.
     package var place: Place?
     /// The operator, as the plan shows it.
     package var node: String
     package var cause: String
+    /// Whether the lane stops whatever `job.badRecords` says.
+    package var isFatal = false
     var key: [UInt8]?
     var value: [UInt8]?
+    var headers: [TopicHeader] = []
+    /// The topic that could not be written.
+    var outputTopic: String?
 
     package struct Place: Hashable, Sendable {
         package var partition: NamedPartition
@@ -19,24 +24,50 @@ package struct BadRecord: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     package var description: String {
-        guard let place else { return "\(node) failed on a result: \(cause)" }
-        return "\(node) failed on the record at offset \(place.offset.rawValue) of "
-            + "\(place.partition): \(cause)"
+        if let place {
+            return "\(node) failed on the record at offset \(place.offset.rawValue) of "
+                + "\(place.partition): \(cause)"
+        }
+        guard let key else { return "\(node) failed\(isFatal ? "" : " on a result"): \(cause)" }
+        return "\(node) failed on the result with key \(Self.display(key)): \(cause)"
     }
 
-    /// The record as it was, with its cause and its place in headers.
-    func letter(to topic: String) -> ProducerRecord {
-        var headers = [
-            RecordHeader(key: "cause", value: Array(cause.utf8)),
-            RecordHeader(key: "operator", value: Array(node.utf8)),
+    /// The start of a key, as text or in hexadecimal.
+    private static func display(_ key: [UInt8]) -> String {
+        if let text = String(validating: key, as: UTF8.self), key.allSatisfy({ $0 >= 0x20 }) {
+            let start = text.unicodeScalars.prefix(100)
+            return "'\(String(start))'" + (start.endIndex < text.endIndex ? "…" : "")
+        }
+        let digits = key.prefix(32).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
+        return "0x" + digits.joined() + (key.count > 32 ? "…" : "")
+    }
+
+    /// The dead letter: the record, with the cause and the position in additional headers.
+    /// - Parameter bytesMax: the topic's `max.message.bytes`.
+    func letter(to topic: String, bytesMax: Int) -> ProducerRecord {
+        // An error can quote the whole record.
+        var added = [
+            TopicHeader("cause", text: String(cause.unicodeScalars.prefix(4096))),
+            TopicHeader("operator", text: node),
         ]
         if let place {
-            headers += [
-                RecordHeader(key: "topic", value: Array(place.partition.topic.utf8)),
-                RecordHeader(key: "partition", value: Array("\(place.partition.index)".utf8)),
-                RecordHeader(key: "offset", value: Array("\(place.offset.rawValue)".utf8)),
+            added += [
+                TopicHeader("topic", text: place.partition.topic),
+                TopicHeader("partition", text: "\(place.partition.index)"),
+                TopicHeader("offset", text: "\(place.offset.rawValue)"),
             ]
         }
-        return ProducerRecord(topic: topic, key: key, value: value, headers: headers)
+        if let outputTopic { added.append(TopicHeader("output-topic", text: outputTopic)) }
+        var (key, value, all) = (key, value, headers + added)
+        var size: Int { TopicLimits.batchBytes(key: key?.count, value: value?.count, headers: all) }
+        if size > bytesMax {
+            (value, all) = (nil, added + [TopicHeader("omitted-bytes", text: "\(size)")])
+            if size > bytesMax { key = nil }
+        }
+        return ProducerRecord(topic: topic, key: key, value: value, headers: all.map(\.forProducer))
     }
+}
+
+extension TopicHeader {
+    var forProducer: RecordHeader { RecordHeader(key: name, value: value) }
 }

@@ -31,12 +31,8 @@ final class RecordChunk {
     var all: UnsafeBufferPointer<RawRecord> { UnsafeBufferPointer(start: base, count: count) }
     var records: Records { Records(all, cursor: cursor, details: details) }
 
-    /// The record that an operator is at, and its offset; nil between records.
-    var current: (record: RawRecord, offset: Offset)? {
-        currentWithDetails.map { ($0, Offset($1.offset)) }
-    }
-
-    var currentWithDetails: (RawRecord, RecordDetails)? {
+    /// The record that an operator is processing; nil between records.
+    var current: (RawRecord, RecordDetails)? {
         cursor.pointee.map { ($0.pointee, details[$0 - UnsafePointer(base)]) }
     }
 

@@ -11,43 +11,70 @@ final class Rejections {
     /// That partition; nil while no source is read.
     var source: (partition: NamedPartition, topicHash: UInt32)?
     private var letters: [BadRecord] = []
+    /// The input records that were rejected in this batch. Each gets one dead letter.
+    private var rejected: Set<BadRecord.Place> = []
+    /// The `max.message.bytes` of the errors topic.
+    private let letterBytesMax: Int
     /// Why this batch must not be committed.
     private(set) var failure: BadRecord?
     private(set) var count = 0
 
-    init(_ scope: LaneScope, _ wiring: Wiring, reading chunk: RecordChunk) {
+    init(
+        _ scope: LaneScope, _ wiring: Wiring, reading chunk: RecordChunk,
+        limits: [String: TopicLimits]
+    ) {
+        letterBytesMax = limits[scope.topics.errors]?.batchBytes ?? .max
         (self.scope, self.wiring, self.chunk) = (scope, wiring, chunk)
     }
 
     /// The origin of the source record that is being read.
     var sourceOrigin: Origin {
-        guard let source, let (_, offset) = chunk.current else { return .none }
+        guard let source, let (_, details) = chunk.current else { return .none }
         return Origin(
-            topic: source.topicHash, partition: source.partition.index, offset: offset.rawValue)
+            topic: source.topicHash, partition: source.partition.index, offset: details.offset)
     }
 
-    /// Handles an error of a format or of one of the job's functions.
+    /// Handles an error of a format, a sink or one of the job's functions.
     func reject(_ node: Int, _ error: any Error) {
-        var record = BadRecord(node: scope.plan.nodes[node].kind, cause: "\(error)")
-        if let source, let (raw, offset) = chunk.current {
-            record.place = BadRecord.Place(partition: source.partition, offset: offset)
+        let (source, subject) = (sourceRecord, wiring.subject.pointee)
+        if source == nil, subject == nil, wiring.resultKey.pointee == nil, holdsState(node) {
+            // The error concerns no element, so continuing would lose state.
+            return fail(scope.labels[node], error)
+        }
+        let place = source?.place ?? subject.flatMap { self.place(of: $0.origin) }
+        if let place, !rejected.insert(place).inserted { return }
+        count += 1
+        guard failure == nil else { return }
+        let result = error as? RejectedResult
+        var record = BadRecord(place: place, node: scope.plan.nodes[node].kind, cause: "\(error)")
+        record.outputTopic = result?.topic
+        if let (raw, details, _) = source {
             record.key = raw.keyBytes.map { Array($0) }
             record.value = raw.valueBytes.map { Array($0) }
-        } else if let element = wiring.subject.pointee {
-            record.place = place(of: element.origin)
-            (record.key, record.value) = (Array(element.key), element.value.map { Array($0) })
-        }
-        count += 1
-        if scope.plan.badRecords == .stop || record.place == nil {
-            failure = failure ?? record
+            record.headers = details.headers
+        } else if let subject {
+            (record.key, record.value) = (Array(subject.key), subject.value.map { Array($0) })
         } else {
-            letters.append(record)
+            record.key = result?.key ?? wiring.resultKey.pointee.map { Array($0.bytes) }
+            record.value = result?.value
         }
+        if scope.plan.badRecords == .stop { failure = record } else { letters.append(record) }
     }
 
     /// Handles an error that no dead letter can stand for.
     func fail(_ part: String, _ error: any Error) {
-        failure = failure ?? BadRecord(node: part, cause: "\(error)")
+        failure = failure ?? BadRecord(node: part, cause: "\(error)", isFatal: true)
+    }
+
+    /// Whether a node has state or sends partial state to one that has.
+    private func holdsState(_ node: Int) -> Bool {
+        scope.plan.nodes[node].state != nil || scope.plan.nodes.contains { $0.shuffled == node }
+    }
+
+    private var sourceRecord: (raw: RawRecord, details: RecordDetails, place: BadRecord.Place)? {
+        guard let source, let (raw, details) = chunk.current else { return nil }
+        let place = BadRecord.Place(partition: source.partition, offset: Offset(details.offset))
+        return (raw, details, place)
     }
 
     private func place(of origin: Origin) -> BadRecord.Place? {
@@ -61,7 +88,9 @@ final class Rejections {
 
     /// Hands out this batch's dead letters, once.
     func takeLetters(_ body: (ProducerRecord) -> Void) {
-        for letter in letters { body(letter.letter(to: scope.topics.errors)) }
-        letters = []
+        for letter in letters {
+            body(letter.letter(to: scope.topics.errors, bytesMax: letterBytesMax))
+        }
+        (letters, rejected) = ([], [])
     }
 }

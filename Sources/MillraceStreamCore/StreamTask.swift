@@ -69,7 +69,7 @@ package final class StreamTask {
         control = ControlRecords(scope)
         changelog = Changelog(scope, wiring, control, copy: copy)
         exchange = Exchange(scope, wiring, control)
-        rejections = Rejections(scope, wiring, reading: chunk)
+        rejections = Rejections(scope, wiring, reading: chunk, limits: outputLimits)
         outputs = TopicOutputs(wiring, limits: outputLimits)
         progress = SourceProgress(scope, control)
         watermarks = Watermarks(scope, wiring, control)
@@ -80,6 +80,7 @@ package final class StreamTask {
         connect()
         // The last operator first, so that each finds those that it calls.
         for node in plan.nodes.reversed() { node.install(wiring) }
+        outputs.connect(reading: chunk)
         backpressure.findBuffers(in: wiring)
         if mode != .continuous { barrier = DrainBarrier(scope, run: wiring.draw()) }
         watermarks.equalizes = mode == .draining

@@ -19,7 +19,7 @@ public final class TopicWriter {
     /// Returns the source record that is being read, if there is one.
     package var sourceRecord: () -> (RawRecord, RecordDetails)? = { nil }
     private unowned(unsafe) let wiring: Wiring
-    private unowned(unsafe) let records: WrittenRecords
+    package let records = WrittenRecords()
     private let node: Int
     private let made: UnsafeMutablePointer<Int>
     /// The slice of a record with headers is their index plus one.
@@ -29,8 +29,8 @@ public final class TopicWriter {
     @usableFromInline
     package init(_ wiring: Wiring, node: Int, topic: String) {
         (self.wiring, self.node, self.topic) = (wiring, node, topic)
-        (records, made) = (wiring.topic(topic), wiring.counter(node))
-        records.writer = self
+        made = wiring.counter(node)
+        wiring.outputs.append(self)
     }
 
     /// Adds a record, or reports it as a bad record.
@@ -48,7 +48,7 @@ public final class TopicWriter {
         }
         if !headers.isEmpty { self.headers.append(headers) }
         let slice = headers.isEmpty ? 0 : Int64(self.headers.count)
-        records.append(key.map { KeyBytes($0) }, value, time, slice: slice)
+        records.append(key.map { KeyBytes(unhashed: $0) }, value, time, slice: slice)
         made.pointee += 1
     }
 

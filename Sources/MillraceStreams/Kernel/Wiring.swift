@@ -31,7 +31,7 @@ public final class Wiring {
     package private(set) var sources: [Int: (borrowing Records) -> Void] = [:]
     package private(set) var stores: [String: Store] = [:]
     package private(set) var changes: [String: WrittenRecords] = [:]
-    package private(set) var outputs: [(topic: String, records: WrittenRecords)] = []
+    package internal(set) var outputs: [TopicWriter] = []
     /// By the operator that gets them.
     package private(set) var shuffles: [Int: WrittenRecords] = [:]
     package private(set) var flushes: [Int: () -> Void] = [:]
@@ -261,13 +261,6 @@ public final class Wiring {
     }
 
     // MARK: what leaves
-
-    @usableFromInline
-    package func topic(_ name: String) -> WrittenRecords {
-        let records = WrittenRecords()
-        outputs.append((name, records))
-        return records
-    }
 
     /// Records for the lanes that own their keys; operator `node` gets them there.
     @usableFromInline

@@ -25,9 +25,6 @@ public final class WrittenRecords {
     /// The memory in use, which is also the position of the next record.
     package var byteCount: Int { used }
 
-    /// The writer that fills it, if the records are a sink's.
-    package internal(set) var writer: TopicWriter?
-
     package init() { bytes = .allocate(byteCount: 4096, alignment: 8) }
     deinit { bytes.deallocate() }
 
