@@ -37,7 +37,9 @@ package struct TopicLimits: Hashable, Sendable {
         func field(_ length: Int?) -> Int { varint(length ?? 0) + (length ?? 0) }
         // The attributes and the two deltas take one byte each.
         var record = 3 + field(key) + field(value) + varint(headers.count)
-        for header in headers { record += field(header.name.utf8.count) + field(header.value?.count) }
+        for header in headers {
+            record += field(header.name.utf8.count) + field(header.value?.count)
+        }
         return 61 + field(record)
     }
 }
