@@ -29,7 +29,8 @@ struct TimeZoneTests {
                     high = low + step
                     while offset(low) != offset(high) and high - low > 1:
                         middle = (low + high) // 2
-                        low, high = (middle, high) if offset(middle) == offset(low) else (low, middle)
+                        same = offset(middle) == offset(low)
+                        low, high = (middle, high) if same else (low, middle)
                     print(name, low, offset(low), high, offset(high))
         """
 

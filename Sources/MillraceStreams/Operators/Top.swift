@@ -44,8 +44,8 @@ extension Table {
         return Table<Interval, [KeyValue<Inner, Value>]>(changes: named)
     }
 
-    /// Groups the results by their window. A window of one millisecond at their time closes together
-    /// with it.
+    /// Groups the results by their window. A window of one millisecond at their time closes
+    /// together with it.
     @inlinable
     package func topKByInterval<Inner>(
         _ count: Int, name: String

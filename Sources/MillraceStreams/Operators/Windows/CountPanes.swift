@@ -1,8 +1,8 @@
 /// The state of count windows in one lane.
 ///
 /// A *pane* is a run of a key's elements that no window starts or ends within. The operator's store
-/// maps a key to its element count and the state of its unfinished pane. `NAME/panes` maps a key and
-/// a count to the pane that ended there, for as long as a later window needs it.
+/// maps a key to its element count and the state of its unfinished pane. `NAME/panes` maps a key
+/// and a count to the pane that ended there, for as long as a later window needs it.
 @usableFromInline
 package final class CountPanes<State: Codable> {
     @usableFromInline unowned(unsafe) let wiring: Wiring

@@ -3,8 +3,9 @@ internal import MillraceBase
 /// The open sessions of one operator in one lane, with encoded states.
 ///
 /// An entry maps a key and a start to an end and a state. Each session has a timer, tagged with its
-/// start, at or before its last millisecond. Extending a session leaves the timer alone; it is moved
-/// when it fires. The timer of a session that was merged into another one fires without effect.
+/// start, at or before its last millisecond. Extending a session leaves the timer alone; it is
+/// moved when it fires. The timer of a session that was merged into another one fires without
+/// effect.
 @usableFromInline
 package final class SessionStore {
     private unowned(unsafe) let wiring: Wiring

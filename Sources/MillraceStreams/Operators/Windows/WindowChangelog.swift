@@ -26,7 +26,8 @@ extension WindowTables {
             settle: { [self] in
                 for slice in slices.values { slice.entries.takeTouched { _, _ in } }
                 if let stored { findSlices(in: stored) }
-                // Older versions did not log `closed`. The watermark tells which windows they closed.
+                // Older versions did not log `closed`. The watermark tells which windows they
+                // closed.
                 let last = window.lastClosed(at: arrival.pointee, lateness: logged.lateness)
                 progress.last = max(logged.last, last)
                 (progress.pending, progress.nextKey) = (logged.pending, logged.nextKey)

@@ -57,8 +57,9 @@ package final class ZoneRules: Hashable, Sendable {
                 """)
     }
 
-    /// The rules for windows with this slide. If the slide divides an hour, whole slides are removed
-    /// from the offsets: the boundaries stay in place, and a repeated hour gets its own windows.
+    /// The rules for windows with this slide. If the slide divides an hour, whole slides are
+    /// removed from the offsets: the boundaries stay in place, and a repeated hour gets its own
+    /// windows.
     package func adjusted(forSlide slide: Int64) -> ZoneRules {
         guard 3_600_000 % slide == 0 else { return self }
         let reduced = periods.map { Period(start: $0.start, offset: floorModulo($0.offset, slide)) }
