@@ -154,9 +154,13 @@ package final class LocalRun {
     /// Ends the batch in all lanes, and repeats that until no lane has anything left to do.
     package func commit() throws(LaneFailure) {
         repeat {
-            while try commitOnce() || tasks.contains(where: \.isBehind) {}
+            while try commitOnce() || tasks.contains(where: hasWorkLeft) {}
             for task in tasks { try notifySinks(of: task) }
         } while tasks.contains(where: \.wantsCommit)
+    }
+
+    private func hasWorkLeft(_ task: StreamTask) -> Bool {
+        task.isBehind || task.wakeTime <= wallTime.rawValue
     }
 
     /// Commits one transaction in each lane. What they sent each other is then read, uncommitted.
