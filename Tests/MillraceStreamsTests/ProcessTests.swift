@@ -1,6 +1,7 @@
 import Millrace
 import MillraceBase
 import MillraceClientCore
+import MillraceRecords
 import MillraceStreamCore
 import MillraceStreams
 import MillraceTestKit
@@ -349,7 +350,8 @@ struct ProcessTests {
 
     @Test func mistakesAreReportedWithTheirFix() throws {
         struct Twins: KeyedProcess {
-            let (list, map) = (ListState<Int>("x"), MapState<Int, Int>("x"))
+            let list = ListState<Int>("x")
+            let map = MapState<Int, Int>("x")
 
             func process(_: Tick, key: String, state: inout Int?, context: ProcessContext<Int>) {}
         }
