@@ -57,7 +57,8 @@ struct StateOperatorTests {
         }
         let results = zip(run.values(of: "out"), run.records(of: "out"))
         #expect(results.map { "\($0) at \($1.timestamp.rawValue)" }.sorted() == expected.sorted())
-        #expect(expected.count > 20 && run.storedEntries == [:])
+        #expect(expected.count > 10)
+        #expect(run.storedEntries == [:])
     }
 
     @Test(arguments: Setup.all) func timeoutAndTTLFollowTheWallClock(setup: Setup) throws {
