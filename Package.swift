@@ -199,6 +199,7 @@ let package = Package(
             [
                 "MillraceBase", "MillraceProtocol", "MillraceClientCore", "MillraceStreams",
                 "MillraceStreamCore", "Millrace", "MillraceTestKit", "MillraceRocksDB",
+                "MillraceRecords",
             ]),
         tests(
             "MillraceRocksDBTests",

@@ -30,8 +30,7 @@ struct Profile: Codable {
 @main struct StateBench: StreamJob {
     func build(_ job: Job) throws {
         try job.chooseStateFromParameters()
-        job.topic("keys", as: .text)
-            .map { String($0) }
+        job.topic("keys", as: .string)
             .keyBy { $0 }
             .aggregateByKey(
                 Profile(), add: { profile, _ in profile.count += 1 }, merge: { $0.merge($1) }
@@ -39,6 +38,6 @@ struct Profile: Codable {
             .changes
             .filter { $0.key.utf8.suffix(2).elementsEqual("00".utf8) }
             .map { "\($0.key) \($0.value.count)" }
-            .to(.topic("counts", as: .text))
+            .to(.topic("counts", as: .string))
     }
 }

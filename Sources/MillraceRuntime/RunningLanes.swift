@@ -11,14 +11,11 @@ struct RunningLanes {
     private let layout: JobLayout
     private let tell: @Sendable (LaneReport) -> Void
     private let state: LocalState
-    private let log: Log?
     private var standbys: RunningStandbys
     /// Periodically deletes local copies that can no longer be used.
     private var cleaning: Task<Void, Never>?
     private var threads: [Int32: ClientThread<LaneDriver>] = [:]
-    /// Below it each lane has used up what was moved to it.
-    private var shuffled: [Int32: Offset] = [:]
-    private var deleted: [Int32: Offset] = [:]
+    private var shuffles: [Int32: ShuffleTruncation] = [:]
     /// Ends with the last lane that is leaving.
     private var ending: Task<Void, Never>?
 
@@ -27,15 +24,15 @@ struct RunningLanes {
         tell: @escaping @Sendable (LaneReport) -> Void
     ) {
         (self.plan, self.options, self.layout, self.tell) = (plan, options, layout, tell)
-        self.log = log
         state = LocalState(plan, options, layout, log: log)
         standbys = RunningStandbys(state, layout, client: options.client, log: log)
     }
 
     /// Runs exactly these lanes and standbys. Other lanes finish their commits in the background,
     /// so an unresponsive broker does not delay the new ones.
-    mutating func run(_ wanted: [Int32], standbys followed: [Int32] = []) async throws(ClientError)
-    {
+    mutating func run(
+        _ wanted: [Int32], standbys followed: [Int32] = []
+    ) async throws(ClientError) {
         release(threads.keys.filter { !wanted.contains($0) })
         // A standby that is promoted must close its copy before the lane opens it.
         await standbys.keep(only: followed)
@@ -58,7 +55,7 @@ struct RunningLanes {
 
     private mutating func release(_ lanes: [Int32]) {
         let leaving = lanes.sorted().compactMap { threads.removeValue(forKey: $0) }
-        for lane in lanes { (shuffled[lane], deleted[lane]) = (nil, nil) }
+        for lane in lanes { shuffles[lane] = nil }
         guard !leaving.isEmpty else { return }
         ending = Task { [ending] in
             await withTaskGroup(of: Void.self) { group in
@@ -76,16 +73,20 @@ struct RunningLanes {
     private func start(_ number: Int32) async throws(ClientError) -> ClientThread<LaneDriver> {
         var settings = LaneSettings()
         settings.interval = options.interval
+        settings.outputLimits = layout.outputLimits
+        settings.mode = layout.isDraining ? .draining : options.stopsAtEnd ? .untilEnd : .continuous
         var client = options.client
         client.requestTimeout = min(client.requestTimeout, settings.answerTimeout)
         let (plan, layout, tell) = (self.plan, self.layout, self.tell)
+        let openCopy = state.opener(for: number)
         let seed = UInt64.random(in: .min ... .max)
         let thread = try await ClientThread<LaneDriver>.start(name: "lane-\(number)") {
             [settings, client] loop throws(ClientError) in
-            let lane = Lane(
+            let scope = LaneScope(
                 plan, lane: number, lanes: layout.lanes, partitions: layout.partitions(of: number),
-                topicIDs: layout.topicIDs(of: JobTopics(plan.job)), settings: settings,
-                seed: seed)
+                topicIDs: layout.topicIDs(of: layout.topics), topics: layout.topics,
+                planRecord: layout.planRecord)
+            let lane = Lane(scope, settings: settings, seed: seed, openCopy: openCopy)
             return LaneDriver(
                 lane, reading: try Router(loop, client), writing: try Router(loop, client),
                 tell: tell)
@@ -97,16 +98,16 @@ struct RunningLanes {
     func tellStatus() { for thread in threads.values { thread.post { $0.tellStatus() } } }
 
     mutating func committed(_ batch: LaneBatch) {
-        if let offset = batch.shuffled { shuffled[batch.lane] = offset }
+        guard let offset = batch.shuffled, threads[batch.lane] != nil else { return }
+        shuffles[batch.lane, default: ShuffleTruncation()]
+            .processed(bytes: batch.shuffleBytes, upTo: offset)
     }
 
-    /// Below which offsets what was moved to each lane is to be deleted: it is used up.
-    var used: [Int32: Offset] {
-        shuffled.filter { $0.value.rawValue - (deleted[$0.key]?.rawValue ?? 0) > 100_000 }
-    }
+    /// The offsets below which the lanes' shuffle partitions should be truncated.
+    var used: [Int32: Offset] { shuffles.compactMapValues(\.due) }
 
-    /// What was `used` is deleted.
+    /// Records that the partitions were truncated to offsets from `used`.
     mutating func wereDeleted(_ used: [Int32: Offset]) {
-        for (lane, offset) in used where threads[lane] != nil { deleted[lane] = offset }
+        for (lane, offset) in used { shuffles[lane]?.truncated(to: offset) }
     }
 }

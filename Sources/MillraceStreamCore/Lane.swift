@@ -103,16 +103,6 @@ package final class Lane {
         task = StreamTask(scope, seed: seed)
     }
 
-    /// A lane of the first generation with its state in memory.
-    package convenience init(
-        _ plan: Plan, lane: Int32, lanes: Int32, partitions: [NamedPartition],
-        topicIDs: [String: String], settings: LaneSettings, seed: UInt64
-    ) {
-        self.init(
-            LaneScope(plan, lane: lane, lanes: lanes, partitions: partitions, topicIDs: topicIDs),
-            settings: settings, seed: seed)
-    }
-
     package var number: Int32 { scope.lane }
     package var isIdle: Bool { phase == .idle }
 
