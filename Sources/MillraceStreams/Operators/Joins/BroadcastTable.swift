@@ -27,7 +27,7 @@ extension JoinableTable where Value: Codable & Sendable {
 }
 
 extension DataStream {
-    /// Looks up each element in the latest version of a broadcast table, and drops the elements that
+    /// Looks up each element in the latest version of a broadcast table, and drops elements that
     /// have no row. Elements stay in their lane and keep their order and time.
     /// - Parameters:
     ///   - table: the table.

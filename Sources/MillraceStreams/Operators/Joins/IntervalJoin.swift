@@ -36,7 +36,7 @@ extension KeyedStream where Value: Codable & Sendable {
         }
     }
 
-    /// Like `join(_:within:)`, and also calls `combine` once with each unmatched element of `other`.
+    /// Like `join(_:within:)`, but also calls `combine` with each unmatched element of `other`.
     @inlinable
     public func rightOuterJoin<Other: Codable & Sendable, Output>(
         _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,
