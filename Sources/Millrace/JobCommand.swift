@@ -22,6 +22,7 @@ struct JobCommand {
 
           \(name) [run]     Run the job until SIGTERM or Ctrl-C
           \(name) plan      Print the job's operators and plan fingerprint
+        \(UpgradeCommand.help(name))
 
         -b, --bootstrap-server HOST:PORT,…  Connect to these brokers (default:
                                             MILLRACE_BOOTSTRAP_SERVER or localhost:9092)
@@ -30,8 +31,8 @@ struct JobCommand {
         --cert FILE --key FILE              Authenticate with this client certificate and key
         --name NAME                         Set the job name; processes with the same name share
                                             the job's state and work (default: \(name))
-        --lanes N                           Set the number of lanes (parallel tasks); fixed at the
-                                            first run (default: one per input partition, up to 8)
+        --lanes N                           Set the number of lanes (parallel tasks) of a new job
+                                            (default: one per input partition, up to 8)
         --interval MS                       Commit at this interval (default: 100)
         --param KEY=VALUE                   Set a parameter of the job; can be repeated
         --until-end                         Read to the end of the input, close all windows and exit
@@ -101,6 +102,8 @@ struct JobCommand {
 
     /// - Returns: the exit code.
     func run(_ words: [String], _ build: (Job) throws -> Void) async throws -> Int32 {
+        var words = words
+        let upgrade = try UpgradeCommand(consuming: &words)
         let arguments = try Arguments(words)
         if arguments.values["--help"] != nil {
             print(help)
@@ -112,6 +115,7 @@ struct JobCommand {
         try build(job)
         try job.parameters.requireAllRead()
         let plan = try Plan(job)
+        if let upgrade { return try await upgrade.run(plan, try options(arguments)) }
         switch arguments.verb {
         case "plan":
             print(plan, terminator: "")

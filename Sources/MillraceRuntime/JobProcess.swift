@@ -47,21 +47,20 @@ public final class JobProcess: Sendable {
     private let plan: Plan
     private let options: JobOptions
     private let log: Log
-    private let events: AsyncStream<Event>
-    private let post: AsyncStream<Event>.Continuation
+    /// Posts to the events of the lanes that run now.
+    private let post = Mutex<AsyncStream<Event>.Continuation?>(nil)
     private let isStopped = Atomic<Bool>(false)
 
     /// - Parameter log: where lines about the job go.
     package init(_ plan: Plan, _ options: JobOptions, log: Log) {
         (self.plan, self.options, self.log) = (plan, options, log)
-        (events, post) = AsyncStream.makeStream()
     }
 
     /// Ends the process's part in the job: its lanes commit what they have begun, and others take
     /// them over. `run` returns.
     public func stop() {
         isStopped.store(true, ordering: .relaxed)
-        post.yield(.stop)
+        post.withLock { _ = $0?.yield(.stop) }
     }
 
     /// Takes part until `stop`.
@@ -76,17 +75,63 @@ public final class JobProcess: Sendable {
         if let failure { throw JobFailure(failure) }
     }
 
+    /// Runs the job's lanes, again after every upgrade, rescale or savepoint that leaves this
+    /// build in charge.
     private func run(_ admin: Admin) async throws(ClientError) -> String? {
         let setup = JobSetup(plan, options, admin: admin, log: log)
-        guard let layout = try await layout(setup) else { return nil }
+        for warning in plan.warnings { log.warn(warning) }
+        while let inputs = try await inputs(setup) {
+            let end = try await setup.withLedger { ledger throws(ClientError) in
+                try await setup.claimIfNew(inputs, in: ledger)
+                return try await run(setup, ledger)
+            }
+            guard end.isSuperseded else { return end.failure }
+        }
+        return nil
+    }
+
+    /// Runs the lanes of one revision of the job.
+    private func run(
+        _ setup: JobSetup, _ ledger: JobLedger
+    ) async throws(ClientError) -> RunningJob.End {
+        try setup.checkLanes(await ledger.history)
+        let reconciler = JobReconciler(setup, ledger) { self.isStopped.load(ordering: .relaxed) }
+        guard let history = try await reconciler.reconcile(), let claim = history.claim else {
+            return RunningJob.End()
+        }
+        var end: RunningJob.End
+        do throws(ClientError) {
+            end = try await runLanes(setup, claim, JobWatch(setup, ledger, history.revision))
+        } catch { end = RunningJob.End(failure: "\(error)") }
+        // Sealed lanes and deleted topics are expected if the job has moved on.
+        if end.failure != nil,
+            (try? await setup.admin.isMissing(JobTopics(plan.job).status)) == false,
+            let now = try? await ledger.refresh()
+        {
+            end.isSuperseded = now.revision != history.revision
+        }
+        return end
+    }
+
+    private func runLanes(
+        _ setup: JobSetup, _ claim: JobClaim, _ watch: JobWatch
+    ) async throws(ClientError) -> RunningJob.End {
+        let (events, post) = AsyncStream<Event>.makeStream()
+        self.post.withLock { $0 = post }
+        func findLayout() async throws(ClientError) -> JobLayout? {
+            guard let inputs = try await inputs(setup) else { return nil }
+            return try await setup.prepare(inputs, claim)
+        }
+        guard let layout = try await findLayout() else { return RunningJob.End() }
         log.info(
             "job \(plan.job) started",
             ["plan": "\(plan.fingerprint)", "lanes": LogValue(layout.lanes)])
         var job = try await RunningJob(
-            setup, options, layout, log: log, post: { [post] in post.yield($0) },
-            findLayout: { () async throws(ClientError) in try await self.layout(setup) })
-        let member = try await join(LocalState(plan, options, layout, log: log))
-        let ticker = Task { [post] in
+            setup, options, layout, watch, log: log, post: { post.yield($0) },
+            findLayout: findLayout)
+        let member = try await join(
+            layout.topics.state, LocalState(plan, options, layout, log: log), post)
+        let ticker = Task {
             while !Task.isCancelled {
                 try? await Task.sleep(for: .seconds(1))
                 post.yield(.tick)
@@ -94,24 +139,26 @@ public final class JobProcess: Sendable {
         }
         var end: RunningJob.End?
         for await event in events {
-            end = try await job.take(event)
+            do throws(ClientError) { end = try await job.take(event) } catch {
+                end = RunningJob.End(failure: "\(error)")
+            }
             if end != nil { break }
         }
         ticker.cancel()
-        // First the lanes, so that whoever gets them finds them committed.
+        // Stop the lanes first, so that their next owners find them committed.
         await job.close()
         _ = await member.ask { driver, done in driver.leave { done(()) } }
         member.stop()
-        return end?.failure
+        return end ?? RunningJob.End()
     }
 
     /// Waits for the topics that the job reads.
-    /// - Returns: nil: the process was stopped meanwhile.
-    private func layout(_ setup: JobSetup) async throws(ClientError) -> JobLayout? {
+    /// - Returns: nil if the process was stopped meanwhile.
+    private func inputs(_ setup: JobSetup) async throws(ClientError) -> JobInputs? {
         var told: String?
         while !isStopped.load(ordering: .relaxed) {
             let inputs = try await setup.inputs()
-            guard let missing = inputs.missing else { return try await setup.prepare(inputs) }
+            guard let missing = inputs.missing else { return inputs }
             if told != missing { try await tellMissing(missing, setup) }
             told = missing
             // Nobody cancels the task; a stop is seen a second later at most.
@@ -131,14 +178,14 @@ public final class JobProcess: Sendable {
     }
 
     private func join(
-        _ state: LocalState
+        _ topic: String, _ state: LocalState, _ post: AsyncStream<Event>.Continuation
     ) async throws(ClientError) -> ClientThread<MemberDriver> {
         var settings = GroupSettings(groupID: plan.job)
         settings.sessionTimeoutMs = 10_000
         settings.rebalanceTimeoutMs = 10_000
         settings.heartbeatInterval = .milliseconds(300)
         settings.protocolType = "millrace"
-        let (client, post, topic) = (options.client, self.post, JobTopics(plan.job).state)
+        let client = options.client
         let seed = UInt64.random(in: .min ... .max)
         let thread = try await ClientThread<MemberDriver>.start(name: "member") {
             [settings] loop throws(ClientError) in

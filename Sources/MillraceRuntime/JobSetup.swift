@@ -49,16 +49,14 @@ struct JobLayout: Equatable, Sendable {
 /// Creates and verifies a job's topics.
 struct JobSetup {
     let plan: Plan
+    let manifest: Manifest
+    let options: JobOptions
     let admin: Admin
-    private let log: Log
-    private let client: ClientSettings
-    /// For a job that runs for the first time; nil: one for each partition, at most 8.
-    private let lanes: Int32?
-    private var topics: JobTopics { JobTopics(plan.job) }
+    let log: Log
 
     init(_ plan: Plan, _ options: JobOptions, admin: Admin, log: Log) {
-        (self.plan, self.admin, self.log) = (plan, admin, log)
-        (client, lanes) = (options.client, options.lanes)
+        (self.plan, self.options, self.admin, self.log) = (plan, options, admin, log)
+        manifest = Manifest(plan)
     }
 
     /// What the job reads.
@@ -82,31 +80,22 @@ struct JobSetup {
 
     /// Creates the status topic if it is missing.
     func makeStatus() async throws(ClientError) {
-        try await createMissing([TopicPolicy.status(topics).newTopic(partitions: 1)])
+        try await createMissing([TopicPolicy.status(JobTopics(plan.job)).newTopic(partitions: 1)])
     }
 
-    /// Creates the missing internal and output topics, and verifies the internal ones.
-    /// - Throws: also if the job's state belongs to another plan or is incomplete.
-    func prepare(_ inputs: JobInputs) async throws(ClientError) -> JobLayout {
-        let wanted = Int32(clamping: Set(inputs.partitions.map(\.index)).count)
-        let partitions = max(lanes ?? min(wanted, 8), 1)
-        try await createMissing([TopicPolicy.state(topics).newTopic(partitions: partitions)])
-        try await makeStatus()
-        let (lanes, stateID) = try await awaitTopic(topics.state)
-        try await ClaimedJob(plan.job, client).claim(
-            JobClaim(plan: plan.fingerprint, stateID: stateID, lanes: lanes))
-        if let asked = self.lanes, asked != lanes {
-            throw .settings(
-                "--lanes is \(asked), but job '\(plan.job)' has \(lanes) lanes and that cannot be "
-                    + "changed; omit --lanes, or run the job under a new --name")
-        }
+    /// Creates the missing shuffle and output topics, and verifies the internal ones.
+    /// - Parameter claim: the job's current claim, which must be for this build.
+    /// - Throws: also if the job's state is incomplete.
+    func prepare(_ inputs: JobInputs, _ claim: JobClaim) async throws(ClientError) -> JobLayout {
+        let topics = claim.topics(of: plan.job)
+        let (lanes, stateID) = try await stateTopic(of: claim)
         var layout = JobLayout(
             lanes: lanes, inputs: inputs, stateID: stateID, topics: topics,
-            planRecord: plan.fingerprint)
+            planRecord: claim.planRecord)
         if plan.state.provider != nil {
-            layout.tombstoneRetention = await admin.tombstoneRetention(of: layout.topics.state)
+            layout.tombstoneRetention = await admin.tombstoneRetention(of: topics.state)
         }
-        if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(lanes) }
+        if hasShuffle(layout) { layout.shuffleID = try await prepareShuffle(topics, lanes) }
         try await createMissing(sinks)
         layout.outputLimits = await OutputTopics.limits(of: plan, admin: admin)
         for policy in policies(layout) {
@@ -127,12 +116,14 @@ struct JobSetup {
     /// writes to the shuffle topic. Each check reads the later fact first, so that another process
     /// that is starting the same job cannot make it fail.
     /// - Returns: the topic's id.
-    private func prepareShuffle(_ lanes: Int32) async throws(ClientError) -> String? {
-        if try await isMissing(topics.shuffle) {
+    func prepareShuffle(
+        _ topics: JobTopics, _ lanes: Int32
+    ) async throws(ClientError) -> String? {
+        if try await admin.isMissing(topics.shuffle) {
             if await wasWritten(topics.state, lanes) == true,
                 try await wasDeleted(topics.shuffle, id: nil)
             {
-                throw .settings(JobClaim.shuffleIsLost(of: plan.job))
+                throw .settings(JobClaim.shuffleIsLost(of: topics))
             }
             try await createMissing([TopicPolicy.shuffle(topics).newTopic(partitions: lanes)])
         }
@@ -161,7 +152,7 @@ struct JobSetup {
     }
 
     /// The partition count and id of a topic that may have been created a moment ago.
-    private func awaitTopic(_ topic: String) async throws(ClientError) -> (Int32, String?) {
+    func awaitTopic(_ topic: String) async throws(ClientError) -> (partitions: Int32, id: String?) {
         for _ in 0..<50 {
             let found = try await admin.describeTopics([topic]).first
             if let found, found.errorCode == 0, !found.partitions.isEmpty {
@@ -178,18 +169,20 @@ struct JobSetup {
 
     /// Why the job must stop, if its state or shuffle topic was deleted since the lanes started.
     func lostTopic(of layout: JobLayout) async throws(ClientError) -> String? {
+        let topics = layout.topics
         if try await wasDeleted(topics.state, id: layout.stateID) {
             return JobClaim.stateIsLost(of: topics)
         }
         guard hasShuffle(layout), try await wasDeleted(topics.shuffle, id: layout.shuffleID) else {
             return nil
         }
-        return JobClaim.shuffleIsLost(of: plan.job)
+        return JobClaim.shuffleIsLost(of: topics)
     }
 
     /// Recreates deleted output topics and restores the policies of the internal topics.
     /// - Throws: `.settings` if the job must stop.
     func maintain(_ layout: JobLayout) async throws(ClientError) {
+        let topics = layout.topics
         for policy in policies(layout) {
             do throws(ClientError) {
                 try await enforce(policy)
@@ -206,7 +199,7 @@ struct JobSetup {
     }
 
     /// Whether the topic is gone, or no longer has the given id.
-    private func wasDeleted(_ topic: String, id: String?) async throws(ClientError) -> Bool {
+    func wasDeleted(_ topic: String, id: String?) async throws(ClientError) -> Bool {
         for _ in 0..<3 {
             guard let found = try await admin.describeTopics([topic]).first else { return false }
             guard ErrorCode(rawValue: found.errorCode) == .unknownTopicOrPartition else {
@@ -224,6 +217,7 @@ struct JobSetup {
     private func hasShuffle(_ layout: JobLayout) -> Bool { layout.lanes > 1 && plan.hasShuffle }
 
     private func policies(_ layout: JobLayout) -> [TopicPolicy] {
+        let topics = layout.topics
         var policies = [TopicPolicy.state(topics), TopicPolicy.status(topics)]
         if hasShuffle(layout) { policies.append(.shuffle(topics)) }
         if plan.badRecords == .deadLetter { policies.append(.errors(topics)) }
@@ -234,7 +228,7 @@ struct JobSetup {
     private var sinks: [NewTopic] {
         let outputs = plan.outputTopics.map(OutputTopics.newTopic)
         guard plan.badRecords == .deadLetter else { return outputs }
-        return [TopicPolicy.errors(topics).newTopic(partitions: 1)] + outputs
+        return [TopicPolicy.errors(JobTopics(plan.job)).newTopic(partitions: 1)] + outputs
     }
 
     private func enforce(_ policy: TopicPolicy) async throws(ClientError) {
@@ -246,14 +240,9 @@ struct JobSetup {
             ["found": "\(wrong)", "required": "\(policy.requirement)"])
     }
 
-    private func isMissing(_ topic: String) async throws(ClientError) -> Bool {
-        let code = try await admin.describeTopics([topic]).first?.errorCode
-        return code == ErrorCode.unknownTopicOrPartition.rawValue
-    }
-
     /// Describes the topics first: Kafka checks the Create permission before it checks whether a
     /// topic exists.
-    private func createMissing(_ wanted: [NewTopic]) async throws(ClientError) {
+    func createMissing(_ wanted: [NewTopic]) async throws(ClientError) {
         guard !wanted.isEmpty else { return }
         let existing = try await admin.describeTopics(wanted.map(\.name)).filter {
             [ErrorCode.none, .leaderNotAvailable].contains(ErrorCode(rawValue: $0.errorCode))

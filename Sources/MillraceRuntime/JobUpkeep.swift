@@ -28,7 +28,7 @@ struct JobUpkeep: Sendable {
     /// - Parameter used: below these offsets each lane has used up what was moved to it.
     func run(_ used: [Int32: Offset]) async -> Findings {
         var findings = Findings()
-        let topic = JobTopics(setup.plan.job).shuffle
+        let topic = layout.topics.shuffle
         do throws(ClientError) {
             if !used.isEmpty {
                 let offsets = used.map { (NamedPartition(topic, $0.key), $0.value) }

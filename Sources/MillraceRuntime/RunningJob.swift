@@ -6,10 +6,16 @@ internal import MillraceStreams
 
 /// What a process holds while it takes part in a job; used by one task.
 struct RunningJob {
-    /// Why it does not go on; nil: it was stopped.
-    struct End { var failure: String? }
+    /// Why the lanes have ended.
+    struct End {
+        /// Nil if the process was stopped or the job has finished.
+        var failure: String?
+        /// Whether an upgrade, rescale or savepoint has sealed the lanes or is about to.
+        var isSuperseded = false
+    }
 
     private let setup: JobSetup
+    private let watch: JobWatch
     private let log: Log
     private let post: @Sendable (JobProcess.Event) -> Void
     private let makeLanes: (JobLayout) -> RunningLanes
@@ -21,6 +27,8 @@ struct RunningJob {
     private var standbys: [Int32] = []
     /// What each lane has last told.
     private var told: [Int32: LaneStatus] = [:]
+    /// The warnings that are already in the log.
+    private var warned: Set<String>
     /// Lanes that have stopped and have not got on since.
     private var stopped: Set<Int32> = []
     /// Nil: a round of upkeep is under way.
@@ -30,13 +38,14 @@ struct RunningJob {
 
     /// - Parameter findLayout: waits for the job's topics; nil: the process was stopped meanwhile.
     init(
-        _ setup: JobSetup, _ options: JobOptions, _ layout: JobLayout, log: Log,
+        _ setup: JobSetup, _ options: JobOptions, _ layout: JobLayout, _ watch: JobWatch, log: Log,
         post: @escaping @Sendable (JobProcess.Event) -> Void,
         findLayout: @escaping () async throws(ClientError) -> JobLayout?
     ) async throws(ClientError) {
         (self.setup, self.log, self.post, self.layout) = (setup, log, post, layout)
-        self.findLayout = findLayout
+        (self.watch, self.findLayout) = (watch, findLayout)
         makeLanes = { RunningLanes(setup.plan, options, $0, log: log) { post(.lane($0)) } }
+        warned = Set(setup.plan.warnings)
         lanes = makeLanes(layout)
         status = try await StatusWriter(setup.plan.job, options.client)
     }
@@ -52,6 +61,7 @@ struct RunningJob {
         case .lost(let error):
             return End(failure: "cannot join group '\(setup.plan.job)': \(error)")
         case .tick:
+            if await watch.isSuperseded { return End(isSuperseded: true) }
             lanes.tellStatus()
             guard let time = tendAt, .now >= time else { return nil }
             tendAt = nil
@@ -77,6 +87,11 @@ struct RunningJob {
         return nil
     }
 
+    /// Whether this process has lanes, and all of them have reached the end of the input.
+    private var isComplete: Bool {
+        !granted.isEmpty && granted.allSatisfy { told[$0]?.isComplete == true }
+    }
+
     private mutating func take(_ report: LaneReport) async throws(ClientError) -> End? {
         switch report {
         case .committed(let batch): lanes.committed(batch)
@@ -86,6 +101,13 @@ struct RunningJob {
             }
             told[lane.lane] = lane
             await status.write(lane)
+            for warning in lane.warnings ?? [] where warned.insert(warning).inserted {
+                log.warn(warning)
+            }
+            if setup.options.stopsAtEnd, isComplete {
+                log.info("job \(setup.plan.job) has reached the end of its input")
+                return End()
+            }
         case .interrupted(let lane, let error):
             log.warn("lane \(lane) is restarting from its checkpoint", ["cause": "\(error)"])
         case .renewed(let lane, let partition):
@@ -130,6 +152,7 @@ struct RunningJob {
 
     /// Ends the process and records the cause in the status of each of its lanes.
     private func end(because why: String) async -> End {
+        if await watch.isSuperseded { return End(isSuperseded: true) }
         // The group may have noticed first, and have taken the lanes away.
         for lane in Set(granted).union(told.keys).sorted() {
             await status.write(told[lane] ?? LaneStatus(lane: lane), stoppedBy: why)

@@ -66,8 +66,6 @@ package struct JobClaim: StatusRecord, Equatable, Sendable {
             + howToReset(topics)
     }
 
-    package static func shuffleIsLost(of job: String) -> String { shuffleIsLost(of: JobTopics(job)) }
-
     static func stateStartIsLost(
         of job: String, in partition: NamedPartition, before start: Offset
     ) -> String {

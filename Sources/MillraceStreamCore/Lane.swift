@@ -306,7 +306,7 @@ package final class Lane {
         loader = nil
         try task.settle()
         if let shuffle = scope.shuffle, task.changelog.renewed.contains(shuffle) {
-            throw .client(.settings(JobClaim.shuffleIsLost(of: scope.plan.job)))
+            throw .client(.settings(JobClaim.shuffleIsLost(of: scope.topics)))
         }
         out += task.changelog.renewed.map { .renewed($0) }
         for partition in scope.partitions {

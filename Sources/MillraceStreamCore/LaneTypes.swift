@@ -126,7 +126,7 @@ extension ClientError {
     }
 
     /// Whether a new life may fare better.
-    var endsLifeOnly: Bool {
+    package var endsLifeOnly: Bool {
         if isRetriable || isFenced { return true }
         guard case .refused(let code, _) = self else { return false }
         return [

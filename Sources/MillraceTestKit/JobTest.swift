@@ -14,7 +14,7 @@ public import MillraceStreams
 /// ```
 public final class JobTest {
     let run: LocalRun
-    private let parameters: [String: String]
+    let parameters: [String: String]
 
     /// A record of a topic, as text.
     public struct Record: Hashable, Sendable, CustomStringConvertible {
@@ -96,14 +96,6 @@ public final class JobTest {
 
     /// Ends all processes of the job, and starts others that go on from what was committed.
     public func restart() throws { try run.restart() }
-
-    /// The same, and the others are of another build of the job.
-    /// - Throws: if that cannot go on with what this one keeps.
-    public func restart(as job: some StreamJob) throws {
-        let graph = Job(name: run.plan.job, parameters: JobParameters(parameters))
-        try job.build(graph)
-        try run.restart(as: Plan(graph))
-    }
 
     /// What the job has written to a topic, in order.
     public func records(_ topic: String) -> [Record] {

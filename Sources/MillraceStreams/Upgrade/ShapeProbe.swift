@@ -114,6 +114,8 @@ final class ShapeNode: Decoder {
 private func plainCases<Value>(of _: Value.Type) -> [Value]? {
     let size = MemoryLayout<Value>.size
     guard size <= 1, MemoryLayout<Value?>.size == 1, _isPOD(Value.self) else { return nil }
+    // An enumeration without cases also has size 0. It has no value, and it has no raw type.
+    guard size == 1 || Value.self is any RawRepresentable.Type else { return nil }
     let count = size == 0 ? 1 : withUnsafeBytes(of: Value?.none) { $0[0] }
     var cases: [Value] = []
     for number in 0..<count {
