@@ -37,7 +37,8 @@ enum Millrace {
             commands: TransactionCommand.all),
         Noun(
             name: "job", summary: "Create, submit and monitor streaming jobs",
-            commands: [JobNewCommand.command] + JobPoolCommand.all + [JobProgressCommand.command]),
+            commands: [JobNewCommand.command] + JobPoolCommand.all
+                + [JobProgressCommand.command, JobUpgradeCommand.command] + JobStateCommands.all),
         Noun(
             name: "config", summary: "Show and change topic, broker and group settings",
             commands: ConfigCommand.all),

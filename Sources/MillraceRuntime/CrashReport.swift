@@ -6,7 +6,7 @@ internal import MillraceStreamCore
 /// Writes the context of a crash to standard error: whether an allocation failed, and the records
 /// that the crashed lane read last. The signal then takes its normal course.
 package enum CrashReport {
-    /// The line that reports a failed allocation. Workers look for it.
+    /// The start of the line that reports a failed allocation. Workers look for it.
     package static let outOfMemory = "crash: out of memory"
     /// The start of the line with the lane's last reads. Workers look for it.
     package static let readsPrefix = "crash: lane "
@@ -44,7 +44,9 @@ private final class Handler {
     let key: pthread_key_t
     /// The replaced actions, by signal number.
     let previous = UnsafeMutablePointer<sigaction>.allocate(capacity: Int(NSIG))
-    private let outOfMemory = Array("\n\(CrashReport.outOfMemory)\n".utf8)
+    private let outOfMemory = Array(
+        ("\n\(CrashReport.outOfMemory): the job's state and current batch do not fit in this "
+            + "process\n").utf8)
     private let heading = Array("crash: stack (resolve with addr2line -fie EXECUTABLE):\n".utf8)
     private let frames = Frames.allocate(capacity: Int(Handler.framesMax))
     /// glibc's `backtrace` and `backtrace_symbols_fd`, which the Glibc module does not declare.

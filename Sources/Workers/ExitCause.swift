@@ -29,6 +29,8 @@ package struct ExitCause: Sendable {
     /// The innermost stack frame in the job's own source, and the innermost one in any source.
     private var jobFrame: String?
     private var anyFrame: String?
+    /// The innermost function in the executable, for builds without debug information.
+    private var function: String?
     private var reads: String?
     private var isOutOfMemory = false
     private var isInStack = false
@@ -39,7 +41,8 @@ package struct ExitCause: Sendable {
     package mutating func read(_ line: String) {
         guard !line.allSatisfy(\.isWhitespace) else { return }
         lastLine = line
-        if line == CrashReport.outOfMemory || line.hasPrefix("Fatal error: failed to allocate ")
+        if line.hasPrefix(CrashReport.outOfMemory)
+            || line.hasPrefix("Fatal error: failed to allocate ")
             || line.hasSuffix("std::bad_alloc")
         {
             isOutOfMemory = true
@@ -60,6 +63,12 @@ package struct ExitCause: Sendable {
 
     /// Parses `3 [ra] 0x… FUNCTION + 9 in PROGRAM at /PATH/File.swift:2:56`.
     private mutating func readFrame(_ line: String) {
+        if function == nil, !line.contains(".so"), let address = line.firstRange(of: " 0x"),
+            let offset = line.ranges(of: " + ").last, address.upperBound < offset.lowerBound
+        {
+            let name = line[address.upperBound..<offset.lowerBound].drop { $0 != " " }
+            function = String(name.dropFirst())
+        }
         guard jobFrame == nil, let path = line.ranges(of: " at /").last,
             let file = line[path.upperBound...].split(separator: "/").last, file.contains(".swift:")
         else { return }
@@ -82,17 +91,18 @@ package struct ExitCause: Sendable {
         case .signal(SIGKILL):
             return "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
         case .signal where isOutOfMemory:
-            let limit =
+            let advice =
                 memoryMax > 0
-                ? "the process reached its limit of \(memoryMax >> 20) MiB; raise "
+                ? "the limit of \(memoryMax >> 20) MiB per process; raise "
                     + "millrace.worker.memory.max.bytes, run more processes"
-                : "an allocation failed; add memory, run more workers"
-            return "out of memory: \(limit), or keep the job's state in RocksDB"
+                : "the host's memory; add workers"
+            return "out of memory: the job's state and current batch do not fit in \(advice), or "
+                + "keep the state in RocksDB"
         case .signal(let number):
             var text = "terminated by signal \(number)"
             if let name = Self.signalNames[number] { text += " (\(name))" }
             if let message { text += ": \(message)" }
-            if let frame = jobFrame ?? anyFrame { text += " at \(frame)" }
+            text += (jobFrame ?? anyFrame).map { " at \($0)" } ?? function.map { " in \($0)" } ?? ""
             if let reads { text += "; \(reads)" }
             return text
         }

@@ -115,7 +115,8 @@ package struct JobRecord: Codable, Equatable, Sendable {
     /// How many of it run is everybody's to change.
     package var statement: [UInt8] {
         // No part holds a zero byte, so it can be read in one way only.
-        let kind = check.map { ["millrace upgrade check 1", "\($0.count)"] + $0 } ?? ["millrace job 1"]
+        let kind =
+            check.map { ["millrace upgrade check 1", "\($0.count)"] + $0 } ?? ["millrace job 1"]
         return Array((kind + [name, executable] + arguments).joined(separator: "\0").utf8)
     }
 

@@ -206,6 +206,10 @@ struct JobPoolTests {
         try await Story.run("job_faults.py", timeout: .seconds(300))
     }
 
+    @Test func failuresShowTheirCauseAndFinishedJobsStayFinished() async throws {
+        try await Story.run("job_failures.py", timeout: .seconds(300))
+    }
+
     private func pieces(_ client: ClientSettings) async throws -> [ConsumerRecord] {
         try await records("__millrace_executables", client)
     }

@@ -15,12 +15,14 @@ struct NewJobTests {
 
     /// Every example in a function of its own: they use the same names.
     private func examples() throws -> String {
-        let shown = try blocks("operators.md", "swift") + blocks("from-spark.md", "swift")
+        let pages = ["operators.md", "from-spark.md", "records.md", "windows.md", "state.md"]
+        let shown =
+            try pages.flatMap { try blocks($0, "swift") } + blocks("README.md", "swift parameters")
         #expect(shown.count > 8)
         let functions = shown.enumerated().map { number, code in
-            "func example\(number)(_ job: Job) {\n\(code)\n}\n"
+            "func example\(number)(_ job: Job) throws {\n\(code)\n}\n"
         }
-        let types = try blocks("operators.md", "swift types")
+        let types = try pages.flatMap { try blocks($0, "swift types") }
         return (["import Millrace"] + types + functions).joined(separator: "\n")
     }
 
@@ -74,6 +76,27 @@ struct NewJobTests {
         ).write(to: file, atomically: true, encoding: .utf8)
         let updated = try await swift("test")
         #expect(updated.status == 0, "\(updated.output.suffix(4000))")
+    }
+
+    @Test func packageResolvesMillraceFromAGitURLOrAnotherDirectory() async throws {
+        let folder = try Program.temporaryFolder("new-job-source")
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let script = """
+            set -e; cd "$1"; "$2/deploy/sources" "$PWD/library.git"; unset MILLRACE_SOURCE
+            git -C library.git init -q -b main; git -C library.git add .
+            git -C library.git -c user.name=test -c user.email=test@example.com commit -qm test
+            "$3" job new from-git --source "file://$PWD/library.git"
+            swift build --package-path from-git --print-manifest-job-graph >/dev/null
+            "$3" job new from-directory --source library.git
+            mv library.git moved
+            MILLRACE_SOURCE=$PWD/moved swift build --package-path from-directory \\
+                --print-manifest-job-graph >/dev/null
+            """
+        let result = try await Program.run(
+            URL(fileURLWithPath: "/bin/sh"),
+            ["-c", script, "sh", folder.path, Program.root.path, Program.millrace.path],
+            timeout: .seconds(600))
+        #expect(result.status == 0, "\(result.errors.suffix(2000))")
     }
 
     @Test func aNameThatIsNoneIsRefused() async throws {

@@ -28,13 +28,25 @@ struct ExitCauseTests {
                 + "at Sum.swift:12:56; lane 2 last read in-2 offsets 7 to 9")
     }
 
+    @Test func crashWithoutDebugInformationNamesTheFunction() {
+        let output = """
+            Thread 8 "lane-0" crashed:
+              0      0x00007fbafb1f9eec raise + 268 in libc.so.6
+              1 [ra] 0x00005619ddad2df3 closure #1 in Sum.build(_:) + 99 in 5068fc06
+              2 [ra] 0x00005619dda67cd2 Records.forEach(_:) + 417 in 5068fc06
+            """
+        #expect(
+            describe(output, .signal(SIGABRT))
+                == "terminated by signal 6 (SIGABRT) in closure #1 in Sum.build(_:)")
+    }
+
     @Test(arguments: [
         "crash: out of memory",
         "Fatal error: failed to allocate 8388640 bytes of memory with alignment 8",
     ])
     func failedAllocationNamesLimitAndSetting(line: String) {
         let text = describe(line, .signal(SIGABRT), memoryMax: 256 << 20)
-        #expect(text.hasPrefix("out of memory: the process reached its limit of 256 MiB"))
+        #expect(text.hasPrefix("out of memory") && text.contains("the limit of 256 MiB"))
         #expect(text.contains("millrace.worker.memory.max.bytes"))
     }
 

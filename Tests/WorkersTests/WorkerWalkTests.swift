@@ -135,6 +135,9 @@ struct WorkerWalkTests {
             pool.now = pool.now + .seconds(1)
             for name in pool.names { pool.happen(name, isGood: true) }
         }
+        // A job that has crashed counts as stable after at most ten minutes.
+        pool.now = pool.now + .seconds(600)
+        for name in pool.names { pool.step(name, .tick) }
         for (job, entry) in pool.jobs {
             let running = pool.machines.values.flatMap(\.processes.values).filter { $0.name == job }
             guard case .accepted(let record) = entry else {

@@ -18,6 +18,8 @@ enum JobProgressCommand {
               REPORTED    time of the lane's last status report
               STOPPED BY  error that stopped the lane; the lane retries automatically
 
+            Warnings, and what each paused lane is waiting for, follow the table.
+
               millrace job progress top-routes --watch
             """,
         arguments: [Argument("name", "Job name")],
@@ -50,10 +52,24 @@ enum JobProgressCommand {
         return try blocking { () async throws(ClientError) in try await pool.lanes(of: job) }
     }
 
-    /// Prints the table of lanes.
+    /// Prints the table of lanes, their warnings and what they are waiting for.
     static func show(_ lanes: [LaneStatus], _ invocation: Invocation) {
         invocation.show(
             Listing(columns: laneColumns, rows: lanes.map(row), json: .list(lanes.map(json))))
+        guard invocation.output != .json, !invocation.has("no-headers") else { return }
+        var notes: [String] = []
+        // All lanes report the warnings of the plan.
+        var seen: Set<String> = []
+        for warning in lanes.flatMap({ $0.warnings ?? [] }) where seen.insert(warning).inserted {
+            notes.append("Warning: \(warning)")
+        }
+        for lane in lanes {
+            if let what = lane.waitingFor {
+                notes.append("Lane \(lane.lane) is waiting for \(what)")
+            }
+        }
+        guard !notes.isEmpty else { return }
+        Terminal.write("\n" + notes.map { JobView.printable($0) + "\n" }.joined())
     }
 
     private static let laneColumns = [
@@ -139,6 +155,8 @@ enum JobProgressCommand {
                 ])
             ),
             ("restarts", JSONValue(lane.restarts)), ("stopped_by", JSONValue(lane.stoppedBy)),
+            ("warnings", .list((lane.warnings ?? []).map { .text($0) })),
+            ("waiting_for", JSONValue(lane.waitingFor)),
         ])
     }
 }

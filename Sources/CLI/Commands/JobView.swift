@@ -23,7 +23,8 @@ enum JobView {
     static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         var jobs: [(job: JobPool.Job, lanes: [LaneStatus])] = []
         for job in try self.jobs(invocation) {
-            let lanes = job.running > 0 ? try JobProgressCommand.lanes(of: job.name, invocation) : nil
+            let lanes =
+                job.running > 0 ? try JobProgressCommand.lanes(of: job.name, invocation) : nil
             jobs.append((job, lanes ?? []))
         }
         invocation.show(
@@ -139,7 +140,8 @@ enum JobView {
         job.reports.filter { $0.state.running > 0 }.map(\.workerName)
     }
 
-    private static func members(_ job: JobPool.Job, _ lanes: [LaneStatus]) -> [(String, JSONValue)] {
+    private static func members(_ job: JobPool.Job, _ lanes: [LaneStatus]) -> [(String, JSONValue)]
+    {
         let record = try? job.record.get()
         return [
             ("name", .text(job.name)), ("state", .text(state(job, lanes))),

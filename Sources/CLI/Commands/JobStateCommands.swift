@@ -1,0 +1,195 @@
+internal import MillraceBase
+internal import MillraceClient
+internal import MillraceProtocol
+internal import MillraceRuntime
+internal import MillraceStreamCore
+internal import Workers
+
+/// Commands that change a job's state. They work for any job, whether it runs on workers or was
+/// started directly, and need no executable.
+enum JobStateCommands {
+    private static let name = Argument("name", "Job name")
+    private static let yes = TopicCommand.yes
+    static let waitFlag = Flag("wait", .duration, "Wait this long for the result (default: 10m)")
+
+    static let all: [Command] = [
+        Command(
+            path: ["job", "rescale"], summary: "Change the number of lanes of a job",
+            details: """
+                A lane is one parallel task of a job. A process of the job pauses the input, copies
+                the state to the new lanes and resumes. The job keeps its parameters. To change the
+                number of processes, use millrace job scale.
+
+                  millrace job rescale top-routes --lanes 16
+                """,
+            arguments: [name],
+            flags: [
+                Flag("lanes", .integer(1...1000), required: true, "Set the number of lanes"),
+                waitFlag,
+            ], isClient: true, run: rescale),
+        Command(
+            path: ["job", "savepoint"], summary: "Create, list, restore or delete savepoints",
+            details: """
+                A savepoint is a named copy of a job's state and input offsets. A running process
+                of the job creates and restores it. After a restore, the job processes all input
+                since the savepoint again, and repeats that output.
+
+                  millrace job savepoint create top-routes before-v2
+                  millrace job savepoint list top-routes
+                """,
+            arguments: [
+                Argument("action", choices: actions, "create, list, restore or delete"), name,
+                Argument("savepoint", optional: true, "Savepoint name"),
+            ], flags: [waitFlag, yes], isClient: true, run: savepoint),
+        Command(
+            path: ["job", "delete"], summary: "Delete the state of a stopped job",
+            details: """
+                Deletes the job's state, shuffle and status topics and its savepoints. Its output
+                topics and its dead-letter topic are kept. Cancel or stop the job first.
+                """,
+            arguments: [name], flags: [yes], isClient: true, run: delete),
+    ]
+
+    private static let actions = ["create", "list", "restore", "delete"]
+
+    static func timeout(_ invocation: Invocation) -> Duration {
+        invocation.duration("wait") ?? .seconds(600)
+    }
+
+    /// Runs a request of `JobControl`, which reports a refusal as a settings error.
+    static func perform(
+        _ what: String, of job: String,
+        _ body: @escaping @Sendable () async throws(ClientError) -> Void
+    ) throws(CLIError) {
+        let failure = try blocking { () async throws(ClientError) -> CLIError? in
+            do throws(ClientError) {
+                try await body()
+                return nil
+            } catch .settings(let cause) {
+                return CLIError("\(what) of job \(job) failed: \(JobView.printable(cause))")
+            } catch .timedOut {
+                return CLIError(
+                    "\(what) of job \(job) did not finish in time and may still be pending; see "
+                        + "millrace job progress and millrace job logs", .unreachable)
+            }
+        }
+        if let failure { throw failure }
+    }
+
+    /// - Throws: if the job has never run.
+    private static func control(
+        of job: String, _ invocation: Invocation
+    ) throws(CLIError) -> JobControl {
+        guard try JobProgressCommand.lanes(of: job, invocation) != nil else {
+            throw CLIError("no job named \"\(job)\" has run on this cluster")
+        }
+        return JobControl(job: job, client: try invocation.clientSettings())
+    }
+
+    private static func isRunning(_ job: String, _ invocation: Invocation) throws(CLIError) -> Bool
+    {
+        let admin = try invocation.connect()
+        return try blocking { () async throws(ClientError) in
+            try await admin.describeGroup(job)?.members.isEmpty == false
+        }
+    }
+
+    /// Asks the job's processes to perform an action and waits for the result.
+    private static func request(
+        _ action: JobRequest.Action, _ what: String, of job: String, _ invocation: Invocation
+    ) throws(CLIError) {
+        let (control, timeout) = (try control(of: job, invocation), timeout(invocation))
+        if try !isRunning(job, invocation) {
+            Terminal.warning("no process of job \(job) is running; \(what) waits until one starts")
+        }
+        try perform(what, of: job) { () async throws(ClientError) in
+            try await control.wait(for: try await control.submit(action), timeout: timeout)
+        }
+    }
+
+    private static func rescale(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let (job, lanes) = (invocation.argument(0) ?? "", invocation.integer("lanes") ?? 1)
+        try request(.rescale(lanes: Int32(lanes)), "the rescale", of: job, invocation)
+        invocation.report(
+            "Rescaled \(job) to \(counted(lanes, "lane")).",
+            json: .object([("name", .text(job)), ("lanes", JSONValue(lanes))]))
+        return .done
+    }
+
+    private static func savepoint(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let (action, job) = (invocation.argument(0) ?? "", invocation.argument(1) ?? "")
+        guard actions.contains(action) else {
+            throw .usage("ACTION must be create, list, restore or delete, not \"\(action)\"")
+        }
+        if action == "list" { return try listSavepoints(of: job, invocation) }
+        guard let name = invocation.argument(2) else {
+            throw .usage("job savepoint \(action) requires a savepoint name after the job name")
+        }
+        switch action {
+        case "create": try request(.savepoint(name: name), "the savepoint", of: job, invocation)
+        case "restore":
+            try invocation.confirm("Reset job \(job) to \(name) and repeat its output since then?")
+            try request(.restore(name: name), "the restore", of: job, invocation)
+        default:
+            let control = try control(of: job, invocation)
+            try invocation.confirm("Delete savepoint \(name) of job \(job)?")
+            try perform("deleting a savepoint", of: job) { () async throws(ClientError) in
+                try await control.deleteSavepoint(name)
+            }
+        }
+        invocation.report(
+            "\(action.prefix(1).uppercased())\(action.dropFirst())d savepoint \(name) of \(job).",
+            json: .object([("name", .text(job)), ("savepoint", .text(name))]))
+        return .done
+    }
+
+    private static func listSavepoints(
+        of job: String, _ invocation: Invocation
+    ) throws(CLIError) -> ExitCode {
+        let control = try control(of: job, invocation)
+        let all = try blocking { () async throws(ClientError) in try await control.savepoints() }
+        invocation.show(
+            Listing(
+                columns: [
+                    Column("SAVEPOINT"), Column("CREATED"), Column("LANES", right: true),
+                    Column("PLAN"),
+                ], rows: all.map { [$0.name, $0.createdAt.rfc3339, "\($0.lanes)", $0.plan] },
+                json: .list(
+                    all.map {
+                        .object([
+                            ("name", .text($0.name)),
+                            ("created_at", JSONValue($0.createdAt.rawValue)),
+                            ("lanes", JSONValue($0.lanes)), ("plan", .text($0.plan)),
+                        ])
+                    })))
+        return .done
+    }
+
+    private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let job = invocation.argument(0) ?? ""
+        guard try !JobView.jobs(invocation).contains(where: { $0.name == job }) else {
+            throw CLIError("job \(job) is still submitted; run millrace job cancel \(job) first")
+        }
+        let control = try control(of: job, invocation)
+        guard try !isRunning(job, invocation) else {
+            throw CLIError("job \(job) still has running processes; stop them and try again")
+        }
+        let summary = try blocking { () async throws(ClientError) in try await control.summary() }
+        // The status topic lists the others, so it goes last and a failed command can be repeated.
+        let status = JobTopics(job).status
+        let topics = (summary?.topics ?? []).filter { $0 != status }.sorted() + [status]
+        try invocation.confirm("Delete the topics \(topics.joined(separator: ", "))?")
+        let admin = try invocation.connect()
+        for topic in topics {
+            try blocking("topic \(topic)") { () async throws(ClientError) in
+                do throws(ClientError) {
+                    try await admin.deleteTopic(topic)
+                } catch .refused(.unknownTopicOrPartition, _) {}
+            }
+        }
+        invocation.report(
+            "Deleted the state of \(job).",
+            json: .object([("name", .text(job)), ("topics", .list(topics.map { .text($0) }))]))
+        return .done
+    }
+}

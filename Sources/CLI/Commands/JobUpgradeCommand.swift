@@ -1,0 +1,146 @@
+internal import MillraceClient
+internal import MillraceRuntime
+internal import MillraceStreamCore
+internal import Workers
+
+/// `millrace job upgrade`: replaces the executable of a submitted job and keeps its state.
+enum JobUpgradeCommand {
+    static let command = Command(
+        path: ["job", "upgrade"], summary: "Replace a job's executable and keep its state",
+        details: """
+            Uploads FILE. A worker runs it to compare it with the job's plan and committed state.
+            If the edit is unsafe, the command prints the difference and exits with code 1, and
+            the old executable keeps running. Otherwise the workers switch to FILE, and the command
+            waits until the state is migrated.
+
+            The job keeps its arguments, unless new ones follow --. The upgrade is signed like
+            millrace job submit.
+
+              millrace job upgrade top-routes .build/release/TopRoutes --dry-run
+            """,
+        arguments: [
+            Argument("name", "Job name"), Argument("file", "New job executable"),
+            Argument("argument", optional: true, variadic: true, "New job arguments, after --"),
+        ],
+        flags: [
+            Flag("dry-run", "Check the new executable and print the differences; change nothing"),
+            Flag(
+                "drop-state", .text("STATE"), repeated: true,
+                "Discard this state, which the new executable no longer has"),
+            Flag(
+                "rename-state", .text("OLD=NEW"), repeated: true,
+                "Continue the state OLD under the name NEW"),
+            Flag("reset-watermark", "Reset the job's watermarks and keep its state"),
+            Flag(
+                "trust-parameters",
+                "Accept operator parameters that cannot be compared with those of an older job"),
+            JobStateCommands.waitFlag,
+        ], isClient: true, run: run)
+
+    /// The flags of the executable's `upgrade` command.
+    private static func flags(_ invocation: Invocation) throws(CLIError) -> [String] {
+        _ = try invocation.pairs("rename-state")
+        var flags = [invocation.has("dry-run") ? "--dry-run" : "--defer"]
+        for name in ["drop-state", "rename-state"] {
+            flags += invocation.all(name).flatMap { ["--\(name)", $0] }
+        }
+        return flags
+            + ["reset-watermark", "trust-parameters"].filter(invocation.has).map { "--\($0)" }
+    }
+
+    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let (flags, timeout) = (try flags(invocation), JobStateCommands.timeout(invocation))
+        let job = try JobView.job(invocation)
+        let pool = try JobPoolCommand.pool(invocation)
+        let arguments = Array(invocation.arguments.dropFirst(2))
+        let (current, next, executable): (JobRecord, JobRecord, Executable)
+        do throws(PoolError) {
+            current = try job.record.get()
+            executable = try Executable(path: invocation.argument(1) ?? "")
+            next = try pool.successor(
+                of: current, executable, arguments: arguments.isEmpty ? nil : arguments,
+                at: JobPoolCommand.milliseconds())
+        } catch { throw CLIError(error.description) }
+        // The workers remove a check that is left behind.
+        defer {
+            try? blocking { () async throws(ClientError) in try await pool.removeCheck(of: next) }
+        }
+        let check = try blocking { () async throws(ClientError) in
+            try await pool.check(next, executable, flags: flags, within: timeout)
+        }
+        if invocation.output != .json {
+            // The failure repeats the last line.
+            let isRepeated = check.output.last.map { check.failure?.hasSuffix($0) == true } ?? false
+            for line in check.output.dropLast(isRepeated ? 1 : 0) {
+                Terminal.write(JobView.printable(line) + "\n")
+            }
+        }
+        func report(_ result: String, _ sentence: String) {
+            invocation.report(
+                sentence,
+                json: .object([
+                    ("name", .text(job.name)), ("executable", .text(next.executable)),
+                    ("result", .text(result)), ("output", .list(check.output.map { .text($0) })),
+                ]))
+        }
+        if let failure = check.failure {
+            if invocation.output == .json { report("refused", "") }
+            let cause = failure.trimmingPrefix("exited with code 1: ")
+            throw CLIError("job \(job.name) was not upgraded: \(JobView.printable(String(cause)))")
+        }
+        guard !invocation.has("dry-run") else {
+            report("compatible", "\(job.name) can be upgraded. Nothing was changed.")
+            return .done
+        }
+        try deploy(next, replacing: current, pool, invocation)
+        if current.processes == 0 {
+            report("deferred", "\(job.name) is halted. It is upgraded when you scale it up.")
+        } else {
+            report("upgraded", "Upgraded \(job.name).")
+        }
+        return .done
+    }
+
+    /// Switches the workers to the new executable and waits until it has taken over the state.
+    private static func deploy(
+        _ next: JobRecord, replacing current: JobRecord, _ pool: JobPool, _ invocation: Invocation
+    ) throws(CLIError) {
+        let control = JobControl(job: next.name, client: try invocation.clientSettings())
+        let timeout = JobStateCommands.timeout(invocation)
+        let before = try blocking { () async throws(ClientError) in try await control.summary() }
+        try JobPoolCommand.change { () async throws(ClientError) in
+            try await pool.replace(current, with: next)
+        }
+        guard next.processes > 0 else { return }
+        do throws(CLIError) {
+            try JobStateCommands.perform("the upgrade", of: next.name) {
+                () async throws(ClientError) in try await control.waitForUpgrade(timeout: timeout)
+            }
+        } catch {
+            // The old executable can continue only if the state is still its own.
+            guard error.exitCode == .failed,
+                let after = try blocking(
+                    nil, { () async throws(ClientError) in try await control.summary() }),
+                after.pending == nil, after.plan == before?.plan
+            else { throw error }
+            try JobPoolCommand.change { () async throws(ClientError) in
+                try await pool.replace(next, with: current)
+            }
+            throw CLIError("\(error.message); the previous executable runs again")
+        }
+        let verdict = try blocking { () async throws(ClientError) in
+            try await pool.verdict(on: next, within: .seconds(45))
+        }
+        let cause: String?
+        switch verdict {
+        case .runs, .finished: return
+        case .waits: cause = "no worker is running"
+        case .refused(let why): cause = why
+        case .starts(let why): cause = why
+        }
+        throw CLIError(
+            "job \(next.name) was upgraded, but is not running yet"
+                + (cause.map { ": \(JobView.printable($0))" } ?? "") + "; see millrace job logs",
+            .unhealthy)
+    }
+}
