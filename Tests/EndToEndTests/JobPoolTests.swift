@@ -210,6 +210,10 @@ struct JobPoolTests {
         try await Story.run("job_failures.py", timeout: .seconds(300))
     }
 
+    @Test func signedJobIsUpgradedRescaledAndRestored() async throws {
+        try await Story.run("job_pool_upgrade.py", timeout: .seconds(400))
+    }
+
     private func pieces(_ client: ClientSettings) async throws -> [ConsumerRecord] {
         try await records("__millrace_executables", client)
     }
