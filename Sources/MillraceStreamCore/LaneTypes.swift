@@ -98,8 +98,7 @@ package enum LaneFailure: Error, Hashable, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        // What became of several records cannot be put aside.
-        case .record(let record) where record.place == nil: "\(record)"
+        case .record(let record) where record.isFatal: "\(record)"
         case .record(let record):
             "\(record); set job.badRecords = .deadLetter to send it to the errors topic"
         case .unreadable(let partition, .refused(.offsetOutOfRange, _)):

@@ -33,7 +33,9 @@ final class FakeCluster {
     var topicIDs: [String: Uuid] = [:]
     /// Of topics that take long to write to.
     var pauses: [String: Duration] = [:]
-    /// How many lanes the job has; only the first one is run.
+    /// How many partitions each input topic has; other topics have one.
+    var partitionCounts: [String: Int32] = ["in": 2]
+    /// How many lanes the job has.
     var lanes: Int32 = 1
     /// Topics that take no record of a transaction, and why.
     var refusals: [String: ErrorCode] = [:]
@@ -41,16 +43,18 @@ final class FakeCluster {
     var batchLimits: [String: Int] = [:]
     /// The number of metadata requests that allowed topic auto-creation.
     private(set) var autoCreatingRequests = 0
-    /// Of the lane's transactional id: who has an older one is fenced.
-    private var epoch: Int16 = 0
-    private var open: [(partition: NamedPartition, batch: [UInt8])] = []
+    /// By transactional id. A producer with an older epoch is fenced.
+    private var epochs: [String: Int16] = [:]
+    private var open: [(id: String, partition: NamedPartition, batch: [UInt8])] = []
+    /// The most bytes that a fetch returns of one partition, beyond its first batch.
+    var fetchLimits: [NamedPartition: Int] = [:]
     /// Logs as a leader has them that was replaced and does not know it. It still answers.
     var outdated: [NamedPartition: Log] = [:]
     /// Whether what comes behind some record waits for the lane.
     var hasOpenTransaction: Bool { !open.isEmpty }
 
     func partitions(of topic: String) -> [NamedPartition] {
-        let count: Int32 = topic == "in" ? 2 : topic.hasPrefix("job.") ? lanes : 1
+        let count: Int32 = partitionCounts[topic] ?? (topic.hasPrefix("job.s") ? lanes : 1)
         return (0..<count).map { NamedPartition(topic, $0) }
     }
 
@@ -131,8 +135,11 @@ final class FakeCluster {
             var answer = ApiVersionsResponse()
             answer.finalizedFeatures = [feature]
             return .apiVersions(answer)
-        case .initProducerID:
-            (epoch, open) = (epoch + 1, [])
+        case .initProducerID(let request):
+            let id = request.transactionalId ?? ""
+            let epoch = epochs[id, default: 0] + 1
+            epochs[id] = epoch
+            open.removeAll { $0.id == id }
             var answer = InitProducerIdResponse()
             (answer.producerId, answer.producerEpoch) = (1, epoch)
             return .initProducerID(answer)
@@ -216,7 +223,12 @@ final class FakeCluster {
                     partition.errorCode = ErrorCode.offsetOutOfRange.rawValue
                     return partition
                 }
-                let bytes = log.batches.filter { $0.next > wanted.fetchOffset }.flatMap(\.bytes)
+                let limit = fetchLimits[NamedPartition(asked.topic, wanted.partition)] ?? .max
+                var bytes: [UInt8] = []
+                for batch in log.batches where batch.next > wanted.fetchOffset {
+                    guard bytes.isEmpty || bytes.count < limit else { break }
+                    bytes += batch.bytes
+                }
                 if !bytes.isEmpty { partition.records = .bytes(bytes) }
                 return partition
             }
@@ -251,9 +263,10 @@ final class FakeCluster {
                 partition.index = $0.index
                 guard case .bytes(let batch)? = $0.records else { return partition }
                 let name = NamedPartition(data.name, $0.index)
+                let id = request.transactionalId ?? ""
                 if request.transactionalId == nil {
                     append(batch, to: name)
-                } else if Self.number(batch[51..<53]) != epoch {
+                } else if Self.number(batch[51..<53]) != epochs[id, default: 0] {
                     partition.errorCode = ErrorCode.invalidProducerEpoch.rawValue
                 } else if batch.count > batchLimits[data.name] ?? .max {
                     partition.errorCode = ErrorCode.messageTooLarge.rawValue
@@ -265,7 +278,7 @@ final class FakeCluster {
                         + open.filter { $0.partition == name }.reduce(0) {
                             $0 + Self.number($1.batch[57..<61])
                         }
-                    open.append((name, batch))
+                    open.append((id, name, batch))
                 }
                 return partition
             }
@@ -276,15 +289,18 @@ final class FakeCluster {
 
     private func ended(_ request: EndTxnRequest, _ level: Int16) -> EndTxnResponse {
         var answer = EndTxnResponse()
-        guard request.producerEpoch == epoch else {
+        let id = request.transactionalId
+        guard let epoch = epochs[id], request.producerEpoch == epoch else {
             answer.errorCode = ErrorCode.invalidProducerEpoch.rawValue
             return answer
         }
-        if request.committed { for (partition, batch) in open { append(batch, to: partition) } }
-        open = []
+        for (owner, partition, batch) in open where owner == id && request.committed {
+            append(batch, to: partition)
+        }
+        open.removeAll { $0.id == id }
         if level >= 2 {
-            epoch += 1
-            (answer.producerId, answer.producerEpoch) = (1, epoch)
+            epochs[id] = epoch + 1
+            (answer.producerId, answer.producerEpoch) = (1, epoch + 1)
         }
         return answer
     }
@@ -307,7 +323,7 @@ final class FakeCluster {
     }
 }
 
-/// A process that runs the job's only lane. It stands still while it is not told to `pass` time,
+/// A process that runs one lane. It stands still while it is not told to `pass` time,
 /// whatever others do meanwhile.
 final class LaneRun {
     let cluster: FakeCluster
@@ -323,14 +339,15 @@ final class LaneRun {
 
     init(
         _ cluster: FakeCluster, _ plan: Plan, topicIDs: [String: String] = [:], seed: UInt64 = 1,
-        settings: LaneSettings = LaneSettings(), openCopy: (() throws -> any StateCopy)? = nil
+        lane number: Int32 = 0, settings: LaneSettings = LaneSettings(),
+        openCopy: (() throws -> any StateCopy)? = nil
     ) {
         self.cluster = cluster
         lane = Lane(
             LaneScope(
-                plan, lane: 0, lanes: cluster.lanes,
+                plan, lane: number, lanes: cluster.lanes,
                 partitions: plan.inputTopics.flatMap(cluster.partitions)
-                    .filter { $0.index % cluster.lanes == 0 }, topicIDs: topicIDs),
+                    .filter { $0.index % cluster.lanes == number }, topicIDs: topicIDs),
             settings: settings, seed: seed, openCopy: openCopy)
         step(.granted)
     }
@@ -369,8 +386,11 @@ final class LaneRun {
         while !asked.contains(where: { $0.request.api == api }), passNext(until: end) {}
     }
 
+    /// When the lane's next event is due.
+    var nextEvent: Instant { asked.reduce(lane.deadline) { min($0, $1.due) } }
+
     /// - Returns: false if nothing happens until then.
-    private func passNext(until end: Instant) -> Bool {
+    func passNext(until end: Instant) -> Bool {
         let tick = max(lane.deadline, cluster.now + .milliseconds(1))
         let first = asked.indices.min { asked[$0].due < asked[$1].due }
         guard let first, asked[first].due <= tick else {

@@ -301,21 +301,6 @@ public final class Wiring {
         return table
     }
 
-    /// Writes a table's touched entries to the change log; they are touched no more.
-    @inlinable
-    package func log<Value: Codable>(
-        _ table: KeyedTable<Value>, to changes: WrittenRecords, by writer: JSONWriter, of node: Int,
-        slice: Int64 = 0
-    ) {
-        table.takeTouched { key, value in
-            do {
-                writer.reset()
-                try writer.encode(value)
-                writer.withBytes { changes.append(key, $0, .none, slice: slice) }
-            } catch { reject(node, error) }
-        }
-    }
-
     /// Writes a table's touched entries to the changelog and resets their marks.
     @inlinable
     package func log<Value: Codable>(

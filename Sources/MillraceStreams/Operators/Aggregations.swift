@@ -117,25 +117,6 @@ extension Wiring {
             table.removeAll()
         }
     }
-
-    /// Sends what was combined since the last time to where the keys live.
-    @inlinable
-    package func move<State: Codable>(
-        _ table: KeyedTable<State>, to moved: WrittenRecords, by writer: JSONWriter, of node: Int,
-        initial: State, slice: Int64 = 0
-    ) {
-        let touched = table.core.pointee.touchedCount
-        table.takeTouched { key, value in
-            do {
-                writer.reset()
-                try writer.encode(value)
-                writer.withBytes { moved.append(key, $0, .none, slice: slice) }
-            } catch { reject(node, error) }
-            value = initial
-        }
-        // Keys that come again find their entry; those that do not must not stay for ever.
-        if table.count > 4096, table.count > 4 * touched { table.removeAll() }
-    }
 }
 
 extension DataStream where Element == Text {

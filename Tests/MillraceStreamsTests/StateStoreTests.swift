@@ -1,0 +1,120 @@
+import MillraceBase
+import MillraceClientCore
+import MillraceStreamCore
+import MillraceStreams
+import Synchronization
+import Testing
+
+/// The ordered store and the timer queue against dictionaries, through commits and restarts.
+struct StateStoreTests {
+    /// Hands the test the stores of the running task.
+    private final class Probe: @unchecked Sendable {
+        var store: StateStore?
+        var timers: MillraceStreams.TimerQueue?
+    }
+
+    private func start(isOnDisk: Bool, _ probe: Probe) throws -> LocalRun {
+        try LocalRun.start(Setup(lanes: 1, isOnDisk: isOnDisk)) { job in
+            job.topic("in", as: .string).to(.topic("out", as: .string))
+            job.add("probe") { wiring in
+                (probe.store, probe.timers) = (wiring.stateStore("s"), wiring.timerQueue("t"))
+            }
+        }
+    }
+
+    /// Short keys of few different bytes, some with a long common prefix, so that they collide.
+    private func key(_ random: inout SeededGenerator) -> [UInt8] {
+        let prefix = Array(repeating: 7 as UInt8, count: Bool.random(using: &random) ? 15 : 0)
+        return prefix
+            + (0..<Int.random(in: 0...5, using: &random)).map { _ in
+                [0, 1, 128, 255].randomElement(using: &random) ?? 0
+            }
+    }
+
+    @Test(arguments: [false, true], 1...3 as ClosedRange<UInt64>)
+    func aStoreEqualsADictionary(isOnDisk: Bool, seed: UInt64) throws {
+        var random = SeededGenerator(seed: seed)
+        let probe = Probe()
+        let run = try start(isOnDisk: isOnDisk, probe)
+        var model: [[UInt8]: [UInt8]] = [:]
+        var committed = model
+        for step in 0..<12_000 {
+            let (store, key) = (try #require(probe.store), key(&random))
+            switch Int.random(in: 0..<1000, using: &random) {
+            case 0:
+                try run.restart()
+                model = committed
+            case 1...9:
+                try run.commit()
+                committed = model
+            case 10...19: check(store, model, from: key, to: self.key(&random))
+            case 20..<(step < 6000 ? 700 : 200):
+                let value = Array(repeating: UInt8(step % 251), count: step % 5)
+                let isNew = model.updateValue(value, forKey: key) == nil && step % 2 == 0
+                key.withUnsafeBufferPointer { key in
+                    value.withUnsafeBufferPointer { store.put(key, $0, isNew: isNew) }
+                }
+            default:
+                var found: [UInt8]?
+                key.withUnsafeBufferPointer {
+                    store.get($0) { found = Array($0) }
+                    store.remove($0)
+                }
+                #expect(found == model.removeValue(forKey: key))
+            }
+        }
+        try run.commit()
+        #expect(run.storedEntries["s"] == model.count)
+    }
+
+    private func check(
+        _ store: StateStore, _ model: [[UInt8]: [UInt8]], from lower: [UInt8], to upper: [UInt8]
+    ) {
+        let expected = model.filter {
+            !$0.key.lexicographicallyPrecedes(lower) && $0.key.lexicographicallyPrecedes(upper)
+        }.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { [$0.key, $0.value] }
+        for (reversed, limit) in [(false, Int.max), (true, .max), (false, 3), (true, 3)] {
+            var found: [[[UInt8]]] = []
+            lower.withUnsafeBufferPointer { lower in
+                upper.withUnsafeBufferPointer { upper in
+                    store.scan(from: lower, to: upper, reversed: reversed) {
+                        found.append([Array($0), Array($1)])
+                        return found.count < limit
+                    }
+                }
+            }
+            #expect(found == Array((reversed ? expected.reversed() : expected).prefix(limit)))
+        }
+    }
+
+    @Test(arguments: [false, true]) func timersFireInOrderAndOnce(isOnDisk: Bool) throws {
+        var random = SeededGenerator(seed: 1)
+        let probe = Probe()
+        let run = try start(isOnDisk: isOnDisk, probe)
+        var model: Set<[Int64]> = []
+        func change(_ timers: MillraceStreams.TimerQueue, around time: Int64) {
+            let timer = [
+                time + .random(in: 0..<60, using: &random), .random(in: 0..<9, using: &random),
+            ]
+            [UInt8(timer[1])].withUnsafeBufferPointer {
+                if model.remove(timer) != nil { return timers.cancel(at: timer[0], key: $0) }
+                model.insert(timer)
+                timers.set(at: timer[0], key: $0)
+            }
+        }
+        for limit in stride(from: -200 as Int64, to: 600, by: 20) {
+            let timers = try #require(probe.timers)
+            for _ in 0..<80 { change(timers, around: limit - 40) }
+            timers.fire(before: limit) { timer in
+                let first = model.min { $0.lexicographicallyPrecedes($1) }
+                #expect([timer.time, Int64(timer.key[0])] == first && timer.time < limit)
+                model.remove(first ?? [])
+                if Int.random(in: 0..<3, using: &random) == 0 { change(timers, around: timer.time) }
+            }
+            #expect(timers.next == model.map { $0[0] }.min())
+            #expect(timers.next ?? .max >= limit)
+            try run.commit()
+            if limit % 60 == 0 { try run.restart() }
+        }
+    }
+}
