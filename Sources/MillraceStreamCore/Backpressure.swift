@@ -8,7 +8,8 @@ final class Backpressure {
     static let name = "/read"
     /// What a lane may have sent to the others, and what all lanes may read ahead of a watermark.
     private static let limit = 256 << 20
-    /// A lane reports its position in the shuffle after this much, which is below any sender's share.
+    /// A lane reports its position in the shuffle after this much, which is below any sender's
+    /// share.
     private static let reportBytes = 8 << 20
 
     /// Bytes that count until a watermark or a position reaches `until`.
@@ -39,7 +40,8 @@ final class Backpressure {
 
     private let scope: LaneScope
     private let watermarks: Watermarks
-    /// Operators that buffer elements until their watermark passes, with the topics to pause for each.
+    /// Operators that buffer elements until their watermark passes, with the topics to pause for
+    /// each.
     private var buffering: [(node: Int, topics: Set<String>)] = []
     private var readAhead: [Feed: Outstanding] = [:]
     /// By destination lane.

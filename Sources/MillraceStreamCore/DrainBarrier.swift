@@ -6,8 +6,9 @@ internal import MillraceStreams
 /// they sent each other.
 ///
 /// A lane without further input is in round 0. It enters the next round after a batch in which it
-/// knew that all lanes had reached its own, so each round flushes one more stage. Nothing is stored:
-/// a message names the runs of its sender and its receiver, and a restarted lane starts again.
+/// knew that all lanes had reached its own, so each round flushes one more stage. Nothing is
+/// stored: a message names the runs of its sender and its receiver, and a restarted lane starts
+/// again.
 struct DrainBarrier {
     static let name = "/drain"
 

@@ -105,7 +105,8 @@ final class Exchange {
         written.removeAll()
     }
 
-    /// Sends the other lanes their elements, and leaves those routed here by key in this lane's block.
+    /// Sends the other lanes their elements, and leaves those routed here by key in this lane's
+    /// block.
     private func split(_ elements: Bytes, for node: Int, input: Int, route: ExchangeInput.Route) {
         let key = LaneKey(kind: .block, name: scope.labels[node], slice: Int64(input)).bytes()
         let others = scope.otherLanes

@@ -65,8 +65,8 @@ struct IdleDetector {
         return Set(unseenSince.filter { hasTimedOut($0.value, $0.key.partition) }.keys)
     }
 
-    /// Restarts the timeouts after a quiet period of all lanes has ended. Partitions that stay empty
-    /// become idle before the one that ended it, and the watermark advances in between.
+    /// Restarts the timeouts after a quiet period of all lanes has ended. Partitions that stay
+    /// empty become idle before the one that ended it, and the watermark advances in between.
     mutating func restart(idle remaining: Set<NamedPartition>, at now: Instant) {
         emptySince = Dictionary(uniqueKeysWithValues: idle.map { ($0, now) })
         idle = remaining

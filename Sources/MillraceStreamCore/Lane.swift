@@ -63,7 +63,8 @@ package final class Lane {
     /// Identifies a transaction command in the producer's answer.
     private enum Ticket: UInt64 { case initialize = 1, begin, offsets, commit, abort }
 
-    /// The restarts, about a second each, after which a fault that might be transient stops the lane.
+    /// The restarts, about a second each, after which a fault that might be transient stops the
+    /// lane.
     private static let patience = 20
 
     package let settings: LaneSettings

@@ -1,4 +1,5 @@
-/// The watermark of one operator behind a shuffle: the lowest watermark of the lanes that send to it.
+/// The watermark of one operator behind a shuffle: the lowest watermark of the lanes that send to
+/// it.
 ///
 /// Idle lanes are left out. When all lanes are idle, it is the highest watermark of any partition.
 struct OperatorWatermark {

@@ -110,8 +110,8 @@ package final class StreamTask {
 
     // MARK: Restoring
 
-    /// Applies a batch of the changelog. Batches come in order, from its start or from the offset of
-    /// the local copy.
+    /// Applies a batch of the changelog. Batches come in order, from its start or from the offset
+    /// of the local copy.
     package func restore(_ fetched: FetchedRecords) throws(LaneFailure) {
         do throws(ClientError) {
             try forEachChunk(of: fetched) { changelog.replay(chunk) }

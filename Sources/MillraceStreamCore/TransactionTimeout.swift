@@ -4,8 +4,8 @@ internal import MillraceProtocol
 /// The transaction timeout of a lane's next run.
 ///
 /// A batch may produce more than can be written within the timeout, as when a window with very many
-/// keys closes. It would fail again in the same way, so the timeout doubles after such a failure and
-/// shrinks again with each commit.
+/// keys closes. It would fail again in the same way, so the timeout doubles after such a failure
+/// and shrinks again with each commit.
 struct TransactionTimeout {
     private static let longestMs: Int32 = 300_000
 

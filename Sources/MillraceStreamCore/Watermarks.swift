@@ -2,8 +2,8 @@ internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreams
 
-/// Keeps the watermarks of a lane's keyed operators, exchanges them with the other lanes, and stores
-/// them. A watermark follows the elements that it covers in the same transaction.
+/// Keeps the watermarks of a lane's keyed operators, exchanges them with the other lanes, and
+/// stores them. A watermark follows the elements that it covers in the same transaction.
 final class Watermarks {
     /// The changelog name of the lane's wall clock.
     private static let wallClockName = "/clock"

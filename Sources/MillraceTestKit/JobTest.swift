@@ -78,7 +78,9 @@ public final class JobTest {
     }
 
     /// Sends a record with a key and no value, which deletes the key from a table.
-    public func sendTombstone(key: String, to topic: String, time: Timestamp = Timestamp(0)) throws {
+    public func sendTombstone(
+        key: String, to topic: String, time: Timestamp = Timestamp(0)
+    ) throws {
         let record = ProducerRecord(topic: topic, key: Array(key.utf8), value: nil, timestamp: time)
         try run.feed(topic, [record])
         try run.commit()

@@ -51,7 +51,7 @@ package final class Simulation {
         world.plan.delaysVerifications = hasTransactions && seed % 16 == 12
         if hasTransactions, seed % 16 == 13 { world.plan.faults.concentrate(on: .isolate) }
         let runsJob = runsJob ?? (seed % 5 == 3) && !hasTransactions
-        load = try Load(world, histories, runsJob: runsJob)
+        load = try Load(world, histories, runsJob: runsJob, withJoins: seed % 20 == 18)
         ledger = hasTransactions ? Ledger(world) : nil
         disturbances = Disturbances(world, seed: seed)
         try found()

@@ -42,8 +42,9 @@ extension LocalRun {
             openCopy: setup.isOnDisk ? CopyDirectory().open : nil)
     }
 
-    /// Feeds records in random portions, in their order. In between, lanes commit and die at random.
-    /// Give each record a `partition`, so that its lateness does not depend on the portions.
+    /// Feeds records in random portions, in their order. In between, lanes commit and die at
+    /// random. Give each record a `partition`, so that its lateness does not depend on the
+    /// portions.
     func feedRandomly(_ records: [ProducerRecord], using random: inout SeededGenerator) throws {
         var rest = records[...]
         while !rest.isEmpty {

@@ -38,8 +38,9 @@ import Testing
         #expect(summary.violation == nil, "\(summary)")
     }
 
-    /// Its lanes die at any step, freeze, and are run twice at a time.
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    /// Its lanes die at any step, freeze, and are run twice at a time. Seeds 18 and 38 add keyed
+    /// state and a join.
+    @Test(arguments: [1, 2, 3, 18, 38] as [UInt64])
     func aJobCountsEachRecordOnce(seed: UInt64) throws {
         let summary = try Simulation(seed: seed, runsJob: true).run(seconds: 60)
         #expect(summary.violation == nil, "\(summary)")

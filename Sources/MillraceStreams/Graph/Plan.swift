@@ -32,7 +32,9 @@ public struct Plan: Sendable {
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)
-        if let problem = job.problems.first ?? job.state.problem { throw Invalid(description: problem) }
+        if let problem = job.problems.first ?? job.state.problem {
+            throw Invalid(description: problem)
+        }
         if let idleTimeout, idleTimeout <= .zero {
             throw Invalid(description: "job.idleTimeout must be positive; use nil to turn it off")
         }
@@ -95,6 +97,10 @@ public struct Plan: Sendable {
     package var timedSources: Set<Int> {
         var sources: Set<Int> = []
         var open = nodes.filter { $0.role == .timed }.map(\.id)
+        // An `eventTime` after a shuffle learns from the watermarks before it that the input has
+        // ended.
+        open += nodes.filter { $0.role == .eventTime }.flatMap { keyedOrigins(of: $0.id) }
+            .flatMap { nodes[$0].timeWriters }
         var seen = Set(open)
         while let next = open.popLast() {
             for clock in clocks(of: next) {

@@ -149,7 +149,8 @@ public final class StateStore {
     func evict() { if disk != nil { entries.pointee.removeAll() } }
 }
 
-/// Calls `body` with the lowest key above all keys that start with `prefix`, or nil if there is none.
+/// Calls `body` with the lowest key above all keys that start with `prefix`, or nil if there is
+/// none.
 package func withSuccessor(of prefix: Bytes, _ body: (Bytes?) -> Void) {
     guard let last = prefix.lastIndex(where: { $0 != .max }) else { return body(nil) }
     withUnsafeTemporaryAllocation(of: UInt8.self, capacity: last + 1) { buffer in

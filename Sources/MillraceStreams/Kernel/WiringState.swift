@@ -75,9 +75,9 @@ extension Wiring {
     /// - Parameters:
     ///   - lateness: by input. An element is late if its time is more than this below the node's
     ///     watermark; nil: never. It is then counted and passed to `late`.
-    ///   - advance: is called once per batch with the input watermark (`.min` if there is none yet),
-    ///     after all elements that the watermark covers. It returns the output watermark: no later
-    ///     result has an earlier time.
+    ///   - advance: is called once per batch with the input watermark (`.min` if there is none
+    ///     yet), after all elements that the watermark covers. It returns the output watermark: no
+    ///     later result has an earlier time.
     ///   - flush: is called last in each batch, to write cached values to their stores.
     @usableFromInline
     package func receive(
@@ -126,7 +126,8 @@ extension Wiring {
     @usableFromInline
     package func countWork(_ keys: @escaping () -> Int) { pendingKeys.append(keys) }
 
-    /// Asks for a batch when the lane's clock reaches `time`. Call it in every flush while it holds.
+    /// Asks for a batch when the lane's clock reaches `time`. Call it in every flush while it
+    /// holds.
     @usableFromInline
     package func wake(at time: Int64) { wakeTime = min(wakeTime, time) }
 }

@@ -23,13 +23,12 @@ final class SimulatedJob {
     private static let result = "job-counts"
     private static let retryDelay: Int64 = 50_000_000
 
-    init(_ world: World, partitions: Int32) throws {
+    init(_ world: World, partitions: Int32, withJoins: Bool) throws {
         self.world = world
         let job = Job(name: "job")
-        job.topic(Self.topic, as: .bytes)
-            .keyBy { Int($0.first ?? 0) << 8 | Int($0.dropFirst().first ?? 0) }
-            .countByKey()
-            .to(.topic(Self.result, as: .json))
+        let producers =
+            withJoins ? Self.joined(job) : job.topic(Self.topic, as: .bytes).map(Self.producer)
+        producers.keyBy { $0 }.countByKey().to(.topic(Self.result, as: .json))
         plan = try MillraceStreams.Plan(job)
         self.partitions = (0..<partitions).map { NamedPartition(Self.topic, $0) }
         lanes = min(partitions, 2)
@@ -38,6 +37,21 @@ final class SimulatedJob {
         settings.interval = .milliseconds(100)
         settings.transactionTimeoutMs = Int32(4 * world.plan.patienceMs)
         settings.fencedBackoff = Backoff(first: .milliseconds(100), longest: .seconds(1))
+    }
+
+    @Sendable private static func producer(of value: [UInt8]) -> Int {
+        Int(value.first ?? 0) << 8 | Int(value.dropFirst().first ?? 0)
+    }
+
+    /// The producer of each record, after keyed state and a join. Together they pass each record on
+    /// exactly once, unless state or a shuffled element is lost or repeated.
+    private static func joined(_ job: Job) -> DataStream<Int> {
+        let records = job.records(topic, as: .bytes).compactMap { record in
+            record.value.map { [producer(of: $0), record.partition, Int(record.offset)] }
+        }
+        let unique = records.union(records.repartition()).distinct()
+        return unique.keyBy { $0 }.join(records.keyBy { $0 }, within: .days(1)) { left, _ in left[0]
+        }
     }
 
     /// Makes the job's topics, and then runs it.
