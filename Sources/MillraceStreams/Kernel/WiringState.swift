@@ -98,7 +98,9 @@ extension Wiring {
     @inlinable package static var endOfTime: Int64 { 1 << 60 }
 
     /// Whether a watermark is `endOfTime`, less whatever operators have held it back by.
-    @inlinable package static func hasEnded(_ watermark: Int64) -> Bool { watermark > endOfTime / 2 }
+    @inlinable package static func hasEnded(_ watermark: Int64) -> Bool {
+        watermark > endOfTime / 2
+    }
 
     // MARK: Work budget
 

@@ -137,5 +137,6 @@ public final class JobParameters {
 public struct ParameterError: Error, Hashable, CustomStringConvertible {
     /// The parameter's key.
     public let key: String
+    /// The problem, with the parameter's key.
     public let description: String
 }
