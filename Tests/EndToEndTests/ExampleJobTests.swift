@@ -5,10 +5,10 @@ import Testing
 /// The examples with joins, sessions and keyed state equal a plain Python reference on a cluster
 /// of three nodes and two workers.
 struct ExampleJobTests {
-    private static let steps = ["worker", "broker"]
+    private static let steps = ["worker", "broker", "rescale", "upgrade"]
 
     /// Two of the four jobs keep their state in memory, and two in RocksDB.
-    @Test func examplesAreExactThroughEveryStep() async throws {
+    @Test func examplesAreExactThroughKillsRescaleAndUpgrade() async throws {
         try await Story.run(
             "example_jobs.py", ["--steps", Self.steps.joined(separator: ",")],
             timeout: .seconds(300))
