@@ -7,10 +7,10 @@ internal import MillraceStreams
 final class Backpressure {
     static let name = "/read"
     /// What a lane may have sent to the others, and what all lanes may read ahead of a watermark.
-    private static let limit = 256 << 20
+    private let limit: Int
     /// A lane reports its position in the shuffle after this much, which is below any sender's
     /// share.
-    private static let reportBytes = 8 << 20
+    private var reportBytes: Int { limit / 32 }
 
     /// Bytes that count until a watermark or a position reaches `until`.
     private struct Outstanding {
@@ -19,7 +19,7 @@ final class Backpressure {
 
         mutating func add(_ count: Int, until: Int64) {
             bytes += count
-            if let last = parts.last, last.until >= until || last.bytes < 64 << 10 {
+            if let last = parts.last, last.until >= until || last.bytes < 16 << 10 {
                 parts[parts.count - 1] = (max(last.until, until), last.bytes + count)
             } else {
                 parts.append((until, count))
@@ -47,11 +47,12 @@ final class Backpressure {
     /// By destination lane.
     private var unread: [Int32: Outstanding] = [:]
     /// Each run starts with a report, in case the last one was lost with its transaction.
-    private var unreportedBytes = reportBytes
+    private var unreportedBytes: Int
     private let usesReports: Bool
 
-    init(_ scope: LaneScope, _ watermarks: Watermarks) {
-        (self.scope, self.watermarks) = (scope, watermarks)
+    init(_ scope: LaneScope, _ watermarks: Watermarks, limit: Int) {
+        (self.scope, self.watermarks, self.limit) = (scope, watermarks, limit)
+        unreportedBytes = limit
         usesReports = scope.hasExchange && scope.lanes > 1
     }
 
@@ -93,18 +94,18 @@ final class Backpressure {
         for feed in readAhead.keys {
             readAhead[feed]?.release(through: watermarks.operators[feed.node]?.value ?? .min)
         }
-        guard usesReports, unreportedBytes >= Self.reportBytes, let shufflePosition else { return }
+        guard usesReports, unreportedBytes >= reportBytes, let shufflePosition else { return }
         unreportedBytes = 0
         control.announce(Self.name, slice: Int64(scope.lane), number: shufflePosition.rawValue)
     }
 
     /// The partitions to pause, and why; nil if there are none.
     var pause: (partitions: Set<NamedPartition>, cause: String)? {
-        let share = max(Self.limit / Int(max(scope.lanes - 1, 1)), 4 * Self.reportBytes)
+        let share = max(limit / Int(max(scope.lanes - 1, 1)), 4 * reportBytes)
         if let lane = unread.filter({ $0.value.bytes > share }).keys.min() {
             return (Set(scope.partitions), "lane \(lane) to process the records sent to it")
         }
-        let allowed = max(Self.limit / Int(scope.lanes) / max(scope.partitions.count, 1), 4 << 20)
+        let allowed = max(limit / Int(scope.lanes) / max(scope.partitions.count, 1), limit / 64)
         let feeds = readAhead.filter { $0.value.bytes > allowed }.keys
         guard let node = feeds.map(\.node).min() else { return nil }
         let partitions = Set(feeds.map { scope.partitions[$0.partition] })

@@ -224,7 +224,7 @@ package final class Lane {
         do { copy = try openCopy?() } catch { throw LaneFailure(storage: error) }
         task = StreamTask(
             scope, mode: settings.mode, copy: copy, outputLimits: settings.outputLimits,
-            seed: seed &+ life)
+            backpressureBytes: settings.backpressureBytes, seed: seed &+ life)
         loader = StateLoader(task, settings, seed: random.next())
         inputs = LaneInputs(task, settings, life: life, seed: random.next())
         inputs?.isOutOfPatience = setbacks.restarts >= Self.patience

@@ -32,6 +32,8 @@ package struct LaneSettings: Equatable, Sendable {
     package var interval: Duration = .milliseconds(100)
     /// Fetched bytes that wait for the next batch at most.
     package var batchBytes = 32 << 20
+    /// What all lanes may read ahead of a watermark, and what one may send ahead of its readers.
+    package var backpressureBytes = 256 << 20
     package var mode = LaneMode.continuous
     /// What the output topics accept, where it is known.
     package var outputLimits: [String: TopicLimits] = [:]

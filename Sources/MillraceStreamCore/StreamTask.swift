@@ -59,7 +59,8 @@ package final class StreamTask {
     ///   - seed: of the operators' random numbers. Only tests use one twice.
     package init(
         _ scope: LaneScope, mode: LaneMode = .continuous, copy: (any StateCopy)? = nil,
-        outputLimits: [String: TopicLimits] = [:], seed: UInt64 = 0
+        outputLimits: [String: TopicLimits] = [:],
+        backpressureBytes: Int = LaneSettings().backpressureBytes, seed: UInt64 = 0
     ) {
         (self.scope, self.mode) = (scope, mode)
         let plan = scope.plan
@@ -73,7 +74,7 @@ package final class StreamTask {
         outputs = TopicOutputs(wiring, limits: outputLimits)
         progress = SourceProgress(scope, control)
         watermarks = Watermarks(scope, wiring, control)
-        backpressure = Backpressure(scope, watermarks)
+        backpressure = Backpressure(scope, watermarks, limit: backpressureBytes)
         readers = Dictionary(grouping: plan.nodes.filter { $0.role == .source }.map(\.id)) {
             plan.nodes[$0].topic ?? ""
         }

@@ -21,7 +21,8 @@ final class JobRun {
         let job = Job(name: "job")
         try build(job)
         (self.cluster, plan, self.copies) = (cluster, try Plan(job), copies)
-        settings.mode = mode
+        (settings.mode, settings.backpressureBytes) = (mode, 512 << 10)
+        settings.batchBytes = 64 << 10
         starts = UInt64(cluster.now.milliseconds(since: .zero)) << 8
         runs = (0..<cluster.lanes).map(start)
     }

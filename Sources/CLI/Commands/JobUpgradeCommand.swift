@@ -53,6 +53,7 @@ enum JobUpgradeCommand {
         let job = try JobView.job(invocation)
         let pool = try JobPoolCommand.pool(invocation)
         let arguments = Array(invocation.arguments.dropFirst(2))
+        try refuseOwnOptions(in: arguments)
         let (current, next, executable): (JobRecord, JobRecord, Executable)
         do throws(PoolError) {
             current = try job.record.get()
@@ -101,6 +102,17 @@ enum JobUpgradeCommand {
         return .done
     }
 
+    /// The executable accepts these options in the check, but not when it then runs the job.
+    private static func refuseOwnOptions(in arguments: [String]) throws(CLIError) {
+        let own = [
+            "--dry-run", "--defer", "--drop-state", "--rename-state", "--reset-watermark",
+            "--trust-parameters", "--help", "-h",
+        ]
+        for argument in arguments where own.contains(String(argument.prefix { $0 != "=" })) {
+            throw .usage("\(argument) is not a job argument; put options of job upgrade before --")
+        }
+    }
+
     /// Switches the workers to the new executable and waits until it has taken over the state.
     private static func deploy(
         _ next: JobRecord, replacing current: JobRecord, _ pool: JobPool, _ invocation: Invocation
@@ -111,6 +123,8 @@ enum JobUpgradeCommand {
         try JobPoolCommand.change { () async throws(ClientError) in
             try await pool.replace(current, with: next)
         }
+        // A worker that restarts would run the check again and repeat its options.
+        try? blocking { () async throws(ClientError) in try await pool.removeCheck(of: next) }
         guard next.processes > 0 else { return }
         do throws(CLIError) {
             try JobStateCommands.perform("the upgrade", of: next.name) {

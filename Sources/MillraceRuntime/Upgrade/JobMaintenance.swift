@@ -56,6 +56,7 @@ package struct JobMaintenance {
             return try await setup.withLedger { ledger throws(ClientError) in
                 if hasState, mode != .dryRun { try await setup.recoverClaim(in: ledger) }
                 guard let claim = await ledger.history.claim else { return nothing }
+                try setup.checkLanes(await ledger.history)
                 return try await upgrade(claim, mode, edits.options, setup, ledger)
             }
         }

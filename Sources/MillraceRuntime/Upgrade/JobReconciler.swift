@@ -156,7 +156,8 @@ struct JobWatch {
         get async {
             let history = await ledger.history
             guard history.revision == revision else { return true }
-            return !history.requests.isEmpty
+            // A starting process or the `upgrade` command performs upgrades.
+            return history.requests.contains { $0.action != .upgrade }
                 && history.step(of: setup.plan.job, for: setup.manifest) != .run
         }
     }

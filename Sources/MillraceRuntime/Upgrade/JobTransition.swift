@@ -51,6 +51,13 @@ struct JobTransition {
             }
         }
         defer { heartbeat.cancel() }
+        // Otherwise a drain that runs out of memory would keep the job stopped for good.
+        if case .rescale = request.action, await ledger.history.takeovers >= 4 {
+            let cause =
+                "four processes failed during the rescale; one process needs memory for the state "
+                + "of all lanes"
+            return try await abandon(attempt, because: cause)
+        }
         do { try await run(attempt, checked: reader) } catch {
             guard try await ledger.refresh().attempt == attempt, let cause = try cause(of: error)
             else { return }

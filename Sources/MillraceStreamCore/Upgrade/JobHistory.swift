@@ -28,6 +28,8 @@ package struct JobHistory: Equatable, Sendable {
     /// The attempt that has started and not ended. The lanes may be sealed.
     package private(set) var attempt: JobAttempt?
     package private(set) var heartbeats = 0
+    /// How often another process has taken over the request of the current attempt.
+    package private(set) var takeovers = 0
     /// Requests without an outcome, oldest first.
     package private(set) var requests: [JobRequest] = []
     package private(set) var outcomes: [String: Outcome] = [:]
@@ -71,6 +73,11 @@ package struct JobHistory: Equatable, Sendable {
             if let id = attempt?.request.id, id != next.request.id {
                 finish(id, .failed("it was interrupted and replaced by a later request"))
             }
+            if attempt?.request != next.request {
+                takeovers = 0
+            } else if attempt?.owner != next.owner {
+                takeovers += 1
+            }
             attempt = next
             generations.insert(next.number)
             revision += 1
@@ -99,7 +106,10 @@ package struct JobHistory: Equatable, Sendable {
     }
 
     private mutating func hold(_ next: JobClaim) {
-        if let claim { replaced.insert(claim.manifest?.digest ?? claim.plan) }
+        // A fingerprint that the next build shares must not keep out that build's later edits.
+        if let claim, claim.manifest != nil || claim.plan != next.plan {
+            replaced.insert(claim.manifest?.digest ?? claim.plan)
+        }
         claim = next
         generations.insert(next.generation ?? 0)
         if let lanes = next.lanes { laneCounts.insert(lanes) }

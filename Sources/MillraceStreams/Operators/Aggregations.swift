@@ -18,23 +18,7 @@ extension DataStream where Element: ~Escapable {
     ) -> Table<Key, Result> {
         let (input, combine) = (node, job.nextID)
         let final = combine + 1
-        job.add("combine", inputs: [input]) { wiring in
-            let partial = KeyedTable<State>()
-            let coding = KeyCoding<Key>()
-            wiring.listen(to: input) { (element: inout Element, _: Timestamp) in
-                do {
-                    try withKey(coding, element) { key in
-                        add(&partial.entry(key, initial: initial).pointee.value, element)
-                    }
-                } catch { wiring.reject(combine, error) }
-            }
-            let moved = wiring.shuffle(to: final)
-            let codec = StateCodec<State>()
-            wiring.countWork { partial.core.pointee.touchedCount }
-            wiring.onFlush(combine) {
-                wiring.move(partial, to: moved, by: codec, of: combine, initial: initial)
-            }
-        }
+        addCombine(initial: initial, withKey: withKey, add: add)
         let state = name ?? "\(job.origin(of: input)).\(kind)"
         job.checkIdentity(initial, of: merge, state: state)
         let schema = StateSchema(
@@ -79,6 +63,34 @@ extension DataStream where Element: ~Escapable {
             }
         }
         return Table(changes: DataStream<KeyValue<Key, Result>>(job: job, node: final))
+    }
+
+    /// Adds the operator that reduces a batch to one value per key, for the operator after it.
+    @inlinable
+    func addCombine<Key: StreamKey, State: Codable & Sendable>(
+        initial: State,
+        withKey:
+            @escaping @Sendable (KeyCoding<Key>, Element, (KeyBytes) -> Void) throws -> Void,
+        add: @escaping @Sendable (inout State, Element) -> Void
+    ) {
+        let (input, combine) = (node, job.nextID)
+        job.add("combine", inputs: [input]) { wiring in
+            let partial = KeyedTable<State>()
+            let coding = KeyCoding<Key>()
+            wiring.listen(to: input) { (element: inout Element, _: Timestamp) in
+                do {
+                    try withKey(coding, element) { key in
+                        add(&partial.entry(key, initial: initial).pointee.value, element)
+                    }
+                } catch { wiring.reject(combine, error) }
+            }
+            let moved = wiring.shuffle(to: combine + 1)
+            let codec = StateCodec<State>()
+            wiring.countWork { partial.core.pointee.touchedCount }
+            wiring.onFlush(combine) {
+                wiring.move(partial, to: moved, by: codec, of: combine, initial: initial)
+            }
+        }
     }
 }
 
