@@ -59,14 +59,20 @@ final class Backpressure {
     /// Call it once the operators are installed.
     func findBuffers(in wiring: Wiring) {
         let plan = scope.plan
-        for (node, clocks) in watermarks.inputs where wiring.receivers[node]?.waitsForTime == true {
+        var waiting = Set(
+            watermarks.inputs.keys.filter { wiring.receivers[$0]?.waitsForTime == true })
+        // An operator's watermark also holds back the buffers of later stages.
+        for node in watermarks.inputs.keys.sorted(by: >) where waiting.contains(node) {
+            waiting.formUnion(watermarks.inputs[node] ?? [])
+        }
+        for (node, clocks) in watermarks.inputs where waiting.contains(node) {
             // A topic that also feeds an earlier stage would wait for its own results.
             let earlier = clocks.flatMap { plan.keyedOrigins(of: $0) }.flatMap(plan.topics(before:))
             buffering.append((node, plan.topics(before: node).subtracting(earlier)))
         }
     }
 
-    /// Counts a fetch of a source partition after the operators have processed it.
+    /// Counts the uncompressed values of a fetch after the operators have processed them.
     func didRead(_ bytes: Int, partition index: Int) {
         for (node, topics) in buffering where topics.contains(scope.partitions[index].topic) {
             let clocks = watermarks.inputs[node] ?? []

@@ -37,6 +37,8 @@ final class LaneClocks {
     private(set) var unseen: Set<Unseen> = []
     /// Those of `unseen` that have been so for the idle timeout.
     var overlooked: Set<Unseen> = []
+    /// Keyed operators that hold no elements back and whose inputs are all idle.
+    var idleOperators: Set<Int> = []
     /// Whether processing time has ended.
     private var hasEnded = false
 
@@ -72,7 +74,7 @@ final class LaneClocks {
             // No operator uses the time of this source's records.
             guard let marks = wiring.clocks[node] else { return (.min, .min) }
             guard let clock = clocks[node] else {
-                add(marks.pointee, isIdle: false)
+                add(marks.pointee, isIdle: idleOperators.contains(node) && wiring.hasBudget)
                 continue
             }
             for index in clock.partitions {

@@ -135,8 +135,9 @@ final class LaneInputs {
                     initialEnds[partition] = min(initialEnds[partition] ?? offset, offset)
                     next[partition] = max(next[partition] ?? offset, offset)
                 }
-                // Records of an open transaction are still to come.
-                if offset < highWatermark || paused.contains(partition) {
+                // Records of an open transaction are still to come, and pending ones still count.
+                let isUnread = pending.contains { $0.partition == partition }
+                if offset < highWatermark || isUnread || paused.contains(partition) {
                     idleness.noteActive(partition, askedAt: asked)
                 } else {
                     let isSource = partition != scope.shuffle

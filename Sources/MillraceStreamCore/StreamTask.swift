@@ -170,8 +170,12 @@ package final class StreamTask {
         defer { rejections.source = nil }
         watermarks.willRead(partition: index)
         let (nodes, seen) = (readers[partition.topic] ?? [], watermarks.clocks.seenCounts)
+        let (recordsBefore, lateBefore) = (counts.recordsIn, wiring.lateCount.pointee)
+        let hasBuffers = scope.hasExchange
+        var bytes = 0
         try forEachChunk(of: fetched) {
             counts.recordsIn += chunk.count
+            if hasBuffers { for record in chunk.all { bytes += Int(record.valueCount) } }
             for node in nodes {
                 sourceCounts[node, default: 0] += chunk.count
                 wiring.sources[node]?(chunk.records)
@@ -179,7 +183,10 @@ package final class StreamTask {
             if let last = chunk.all.last { lastTimes[partition] = Timestamp(last.time) }
         }
         watermarks.clocks.noteUnseen(fetched, index: index, since: seen)
-        backpressure.didRead(fetched.bytes.count, partition: index)
+        // Late records are not buffered.
+        if wiring.lateCount.pointee - lateBefore < counts.recordsIn - recordsBefore {
+            backpressure.didRead(bytes, partition: index)
+        }
     }
 
     private func forEachChunk(of fetched: FetchedRecords, _ body: () -> Void) throws(ClientError) {

@@ -78,7 +78,11 @@ final class Watermarks {
     func advance(_ node: Int) {
         guard var watermark = operators[node] else { return }
         let (label, lane) = (watermark.label, Int64(scope.lane))
-        let (time, highest) = clocks.report(for: inputs[node] ?? [])
+        var (time, highest) = clocks.report(for: inputs[node] ?? [])
+        // With a new time in every batch, the lanes would keep triggering each other.
+        if usesProcessingTime, scope.lanes > 1, time == wiring.wallTime.pointee {
+            time -= time % Self.tick
+        }
         var reports = [(slice: lane, time: time)]
         if time == OperatorWatermark.idle {
             reports.insert((lane + OperatorWatermark.Slot.highest, highest), at: 0)
@@ -98,6 +102,13 @@ final class Watermarks {
         }
         wiring.arrival(node).pointee = watermark.value
         operators[node] = watermark
+        let holdsElements =
+            scope.plan.nodes[node].role == .window || wiring.receivers[node]?.waitsForTime == true
+        if watermark.isIdle, !holdsElements, !scope.plan.advanceWhenIdle {
+            clocks.idleOperators.insert(node)
+        } else {
+            clocks.idleOperators.remove(node)
+        }
     }
 
     private func followWallClock(_ watermark: inout OperatorWatermark, of node: Int) {

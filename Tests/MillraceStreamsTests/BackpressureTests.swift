@@ -19,12 +19,16 @@ struct BackpressureTests {
         for minute: Int64 in 0..<1500 { cluster.write("\(minute)\(padding)", minute: minute) }
     }
 
-    @Test func aPartitionFarAheadOfAJoinIsPausedAndNotIdle() throws {
+    @Test(arguments: [false, true])
+    func aPartitionFarAheadOfAJoinIsPausedAndNotIdle(isBehindAShuffle: Bool) throws {
         backfill()
         cluster.write("slow", to: 1)
         let job = try JobRun(cluster) { job in
             job.idleTimeout = .seconds(60)
-            let keyed = job.topic("in", as: .string).keyBy { String($0.prefix(4)) }
+            let source = job.topic("in", as: .string)
+            let keyed = (isBehindAShuffle ? source.repartition() : source).keyBy {
+                String($0.prefix(4))
+            }
             keyed.join(keyed, within: .seconds(1)) { left, _ in left.count }
                 .to(.topic("out", as: .json))
         }
@@ -36,6 +40,19 @@ struct BackpressureTests {
         #expect(job.statuses[0].waitingFor == nil)
         #expect(try cluster.values(of: "out").count == 1501)
         #expect(job.lateCount == 0)
+    }
+
+    @Test func lateRecordsDoNotPauseTheirPartition() throws {
+        cluster.write("far in the future", minute: 1_000_000)
+        backfill()
+        cluster.write("slow", to: 1)
+        let job = try JobRun(cluster) { job in
+            job.idleTimeout = nil
+            job.topic("in", as: .string).keyBy { $0 }.window(.session(gap: .minutes(1)))
+                .countByKey().to(.topic("out", as: .json))
+        }
+        job.pass(.seconds(30))
+        #expect(job.lateCount == 1500)
     }
 
     @Test func sourcesArePausedWhileAnotherLaneDoesNotRead() throws {

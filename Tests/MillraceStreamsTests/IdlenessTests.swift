@@ -117,6 +117,25 @@ struct IdlenessTests {
         #expect(try results == 0)
         job.pass(.seconds(3))
         #expect(try cluster.values(of: "out") == ["3"])
+        let batches = job.statuses[0].batches
+        job.pass(.seconds(10))
+        #expect(job.statuses[0].batches - batches <= 25)
+    }
+
+    @Test(arguments: [1, 2] as [Int32]) func aQuietInputBehindAShuffleBecomesIdle(lanes: Int32)
+        throws
+    {
+        cluster.lanes = lanes
+        let job = try JobRun(cluster) {
+            $0.topic("in", as: .string).union($0.topic("quiet", as: .string).repartition())
+                .keyBy { $0 }.window(.tumbling(.minutes(1))).countByKey()
+                .to(.topic("out", as: .json))
+        }
+        for minute: Int64 in 0..<40 {
+            for partition: Int32 in 0...1 { cluster.write("a", to: partition, minute: minute) }
+            job.pass(.seconds(1))
+        }
+        #expect(try cluster.values(of: "out") == Array(repeating: "2", count: 39))
     }
 
     @Test(arguments: Setup.all) func eventTimeWorksAfterAShuffle(setup: Setup) throws {
