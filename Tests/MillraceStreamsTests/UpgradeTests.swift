@@ -252,4 +252,24 @@ struct UpgradeTests {
         history.apply(.requested(request: rollback))
         #expect(history.step(of: "test", for: old) == .perform(rollback))
     }
+
+    @Test func aFirstManifestKeepsLaterEditsOpenAndTakeoversAreCounted() throws {
+        let manifest = Manifest(try totals(Sum.self))
+        var history = JobHistory()
+        let first = JobClaim(plan: manifest.plan, stateID: nil, lanes: 2)
+        try history.apply(key: Array("plan/1".utf8), value: first.json)
+        let request = JobRequest(id: "r", .upgrade, build: manifest.digest)
+        history.apply(.requested(request: request))
+        for (index, owner) in ["a", "a", "b", "c"].enumerated() {
+            let attempt = JobAttempt(
+                number: index + 1, revision: index, owner: owner, request: request)
+            history.apply(.started(attempt: attempt))
+        }
+        #expect(history.takeovers == 2)
+        let claim = JobClaim(plan: manifest.plan, stateID: nil, lanes: 2, manifest: manifest)
+        history.apply(.published(attempt: 4, claim: claim, savepoint: nil))
+        var edited = Manifest(try totals(Extended.self))
+        edited.plan = manifest.plan
+        #expect(history.step(of: "test", for: edited) == .propose)
+    }
 }
