@@ -8,10 +8,10 @@ internal import MillraceStreams
 internal import Synchronization
 
 /// The command line of a job's executable.
-struct JobCommand {
+package struct JobCommand {
     /// What was typed is wrong.
-    struct Usage: Error, CustomStringConvertible {
-        let description: String
+    package struct Usage: Error, CustomStringConvertible {
+        package let description: String
     }
 
     let name: String
@@ -43,17 +43,17 @@ struct JobCommand {
     }
 
     /// What was typed.
-    struct Arguments: Equatable {
+    package struct Arguments: Equatable {
         var verb = "run"
-        var values: [String: String] = [:]
-        var parameters: [String: String] = [:]
+        package var values: [String: String] = [:]
+        package var parameters: [String: String] = [:]
 
         private static let flags = [
             "--bootstrap-server", "--ca", "--cert", "--key", "--name", "--lanes", "--interval",
             "--param", "--state-dir",
         ]
 
-        init(_ words: [String]) throws(Usage) {
+        package init(_ words: [String]) throws(Usage) {
             var rest = words[...]
             if let first = rest.first, !first.hasPrefix("-") { verb = rest.removeFirst() }
             while let word = rest.popFirst() {

@@ -1,6 +1,5 @@
+import Millrace
 import Testing
-
-@testable import Millrace
 
 @Suite struct JobArgumentsTests {
     @Test func parametersKeepEqualsSignsAndEmptyValues() throws {
