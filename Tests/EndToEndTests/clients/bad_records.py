@@ -135,7 +135,7 @@ stopped = [number for number, lane in told.items() if lane["stopped_by"]]
 for number in range(LANES):
     send("lines", number, "so it goes")
 wait_for("WordCount", "the other lanes go on", lambda told: have_read_all(told, but=stopped))
-if len(stopped) != 1 or "MESSAGE_TOO_LARGE" not in told[stopped[0]]["stopped_by"]:
+if len(stopped) != 1 or not all(part in told[stopped[0]]["stopped_by"] for part in ["words", "max.message.bytes", long[:20]]):
     raise SystemExit(f"one lane stops, as its result is too large: {told}")
 room = ConfigResource(ConfigResource.Type.TOPIC, "words", incremental_configs=[
     ConfigEntry("max.message.bytes", "100000", incremental_operation=AlterConfigOpType.SET)])
