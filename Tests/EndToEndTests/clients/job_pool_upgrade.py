@@ -49,7 +49,7 @@ before = processes()
 unsigned = pool.job("upgrade", "sum", rebuilt, status=1)
 assert "not signed" in unsigned.stderr, unsigned.stderr
 refused = upgrade("integer-key", status=1)
-assert "key" in refused.stderr and "Int" in refused.stdout + refused.stderr, refused
+assert "the key changed from string" in refused.stderr and "to int64" in refused.stderr, refused
 upgrade("second-sink", "--dry-run")
 assert processes() == before and "sum-copy" not in pool.topics()
 add_and_check("after a refusal and a dry run")
