@@ -10,10 +10,10 @@ struct IdleDetector {
     private let timeout: Duration?
     /// When the fetch was sent whose answer last covered each partition.
     private var askedAt: [NamedPartition: Instant] = [:]
-    /// Since when brokers report that a partition has no more records.
+    /// When brokers first reported that a partition has no more records.
     private var emptySince: [NamedPartition: Instant] = [:]
     private var unseenSince: [LaneClocks.Unseen: Instant] = [:]
-    /// Since when a watermark waits for lanes that were idle.
+    /// When a watermark started to wait for lanes that were idle.
     private var awaitingSince: Instant?
     /// The source partitions that are idle.
     private(set) var idle: Set<NamedPartition> = []

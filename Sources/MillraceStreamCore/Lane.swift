@@ -65,7 +65,7 @@ package final class Lane {
 
     /// The restarts, about a second each, after which a fault that might be transient stops the
     /// lane.
-    private static let patience = 20
+    private static let restartLimit = 20
 
     package let settings: LaneSettings
     private let scope: LaneScope
@@ -227,7 +227,7 @@ package final class Lane {
             backpressureBytes: settings.backpressureBytes, seed: seed &+ life)
         loader = StateLoader(task, settings, seed: random.next())
         inputs = LaneInputs(task, settings, life: life, seed: random.next())
-        inputs?.isOutOfPatience = setbacks.restarts >= Self.patience
+        inputs?.hasReachedRestartLimit = setbacks.restarts >= Self.restartLimit
         // Aborts what a predecessor left open, and fences it.
         try command(.initialize, .initialize, at: now, time, into: &out)
     }
@@ -356,7 +356,7 @@ package final class Lane {
 
     private func didCommit(at now: Instant, into out: inout [Effect]) throws(LaneFailure) {
         (setbacks.restarts, setbacks.stops, history.failure) = (0, 0, nil)
-        inputs?.isOutOfPatience = false
+        inputs?.hasReachedRestartLimit = false
         timeout.didCommit()
         batch.duration = now - batch.began
         out.append(.committed(batch))

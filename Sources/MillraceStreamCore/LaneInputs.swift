@@ -27,7 +27,7 @@ final class LaneInputs {
     /// What paused partitions wait for.
     private(set) var pauseCause: String?
     /// Whether a partition that ends before the position stops the lane, instead of restarting it.
-    var isOutOfPatience = false
+    var hasReachedRestartLimit = false
 
     init(_ task: StreamTask, _ settings: LaneSettings, life: UInt64, seed: UInt64) {
         (scope, self.task, mode, self.life) = (task.scope, task, settings.mode, life)
@@ -190,7 +190,7 @@ final class LaneInputs {
             // Either the leader was replaced and does not know it yet, or records are lost.
             let error = ClientError.unreachable(
                 "the leader's log of \(partition) ends before the job's position")
-            throw isOutOfPatience ? .unreadable(partition, error) : .client(error)
+            throw hasReachedRestartLimit ? .unreadable(partition, error) : .client(error)
         }
         next[partition] = offset
         try skip(offset - before, of: partition, into: &out)

@@ -21,7 +21,7 @@ struct StateLoader {
     private var consumer: ConsumerCore
     /// The offset of the marker, once it is committed.
     private var end: Offset?
-    /// Until when the leader may lack committed records.
+    /// The deadline for a leader that lacks committed records to catch up.
     private var behindUntil: Instant?
 
     init(_ task: StreamTask, _ settings: LaneSettings, seed: UInt64) {

@@ -144,7 +144,7 @@ package final class StreamTask {
 
     /// Advances the lane's clock. Call it before the reads of a batch.
     package func setWallTime(_ time: Timestamp) {
-        // Clocks stand still while the job drains.
+        // Clocks do not advance while the job drains.
         guard mode != .draining || !hasWallTime else { return }
         hasWallTime = true
         wiring.wallTime.pointee = max(wiring.wallTime.pointee, time.rawValue)

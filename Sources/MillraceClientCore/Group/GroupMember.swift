@@ -69,7 +69,7 @@ package struct GroupMember {
     private var attempts = 0
     /// It has begun as a new member and not yet got partitions since.
     private var hasRestarted = false
-    /// Of a leader that assigns: the members' subscriptions.
+    /// The members' subscriptions, while this member is the assigning leader.
     private var joined: [String: GroupFraming.Subscription] = [:]
     /// Of a leader: how many partitions the topics have, none where there is no such topic.
     private var counts: [String: Int32] = [:]

@@ -51,7 +51,7 @@ struct JobTransition {
             }
         }
         defer { heartbeat.cancel() }
-        // Otherwise a drain that runs out of memory would keep the job stopped for good.
+        // Otherwise a drain that runs out of memory would stop the job permanently.
         if case .rescale = request.action, await ledger.history.takeovers >= 4 {
             let cause =
                 "four processes failed during the rescale; one process needs memory for the state "
@@ -65,7 +65,7 @@ struct JobTransition {
         }
     }
 
-    /// Why the request has failed for good; nil if it was only interrupted.
+    /// Why the request has failed permanently; nil if it was only interrupted.
     /// - Throws: the error, if it may pass.
     private func cause(of error: any Error) throws(ClientError) -> String? {
         if error is Interrupted { return nil }

@@ -1,7 +1,7 @@
 /// Feeds a keyed operator with elements and watermarks, within the work budget of a transaction.
 ///
 /// Elements that arrive after the budget is used up go to a persistent backlog. The operator's time
-/// stands still until the backlog is empty, and the lane reads no input meanwhile.
+/// is held until the backlog is empty, and the lane reads no input meanwhile.
 package final class ExchangeReceiver {
     struct Handlers {
         var element: (ExchangeElement) -> Void
