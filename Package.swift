@@ -79,6 +79,7 @@ let package = Package(
             "BrokerProtocol", ["MillraceBase", "MillraceProtocol"], plugins: ["SchemaPlugin"],
             exclude: ["Schemas"]),
         library("MillraceRecords", ["MillraceBase", "CMillrace", "CMillraceCodecs"]),
+        library("MillraceAuth", ["MillraceBase", "MillraceProtocol", "CMillraceTLS"]),
         // Cores
         library("MillraceClientCore", ["MillraceBase", "MillraceProtocol", "MillraceRecords"]),
         library("MillraceStreams", ["MillraceBase"]),
@@ -92,7 +93,8 @@ let package = Package(
             "Storage",
             ["MillraceBase", "CMillrace", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"]),
         library("Raft", ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"]),
-        library("Metadata", ["MillraceBase", "MillraceProtocol", "BrokerProtocol"]),
+        library(
+            "Metadata", ["MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol"]),
         library(
             "Replication",
             ["MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage", "Metadata"]),
@@ -102,18 +104,23 @@ let package = Package(
         // Node
         library(
             "Settings",
-            ["MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage", "Metadata"]),
+            [
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords", "Storage",
+                "Metadata",
+            ]),
         library(
             "Broker",
             [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
+                "MillraceRecords",
                 "MillraceClientCore",
                 "Storage", "Raft", "Metadata", "Replication", "Coordinators", "Settings",
             ]),
         library(
             "Simulator",
             [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
+                "MillraceRecords",
                 "MillraceClientCore",
                 "Storage", "Raft", "Metadata", "Replication", "Coordinators", "Settings", "Broker",
                 "MillraceStreams", "MillraceStreamCore",
@@ -123,7 +130,8 @@ let package = Package(
         library(
             "Server",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "CMillrace", "Settings",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords", "CMillrace",
+                "Settings",
                 "Broker", "MillraceNet", "MillraceHTTP", "Storage", "Raft", "Metadata",
                 "Replication", "Coordinators",
             ]),
@@ -131,13 +139,15 @@ let package = Package(
         library(
             "MillraceClient",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
+                "MillraceClientCore",
                 "MillraceNet",
             ]),
         library(
             "MillraceRuntime",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
+                "MillraceClientCore",
                 "MillraceNet", "MillraceClient", "MillraceStreams", "MillraceStreamCore",
             ]),
         library(
@@ -154,7 +164,8 @@ let package = Package(
         library(
             "Millrace",
             [
-                "MillraceBase", "MillraceClientCore", "MillraceNet", "MillraceClient",
+                "MillraceBase", "MillraceAuth", "MillraceClientCore", "MillraceNet",
+                "MillraceClient",
                 "MillraceStreams", "MillraceConnectors", "MillraceRuntime",
             ]),
         library("MillraceML", ["CMillraceKernels", "MillraceBase", "MillraceStreams"]),
@@ -169,14 +180,15 @@ let package = Package(
         library(
             "Workers",
             [
-                "CMillrace", "MillraceBase", "MillraceProtocol", "MillraceRecords",
+                "CMillrace", "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
                 "MillraceClientCore", "Settings", "MillraceNet", "MillraceHTTP", "MillraceClient",
                 "MillraceStreams", "MillraceStreamCore", "MillraceRuntime",
             ]),
         library(
             "Operations",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
+                "MillraceClientCore",
                 "Metadata", "Settings", "MillraceNet", "MillraceClient", "MillraceStreams",
                 "MillraceStreamCore", "MillraceRuntime", "Workers",
             ]),
@@ -184,7 +196,7 @@ let package = Package(
         library(
             "Console",
             [
-                "CMillrace", "CMillraceTLS", "MillraceBase", "MillraceProtocol",
+                "CMillrace", "CMillraceTLS", "MillraceBase", "MillraceAuth", "MillraceProtocol",
                 "MillraceClientCore", "Settings", "MillraceNet", "MillraceHTTP", "MillraceClient",
                 "MillraceStreams", "Workers", "Operations",
             ], plugins: ["AssetPlugin"], exclude: ["Assets"]),
@@ -194,7 +206,7 @@ let package = Package(
             name: "millrace",
             dependencies: [
                 "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
-                "MillraceClient", "Storage", "Raft",
+                "MillraceAuth", "MillraceClient", "Storage", "Raft",
                 "Metadata", "Settings", "Broker", "Simulator", "MillraceNet", "Server", "Workers",
                 "MillraceStreamCore", "MillraceRuntime", "MillraceStreams", "Operations", "Console",
             ],
@@ -230,6 +242,7 @@ let package = Package(
             ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"],
             exclude: ["Vectors", "clients"]),
         tests("MillraceRecordsTests", ["MillraceBase", "MillraceRecords", "CMillrace"]),
+        tests("MillraceAuthTests", ["MillraceBase", "MillraceProtocol", "MillraceAuth"]),
         tests(
             "MillraceClientCoreTests",
             ["MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore"]),
@@ -268,7 +281,9 @@ let package = Package(
         tests(
             "RaftTests",
             ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Raft"]),
-        tests("MetadataTests", ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "Metadata"]),
+        tests(
+            "MetadataTests",
+            ["MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol", "Metadata"]),
         tests(
             "ReplicationTests",
             [
@@ -281,11 +296,14 @@ let package = Package(
                 "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Metadata",
                 "Coordinators",
             ]),
-        tests("SettingsTests", ["MillraceBase", "MillraceProtocol", "Metadata", "Settings"]),
+        tests(
+            "SettingsTests",
+            ["MillraceBase", "MillraceAuth", "MillraceProtocol", "Metadata", "Settings"]),
         tests(
             "BrokerTests",
             [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Storage",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
+                "MillraceRecords", "Storage",
                 "Raft",
                 "Metadata", "Replication", "Coordinators", "Settings", "Broker",
             ]),
@@ -296,22 +314,26 @@ let package = Package(
         tests(
             "ServerTests",
             [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Storage",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
+                "MillraceRecords", "Storage",
                 "Settings",
                 "Broker", "MillraceNet", "MillraceHTTP", "Server", "MillraceClient",
             ]),
         tests(
             "MillraceClientTests",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
+                "MillraceClientCore",
                 "MillraceNet", "MillraceClient",
             ]),
         tests(
-            "WorkersTests", ["MillraceBase", "Settings", "MillraceNet", "Server", "Workers"]),
+            "WorkersTests",
+            ["MillraceBase", "MillraceAuth", "Settings", "MillraceNet", "Server", "Workers"]),
         tests(
             "ConsoleTests",
             [
-                "MillraceBase", "MillraceProtocol", "MillraceClientCore", "MillraceNet",
+                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceClientCore",
+                "MillraceNet",
                 "MillraceHTTP", "MillraceClient", "MillraceStreams", "MillraceStreamCore",
                 "Operations", "Console",
             ]),

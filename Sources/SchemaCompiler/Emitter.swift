@@ -33,6 +33,8 @@ struct Emitter {
                 "    kind: .\(message.kind), name: \"\(message.name)\", "
                     + "key: \(message.key ?? -1), versions: \(span), flexibleFrom: \(flexibleFrom))"
             )
+            guard message.fields.contains(where: { $0.name == "ThrottleTimeMs" }) else { return }
+            emitter.line("package mutating func throttle(ms: Int32) { throttleTimeMs = ms }")
         }
         line("")
     }

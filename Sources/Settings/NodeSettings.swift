@@ -99,6 +99,7 @@ package struct NodeSettings: Sendable {
     package var quorum: Quorum
     package var replication: Replication
     package var elections: Elections
+    package var security = SecuritySettings()
     /// Whence all this comes, for DescribeConfigs and the defaults of topics.
     package var config: ServerConfig
     /// Lines to log at the start.

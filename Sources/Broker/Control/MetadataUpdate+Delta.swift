@@ -8,7 +8,7 @@ extension MetadataUpdate {
         let settings = identity.settings
         let view = MetadataView(
             image: image, clusterID: identity.clusterID, nodeID: settings.nodeID,
-            fixed: settings.config)
+            fixed: settings.config, policy: settings.security.authorization)
         var deleted: [TopicID] = []
         var changed: [TopicUpdate] = []
         var listed: Set<TopicID> = []

@@ -1,4 +1,5 @@
 internal import BrokerProtocol
+package import MillraceAuth
 package import MillraceBase
 package import Metadata
 internal import MillraceProtocol
@@ -12,6 +13,7 @@ package struct MetadataView: Sendable {
     package let nodeID: NodeID
     /// This broker's settings in force.
     package let config: BrokerConfigView
+    package let authorizer: Authorizer
 
     /// End of the metadata log that this is the state of; exclusive.
     package var offset: Offset { image.end }
@@ -20,8 +22,12 @@ package struct MetadataView: Sendable {
         image.features.map { (name: $0.key, level: $0.value) }
     }
 
-    package init(image: ClusterImage, clusterID: String, nodeID: NodeID, fixed: ServerConfig) {
+    package init(
+        image: ClusterImage, clusterID: String, nodeID: NodeID, fixed: ServerConfig,
+        policy: AuthorizationPolicy = AuthorizationPolicy()
+    ) {
         (self.image, self.clusterID, self.nodeID) = (image, clusterID, nodeID)
+        authorizer = Authorizer(policy: policy, acls: image.acls)
         config = BrokerConfigView(
             fixed: fixed,
             ofBroker: image.configs(of: ConfigResource(.broker, String(nodeID.rawValue))),

@@ -1,3 +1,4 @@
+package import MillraceAuth
 package import MillraceBase
 package import MillraceProtocol
 package import Storage
@@ -14,6 +15,7 @@ package struct RequestContext {
     package let now: Moment
 
     package var version: Int16 { token.version }
+    package var caller: Caller { connection.caller }
 }
 
 /// Names a connection of a shard's loop: a slot that is used again, and a generation that is not.
@@ -50,23 +52,6 @@ package struct ReplyToken: Hashable, Sendable {
         (self.shard, self.connection, self.sequence) = (shard, connection, sequence)
         (self.correlationID, self.api, self.version) = (correlationID, api, version)
         (self.received, self.bytes) = (received, bytes)
-    }
-}
-
-/// What a shard knows of a connection that it was told at its opening. A class: every request
-/// refers to it.
-package final class ConnectionInfo: Sendable {
-    /// The listener's name.
-    package let listener: String
-    /// The peer's address as Kafka shows it, `/127.0.0.1`.
-    package let clientHost: String
-    /// `User:ANONYMOUS`, or from the client's certificate.
-    package let principal: String
-
-    package init(listener: String, clientHost: String, principal: String = "User:ANONYMOUS") {
-        self.listener = listener
-        self.clientHost = clientHost
-        self.principal = principal
     }
 }
 
@@ -115,78 +100,5 @@ package struct Reply: Sendable {
     package init(_ body: some Message, to token: ReplyToken) {
         var writer = ByteWriter(capacity: 512)
         self.init(body, to: token, writer: &writer)
-    }
-}
-
-/// A member of a group. The end of its connection counts only if it is a process of a job, which
-/// the group's coordinator knows.
-struct JobMember: Hashable {
-    let group: String
-    let member: String
-}
-
-/// One connection of a shard: what it is, and the order in which its requests are answered.
-final class ShardConnection {
-    let key: ConnectionKey
-    let info: ConnectionInfo
-    /// Sequence of the oldest request that has not been answered.
-    private var oldest: UInt64 = 0
-    /// Sequence of the next request.
-    private var next: UInt64 = 0
-    /// Answers to requests behind the oldest, by sequence; nil for those that get none (acks=0).
-    private var early: [UInt64: Reply?] = [:]
-    /// Whether the runner was asked to hand over no more.
-    var isPaused = false
-    /// Members of groups that joined or told on it that they live.
-    private(set) var jobMembers: Set<JobMember> = []
-
-    init(key: ConnectionKey, info: ConnectionInfo) {
-        self.key = key
-        self.info = info
-    }
-
-    /// Requests that have not been answered.
-    var outstanding: Int { Int(next - oldest) }
-    /// Bytes of requests that are not answered, and of answers that wait for those before them.
-    private(set) var outstandingBytes = 0
-
-    /// A request of so many bytes has come.
-    /// - Returns: its place in the order.
-    func begin(bytes: Int) -> UInt64 {
-        outstandingBytes += bytes
-        next += 1
-        return next - 1
-    }
-
-    /// A process has one place in one group; whoever claims more is not remembered for ever.
-    func joined(_ member: JobMember) {
-        if jobMembers.count >= 16 { jobMembers = [] }
-        jobMembers.insert(member)
-    }
-
-    /// The answer to the request in `place`; nil if it has none.
-    /// - Parameters:
-    ///   - bytes: of the request, as it began.
-    ///   - send: is given the answers that can leave now, in order.
-    func finish(
-        _ place: UInt64, bytes: Int, with reply: Reply?, send: (Reply) -> Void
-    ) {
-        precondition(place >= oldest && place < next, "answered once")
-        outstandingBytes -= bytes
-        guard place == oldest else {
-            let former = early.updateValue(reply, forKey: place)
-            precondition(former == nil, "answered once")
-            outstandingBytes += reply?.bytes.count ?? 0
-            return
-        }
-        // The common case: the oldest request is answered, and nothing is stored.
-        oldest += 1
-        if let reply { send(reply) }
-        while !early.isEmpty, let reply = early.removeValue(forKey: oldest) {
-            oldest += 1
-            guard let reply else { continue }
-            outstandingBytes -= reply.bytes.count
-            send(reply)
-        }
     }
 }

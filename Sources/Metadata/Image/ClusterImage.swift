@@ -1,4 +1,5 @@
 package import BrokerProtocol
+package import MillraceAuth
 package import MillraceBase
 internal import MillraceProtocol
 
@@ -17,6 +18,7 @@ package struct ClusterImage: Equatable, Sendable {
     package internal(set) var features = PersistentMap<String, Int16>()
     /// The record that gave out the last block of producer ids; nil before the first.
     package internal(set) var producerIDs: ProducerIdsRecord?
+    package internal(set) var acls = AclSet()
     /// Records without a meaning here, kept for snapshots.
     package internal(set) var opaque = PersistentMap<OpaqueRecord.Key, OpaqueRecord>()
     /// Offset after the last record that was replayed.

@@ -14,6 +14,9 @@ package final class LogSink: Sendable {
     /// Lines of one code in one window; more are counted and told with the next line.
     package static let linesPerWindow = 10
     package static let windowSeconds: Int64 = 10
+    /// The same for `audit.` codes, counted per level so that successes cannot hide failures.
+    /// `audit.change` has no limit.
+    package static let auditLinesPerWindow = 1_000
     static let codesMax = 256
     /// A line of one code about one subject is written once in so many seconds.
     static let subjectSeconds: Int64 = 60
@@ -64,8 +67,10 @@ package final class LogSink: Sendable {
                 suppressed = before
             }
             let known = allowances[code] != nil || allowances.count < LogSink.codesMax
+            let isAudit = code.hasPrefix("audit.")
+            let limit = isAudit ? LogSink.auditLinesPerWindow : LogSink.linesPerWindow
             let others = allowances[known ? code : "", default: Allowance(windowStart: second)]
-                .take(max: LogSink.linesPerWindow, window: LogSink.windowSeconds, at: second)
+                .take(max: limit, window: LogSink.windowSeconds, at: second)
             return others.map { $0 &+ suppressed }
         }
 
@@ -163,7 +168,8 @@ package final class LogSink: Sendable {
     func write(_ entry: LogEntry, about subject: String? = nil) {
         let now = Self.wallClock()
         var entry = entry
-        if let code = entry.code {
+        if var code = entry.code, code != "audit.change" {
+            if code.hasPrefix("audit.") { code += " \(entry.level.rawValue)" }
             let allowed = state.withLock { $0.allow(code, subject, at: now.rawValue / 1000) }
             guard let suppressed = allowed else { return }
             if suppressed > 0 {

@@ -46,6 +46,12 @@ package protocol VersionedStruct: Equatable, Sendable {
 package protocol Message: VersionedStruct {
     static var schema: MessageSchema { get }
     var unknownTaggedFields: [TaggedField] { get set }
+    /// Sets `throttleTimeMs`, if the message has that field.
+    mutating func throttle(ms: Int32)
+}
+
+extension Message {
+    package mutating func throttle(ms: Int32) {}
 }
 
 /// A field that this version of the schema does not know, kept as it came.

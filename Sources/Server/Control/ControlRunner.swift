@@ -288,8 +288,9 @@ extension Connection {
 
     /// What they know of it.
     var info: ConnectionInfo {
-        ConnectionInfo(
+        let principal = tls?.peerSubject.map { Principal(user: $0) } ?? .anonymous
+        return ConnectionInfo(
             listener: listener, clientHost: "/\(peer.ip)",
-            principal: tls?.peerSubject.map { "User:\($0)" } ?? "User:ANONYMOUS")
+            caller: Caller(principal, host: "\(peer.ip)"))
     }
 }

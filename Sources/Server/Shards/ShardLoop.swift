@@ -84,10 +84,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     // MARK: Events
 
     func opened(_ connection: Connection) {
-        let info = ConnectionInfo(
-            listener: connection.listener, clientHost: "/\(connection.peer.ip)",
-            principal: connection.tls?.peerSubject.map { "User:\($0)" } ?? "User:ANONYMOUS")
-        tell(.opened(Self.key(connection.id), info))
+        tell(.opened(Self.key(connection.id), connection.info))
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
