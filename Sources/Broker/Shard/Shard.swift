@@ -45,6 +45,7 @@ package struct ShardIdentity: Sendable {
 package final class Shard {
     package let identity: ShardIdentity
     package let log: Log
+    let audit: Audit
     /// The published metadata; nil until the first update.
     package internal(set) var view: MetadataView?
     package internal(set) var now: Moment
@@ -106,6 +107,7 @@ package final class Shard {
     ) {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
+        audit = Audit(log)
         replicas = Replicas(
             of: identity.settings.nodeID, in: identity.directory, files: files, log: log,
             limits: CommitTracker.Limits(

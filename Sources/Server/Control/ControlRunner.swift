@@ -1,4 +1,5 @@
 package import Broker
+internal import MillraceAuth
 package import MillraceBase
 internal import MillraceNet
 package import Settings
