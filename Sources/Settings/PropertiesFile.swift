@@ -1,4 +1,4 @@
-internal import Storage
+internal import MillraceBase
 
 /// One `key=value` of a properties file.
 package struct Property: Sendable, Equatable {

@@ -1,6 +1,7 @@
 internal import Glibc
+internal import MillraceBase
 package import Settings
-internal import Storage
+
 
 /// Reads the settings of a node from where a command line says.
 package enum SettingsLoader {
