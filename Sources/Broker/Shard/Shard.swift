@@ -55,7 +55,7 @@ package final class Shard {
     let topics = TopicTable()
     /// The partitions that hash to this shard.
     package let replicas: Replicas
-    private var connections: [ShardConnection?] = []
+    var connections: [ShardConnection?] = []
     var upkeep: Upkeep
     var lostBrokers = LostBrokers()
 
@@ -91,11 +91,6 @@ package final class Shard {
     /// Logs were cut in this step below what the recovery points on disk say.
     private var needsCheckpoint = false
 
-    /// Requests of a connection that may wait for answers before no more are read.
-    private static let outstandingMax = 512
-    /// The same in bytes, of requests and of answers that wait for those before them: what waits
-    /// takes some times that much once it is decoded.
-    private static let outstandingBytesMax = 8 << 20
     /// After so long a proposal that nothing came of is sent again.
     private static let proposalRepeat = Duration.seconds(1)
 
@@ -164,157 +159,6 @@ package final class Shard {
         if !proposals.isEmpty { propose() }
         if needsCheckpoint { writeNeededCheckpoint() }
         swap(&effects, &self.effects)
-    }
-
-    // MARK: Connections
-
-    private func opened(_ key: ConnectionKey, _ info: ConnectionInfo) {
-        while connections.count <= Int(key.slot) { connections.append(nil) }
-        connections[Int(key.slot)] = ShardConnection(key: key, info: info)
-    }
-
-    private func closed(_ key: ConnectionKey) {
-        guard let connection = connection(key) else { return }
-        connections[Int(key.slot)] = nil
-        fetches.end(of: key, self)
-        let members = connection.jobMembers
-        if !members.isEmpty { groups.disconnected(members, self) }
-    }
-
-    /// A process of a job asks on this connection to be a member of its group.
-    func joined(_ member: JobMember, on key: ConnectionKey) {
-        connection(key)?.joined(member)
-    }
-
-    /// - Returns: nil if it is closed.
-    private func connection(_ key: ConnectionKey) -> ShardConnection? {
-        guard Int(key.slot) < connections.count, let found = connections[Int(key.slot)],
-            found.key == key
-        else { return nil }
-        return found
-    }
-
-    private func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
-        guard let connection = connection(key) else { return }
-        metrics.bytesIn.add(frame.count + 4)
-        do throws(CodecError) {
-            try dispatch(frame, connection)
-        } catch {
-            close(key, "cannot decode the request: \(error)")
-        }
-    }
-
-    private func dispatch(
-        _ frame: UnsafeMutableRawBufferPointer, _ connection: ShardConnection
-    ) throws(CodecError) {
-        let key = connection.key
-        var reader = ByteReader(UnsafeRawBufferPointer(frame))
-        reader.memoryLeft = identity.settings.decodedBytesMax
-        let header = try RequestHeader.read(from: &reader)
-        guard let handler = HandlerTable.handler(key: header.requestApiKey) else {
-            return close(key, "API \(header.requestApiKey) is not supported")
-        }
-        var version = header.requestApiVersion
-        let isServed = handler.versions.contains(version)
-        if !isServed {
-            guard handler.api == .apiVersions else {
-                return close(key, "\(handler.api.name) version \(version) is not supported")
-            }
-            version = 0  // KIP-511: the answer to a version that is too new has version 0
-        }
-        let place = connection.begin(bytes: frame.count)
-        balance(connection)
-        let token = ReplyToken(
-            shard: identity.index, connection: key, sequence: place,
-            correlationID: header.correlationId, api: handler.api, version: version,
-            received: now.instant, bytes: frame.count)
-        guard isServed else {
-            return reply(token, ApiVersionsResponse.unsupportedVersion())
-        }
-        let context = RequestContext(
-            token: token, clientID: header.clientId, connection: connection.info, frame: frame,
-            now: now)
-        try handler.run(self, context, &reader)
-    }
-
-    /// Reads no more of a connection while much of it waits for answers.
-    private func balance(_ connection: ShardConnection) {
-        let (count, bytes) = (connection.outstanding, connection.outstandingBytes)
-        if connection.isPaused {
-            guard count < Self.outstandingMax / 2, bytes < Self.outstandingBytesMax / 2 else {
-                return
-            }
-            effects.append(.resume(connection.key))
-        } else {
-            guard count >= Self.outstandingMax || bytes >= Self.outstandingBytesMax else { return }
-            effects.append(.pause(connection.key))
-        }
-        connection.isPaused.toggle()
-    }
-
-    func close(_ key: ConnectionKey, _ reason: String) {
-        log.warn(
-            "connection closed", code: "connection.refused",
-            ["peer": .text(clientHost(of: key)), "reason": .text(reason)])
-        effects.append(.close(key, reason))
-    }
-
-    private func clientHost(of key: ConnectionKey) -> String {
-        connection(key)?.info.clientHost ?? ""
-    }
-
-    /// The listener that a connection came to; empty if it is closed.
-    func listener(of key: ConnectionKey) -> String {
-        connection(key)?.info.listener ?? ""
-    }
-
-    // MARK: Answers
-
-    /// Answers a request. Answers of a connection leave in the order of its requests.
-    package func reply(_ token: ReplyToken, _ body: some Message, slices: [LogSlice] = []) {
-        send(token, Reply(body, to: token, slices: slices, writer: &writer))
-    }
-
-    /// Answers, and counts the error.
-    func answer(_ response: some Message, _ code: Int16, _ context: RequestContext) {
-        metrics.failed(api: context.token.api.rawValue, errorCode: code)
-        reply(context.token, response)
-    }
-
-    /// Counts the first error code of an answer that is given at once.
-    func note(_ token: ReplyToken, _ codes: some Sequence<Int16>) {
-        guard let code = codes.first(where: { $0 != 0 }) else { return }
-        metrics.failed(api: token.api.rawValue, errorCode: code)
-    }
-
-    /// The request gets no answer (acks=0).
-    func staySilent(_ token: ReplyToken) { finish(token, with: nil) }
-
-    /// Passes on an answer that is written already.
-    func send(_ token: ReplyToken, _ reply: Reply) {
-        guard token.shard == identity.index else {
-            return effects.append(.post(shard: token.shard, .reply(token, reply)))
-        }
-        finish(token, with: reply)
-    }
-
-    private func finish(_ token: ReplyToken, with reply: Reply?) {
-        let key = token.connection
-        metrics.answered(
-            api: token.api.rawValue, after: now.instant.nanoseconds(since: token.received))
-        guard let connection = connection(key) else { return }
-        if let failure = reply?.failure { close(key, failure) }
-        if let code = reply?.errorCode, code != 0 {
-            metrics.failed(api: token.api.rawValue, errorCode: code)
-        }
-        connection.finish(token.sequence, bytes: token.bytes, with: reply) { reply in
-            guard reply.failure == nil else { return }
-            var bytes = reply.bytes.count
-            for insertion in reply.insertions { bytes += insertion.slice.byteCount }
-            metrics.bytesOut.add(bytes)
-            effects.append(.send(key, reply))
-        }
-        balance(connection)
     }
 
     // MARK: Messages

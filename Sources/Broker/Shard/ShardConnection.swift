@@ -5,24 +5,45 @@ struct JobMember: Hashable {
     let member: String
 }
 
-/// One connection of a shard: what it is, and the order in which its requests are answered.
+/// The reasons for which a connection is not read.
+struct PauseReasons: OptionSet {
+    let rawValue: UInt8
+
+    /// Too many of its requests wait for responses.
+    static let backlog = PauseReasons(rawValue: 1)
+    /// It exceeded a quota.
+    static let throttle = PauseReasons(rawValue: 2)
+    /// A step of its login is in progress.
+    static let credentialCheck = PauseReasons(rawValue: 4)
+}
+
+/// A connection of a shard or of the control loop: its session and the order of its responses.
 final class ShardConnection {
     let key: ConnectionKey
-    let info: ConnectionInfo
+    var session: Session
     /// Sequence of the oldest request that has not been answered.
     private var oldest: UInt64 = 0
     /// Sequence of the next request.
     private var next: UInt64 = 0
     /// Answers to requests behind the oldest, by sequence; nil for those that get none (acks=0).
     private var early: [UInt64: Reply?] = [:]
-    /// Whether the runner was asked to hand over no more.
-    var isPaused = false
+    private(set) var pauses: PauseReasons = []
     /// Members of groups that joined or told on it that they live.
     private(set) var jobMembers: Set<JobMember> = []
 
     init(key: ConnectionKey, info: ConnectionInfo) {
         self.key = key
-        self.info = info
+        session = Session(info: info)
+    }
+
+    var info: ConnectionInfo { session.info }
+
+    /// Adds or removes a reason to pause.
+    /// - Returns: whether the runner must now stop or resume reading.
+    func setPaused(_ reason: PauseReasons, _ isPaused: Bool) -> Bool {
+        let wasReading = pauses.isEmpty
+        if isPaused { pauses.formUnion(reason) } else { pauses.subtract(reason) }
+        return wasReading != pauses.isEmpty
     }
 
     /// Requests that have not been answered.
