@@ -1,5 +1,6 @@
 internal import MillraceBase
 package import MillraceProtocol
+internal import Settings
 package import Storage
 
 // A shard's connections: request dispatch, flow control and responses.

@@ -1,7 +1,7 @@
 internal import BrokerProtocol
 internal import Coordinators
 package import MillraceBase
-package import MillraceProtocol
+internal import MillraceProtocol
 package import Replication
 package import Settings
 package import Storage
