@@ -1,3 +1,4 @@
+public import MillraceAuth
 public import MillraceClientCore
 package import MillraceNet
 
@@ -42,6 +43,8 @@ public struct ClientSettings: Sendable {
     public var bootstrap: [BrokerAddress]
     /// Nil for plain text.
     package var tls: TLSSettings?
+    /// The SASL login, or nil for a listener without SASL.
+    public var sasl: SASLCredentials?
     /// Names the client in logs and quotas of the brokers.
     public var clientID = "millrace"
     /// A broker that is silent for so long has not answered; what it may hold an answer back is not
@@ -78,4 +81,14 @@ public struct ClientSettings: Sendable {
         settings.key = key.map { .file($0) }
         tls = settings
     }
+
+    /// Logs in with a user name and a password.
+    public mutating func useSASL(
+        user: String, password: String, mechanism: SASLMechanism = .scramSHA512
+    ) {
+        sasl = .password(user: user, password: .text(password), mechanism: mechanism)
+    }
+
+    /// Logs in with these credentials.
+    public mutating func useSASL(_ credentials: SASLCredentials) { sasl = credentials }
 }

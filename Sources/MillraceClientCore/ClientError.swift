@@ -29,6 +29,28 @@ public enum ClientError: Error, Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Whether the login failed, or the client and the listener disagree about using SASL.
+    public var isAuthenticationFailure: Bool {
+        switch self {
+        case .refused(.saslAuthenticationFailed, _), .refused(.unsupportedSaslMechanism, _),
+            .refused(.illegalSaslState, _):
+            true
+        default: false
+        }
+    }
+
+    /// Whether the broker denied access to a topic, group, transactional id, token or the cluster.
+    public var isAuthorizationFailure: Bool {
+        switch self {
+        case .refused(.topicAuthorizationFailed, _), .refused(.groupAuthorizationFailed, _),
+            .refused(.clusterAuthorizationFailed, _),
+            .refused(.transactionalIdAuthorizationFailed, _),
+            .refused(.delegationTokenAuthorizationFailed, _):
+            true
+        default: false
+        }
+    }
+
     /// Whether metadata are asked for before the next try.
     package var isStaleMetadata: Bool {
         switch self {

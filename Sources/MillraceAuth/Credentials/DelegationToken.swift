@@ -18,3 +18,10 @@ package struct DelegationToken: Equatable, Sendable {
         (self.issuedAt, self.expiresAt, self.maxExpiry) = (issuedAt, expiresAt, maxExpiry)
     }
 }
+
+extension DelegationToken {
+    /// Computes a token's HMAC as Kafka does. Its Base64 form is the token's SCRAM password.
+    package static func hmac(id: String, secretKey: String) -> [UInt8] {
+        ScramHash.sha512.hmac(key: Array(secretKey.utf8), Array(id.utf8))
+    }
+}

@@ -27,7 +27,9 @@ package struct RecordCursor: Equatable, Sendable {
         let invalid = OperationError(
             "cursor is not valid for this topic and partition; use the \"next\" value of a "
                 + "response with the same parameters, or omit it", .invalid)
-        guard let bytes = Base64.decodeURL(text), bytes.count > 4 else { throw invalid }
+        guard let bytes = Base64.decode(text.utf8, url: true), bytes.count > 4 else {
+            throw invalid
+        }
         let body = Array(bytes.dropLast(4))
         guard Self.checksum(body, scope).elementsEqual(bytes.suffix(4)),
             let mode = Mode(rawValue: body[0]), let offsets = Self.offsets(in: body)

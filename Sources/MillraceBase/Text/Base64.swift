@@ -1,11 +1,11 @@
 /// Base64 as in RFC 4648.
-enum Base64 {
+package enum Base64 {
     private static let letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
     private static let standard = Array((letters + "+/").utf8)
     private static let urlSafe = Array((letters + "-_").utf8)
 
     /// Encodes with the standard alphabet and padding, or with the URL alphabet and no padding.
-    static func encode(_ bytes: [UInt8], forURL: Bool = false) -> String {
+    package static func encode(_ bytes: some Collection<UInt8>, forURL: Bool = false) -> String {
         let alphabet = forURL ? urlSafe : standard
         var text: [UInt8] = []
         text.reserveCapacity(bytes.count / 3 * 4 + 4)
@@ -22,12 +22,22 @@ enum Base64 {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Decodes the URL alphabet without padding. Returns nil for any other character.
-    static func decodeURL(_ text: String) -> [UInt8]? {
+    /// Decodes the standard alphabet with optional padding, or the URL alphabet without padding.
+    /// - Returns: nil for any other character, or for a length that no encoder produces.
+    package static func decode(_ text: some Collection<UInt8>, url: Bool = false) -> [UInt8]? {
+        let digits = text.prefix { $0 != UInt8(ascii: "=") }
+        let padding = text[digits.endIndex...]
+        guard digits.count % 4 != 1 else { return nil }
+        if !padding.isEmpty {
+            guard !url, padding.count <= 2, text.count % 4 == 0,
+                padding.allSatisfy({ $0 == UInt8(ascii: "=") })
+            else { return nil }
+        }
+        let alphabet = url ? urlSafe : standard
         var bytes: [UInt8] = []
         var (bits, bitCount) = (0, 0)
-        for character in text.utf8 {
-            guard let value = urlSafe.firstIndex(of: character) else { return nil }
+        for character in digits {
+            guard let value = alphabet.firstIndex(of: character) else { return nil }
             (bits, bitCount) = ((bits << 6 | value) & 0xFFFF, bitCount + 6)
             if bitCount >= 8 {
                 bitCount -= 8
