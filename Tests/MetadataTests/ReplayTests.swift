@@ -81,12 +81,12 @@ import Testing
         #expect(again == image)
     }
 
-    @Test func kindsWithoutAMeaningSurviveASnapshotAndGoWhenRemoved() throws {
+    @Test func credentialsOfUnknownMechanismsSurviveSnapshotsUntilRemoved() throws {
         var image = ClusterImage()
         var delta = ClusterDelta()
         var user = UserScramCredentialRecord()
-        (user.name, user.mechanism, user.iterations) = ("alice", 1, 4096)
-        for (offset, mechanism) in [1, 2].enumerated() {
+        (user.name, user.mechanism, user.iterations) = ("alice", 7, 4096)
+        for (offset, mechanism) in [7, 8].enumerated() {
             user.mechanism = Int8(mechanism)
             try image.apply(framed(user), at: Offset(Int64(offset)), into: &delta)
         }
@@ -97,7 +97,7 @@ import Testing
         let again = try ClusterImage(snapshot: image.snapshotRecords(), end: image.end)
         #expect(again.opaque == image.opaque)
         var removal = RemoveUserScramCredentialRecord()
-        (removal.name, removal.mechanism) = ("alice", 2)
+        (removal.name, removal.mechanism) = ("alice", 8)
         try image.apply(framed(removal), at: Offset(3), into: &delta)
         #expect(image.opaque.count == 1)
     }

@@ -301,6 +301,7 @@ extension ControlReply {
         case .registerController(let response): response
         case .alterPartition(let response): response
         case .allocateProducerIDs(let response): response
+        case .admin(let reply): reply.response
         case .none: nil
         }
     }

@@ -19,6 +19,7 @@ package enum ControlRequest: Equatable, Sendable {
     /// Of version 2 or later: topics are named by id.
     case alterPartition(AlterPartitionRequest)
     case registerController(ControllerRegistrationRequest)
+    case admin(AdminCall)
 }
 
 /// The answer, sent once the records are committed.
@@ -36,6 +37,7 @@ package enum ControlReply: Equatable, Sendable {
     case heartbeat(BrokerHeartbeatResponse)
     case alterPartition(AlterPartitionResponse)
     case registerController(ControllerRegistrationResponse)
+    case admin(AdminReply)
     case none
 }
 
@@ -48,7 +50,7 @@ extension ControlRequest {
             .registerController, .unregisterBroker, .electLeaders:
             true
         case .createTopics, .deleteTopics, .createPartitions, .alterConfigs,
-            .incrementalAlterConfigs, .updateFeatures:
+            .incrementalAlterConfigs, .updateFeatures, .admin:
             false
         }
     }
@@ -98,6 +100,7 @@ extension ControlRequest {
                 return result
             }
             return .incrementalAlterConfigs(response)
+        case .admin(let call): return .admin(AdminReply(response: call.request.refused(with: code)))
         default: return refusedWhole(with: code)
         }
     }
@@ -130,7 +133,7 @@ extension ControlRequest {
         case .alterPartition: return .alterPartition(answer(.init(), \.errorCode))
         case .registerController: return .registerController(answer(.init(), \.errorCode))
         case .createTopics, .deleteTopics, .createPartitions, .alterConfigs,
-            .incrementalAlterConfigs:
+            .incrementalAlterConfigs, .admin:
             return .none
         }
     }

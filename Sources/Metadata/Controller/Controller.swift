@@ -140,6 +140,10 @@ package struct Controller: Sendable {
         case .unregisterBroker(let request): return unregisterBroker(request, context)
         case .updateFeatures(let request): return updateFeatures(request, context)
         case .registerController(let request): return registerController(request, context)
+        case .admin(let call):
+            let context = AdminContext(
+                caller: call.caller, settings: settings, image: context.image, now: context.now)
+            return call.request.decision(in: context, using: &random)
         }
     }
 

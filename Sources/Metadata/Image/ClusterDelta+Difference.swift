@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 
 extension ClusterDelta {
@@ -24,6 +25,10 @@ extension ClusterDelta {
         }
         for (id, _) in new.brokers where old.brokers[id] == nil { changedBrokers[id] = true }
         hasFeatureChange = old.features != new.features
+        hasAclChange = old.acls.byID != new.acls.byID
+        hasCredentialChange = old.credentials != new.credentials
+        hasQuotaChange = old.quotas != new.quotas
+        hasTokenChange = old.tokens != new.tokens
         hasOpaqueChange = old.opaque != new.opaque
     }
 }

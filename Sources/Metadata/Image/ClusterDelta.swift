@@ -1,3 +1,4 @@
+internal import MillraceAuth
 package import MillraceBase
 
 /// What happened to one topic.
@@ -26,7 +27,11 @@ package struct ClusterDelta: Equatable, Sendable {
     /// Brokers that registered, left or changed, sorted.
     package var brokers: [NodeID] { Array(changedBrokers.keys) }
     package internal(set) var hasFeatureChange = false
-    /// Records without a meaning here came or went.
+    package internal(set) var hasAclChange = false
+    package internal(set) var hasCredentialChange = false
+    package internal(set) var hasQuotaChange = false
+    package internal(set) var hasTokenChange = false
+    /// Whether records that this version cannot interpret were added or removed.
     package internal(set) var hasOpaqueChange = false
 
     var changedConfigs = PersistentMap<ConfigResource, Bool>()
@@ -36,6 +41,7 @@ package struct ClusterDelta: Equatable, Sendable {
 
     package var isEmpty: Bool {
         topics.isEmpty && changedConfigs.isEmpty && changedBrokers.isEmpty && !hasFeatureChange
+            && !hasAclChange && !hasCredentialChange && !hasQuotaChange && !hasTokenChange
             && !hasOpaqueChange
     }
 
@@ -49,6 +55,8 @@ package struct ClusterDelta: Equatable, Sendable {
         for (resource, _) in image.configs { changedConfigs[resource] = true }
         for (broker, _) in image.brokers { changedBrokers[broker] = true }
         hasFeatureChange = !image.features.isEmpty
+        (hasAclChange, hasCredentialChange) = (!image.acls.isEmpty, !image.credentials.isEmpty)
+        (hasQuotaChange, hasTokenChange) = (!image.quotas.isEmpty, !image.tokens.isEmpty)
         hasOpaqueChange = !image.opaque.isEmpty
     }
 

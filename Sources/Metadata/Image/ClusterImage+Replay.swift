@@ -68,6 +68,7 @@ extension ClusterImage {
             features[record.name] = record.featureLevel == 0 ? nil : record.featureLevel
             delta.hasFeatureChange = true
         case .producerIDs(let record): producerIDs = record
+        case .security(let record): replay(record, &delta)
         case .other(let record):
             opaque[record.key] = record.isRemoval ? nil : record
             delta.hasOpaqueChange = true

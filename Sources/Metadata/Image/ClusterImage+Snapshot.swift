@@ -32,6 +32,7 @@ extension ClusterImage {
                 try body(.config(Self.config(resource, name, value)))
             }
         }
+        try forEachSecurityRecord(body)
         for (_, record) in opaque { try body(.other(record)) }
         if let producerIDs { try body(.producerIDs(producerIDs)) }
     }

@@ -19,7 +19,13 @@ package struct ClusterImage: Equatable, Sendable {
     /// The record that gave out the last block of producer ids; nil before the first.
     package internal(set) var producerIDs: ProducerIdsRecord?
     package internal(set) var acls = AclSet()
-    /// Records without a meaning here, kept for snapshots.
+    /// Client quotas. An entity without any has no entry.
+    package internal(set) var quotas = PersistentMap<QuotaEntity, PersistentMap<QuotaKey, Double>>()
+    /// SCRAM credentials by user. A user without any has no entry.
+    var credentials = PersistentMap<ExactName, [ScramHash: ScramCredential]>()
+    /// Delegation tokens by id.
+    var tokens = PersistentMap<ExactName, DelegationToken>()
+    /// Records that this version cannot interpret, kept for snapshots.
     package internal(set) var opaque = PersistentMap<OpaqueRecord.Key, OpaqueRecord>()
     /// Offset after the last record that was replayed.
     package internal(set) var end = Offset.zero

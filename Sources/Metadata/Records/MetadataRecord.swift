@@ -2,8 +2,7 @@ package import BrokerProtocol
 internal import MillraceBase
 internal import MillraceProtocol
 
-/// One record of the metadata log. Kinds that the image gives no meaning to (ACLs, SCRAM
-/// credentials, quotas, tokens, and what later versions bring) are kept as bytes.
+/// One record of the metadata log. Records that this version cannot interpret are kept as bytes.
 package enum MetadataRecord: Equatable, Sendable {
     case registerBroker(RegisterBrokerRecord)
     case unregisterBroker(UnregisterBrokerRecord)
@@ -23,6 +22,7 @@ package enum MetadataRecord: Equatable, Sendable {
     case beginTransaction(BeginTransactionRecord)
     case endTransaction(EndTransactionRecord)
     case abortTransaction(AbortTransactionRecord)
+    case security(SecurityRecord)
     case other(OpaqueRecord)
 
     /// Reads a record as it lies in a batch's value.
@@ -65,7 +65,12 @@ package enum MetadataRecord: Equatable, Sendable {
         case 27: return .registerController(try .init(from: &reader, version: version))
         case 28: return .clearElr(try .init(from: &reader, version: version))
         default:
-            return .other(try OpaqueRecord(type, version: version, body: &reader, whole: whole))
+            if let record = try SecurityRecord.read(type: type, version: version, from: &reader) {
+                return .security(record)
+            }
+            var body = ByteReader(buffer)
+            _ = try MetadataFraming.readHead(from: &body)
+            return .other(try OpaqueRecord(type, version: version, body: &body, whole: whole))
         }
     }
 
@@ -104,6 +109,7 @@ package enum MetadataRecord: Equatable, Sendable {
         case .beginTransaction(let record): try Self.write(record, &writer)
         case .endTransaction(let record): try Self.write(record, &writer)
         case .abortTransaction(let record): try Self.write(record, &writer)
+        case .security(let record): try Self.write(record.message, &writer)
         case .other(let record): writer.writeBytes(record.bytes)
         }
     }

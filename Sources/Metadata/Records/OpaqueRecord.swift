@@ -2,13 +2,21 @@ internal import BrokerProtocol
 internal import MillraceBase
 internal import MillraceProtocol
 
-/// A record that the image keeps without a meaning: its bytes, and under what they are kept, so
-/// that a later record of the same thing replaces them and a removal removes them.
+/// A record of an unknown type, or with unknown values, that is kept for snapshots. Its key lets a
+/// later record of the same entry replace or remove it.
 package struct OpaqueRecord: Hashable, Sendable {
     /// What a record is about: its kind, and the bytes that identify a thing of that kind.
     package struct Key: Hashable, Comparable, Sendable {
         package var type: Int16
         package var identity: [UInt8]
+
+        static func acl(_ id: Uuid) -> Key {
+            var identity = ByteWriter(capacity: 16)
+            identity.writeUuid(id)
+            return Key(type: 18, identity: identity.array())
+        }
+
+        static func token(_ id: String) -> Key { Key(type: 10, identity: Array(id.utf8)) }
 
         package static func < (a: Key, b: Key) -> Bool {
             a.type == b.type
@@ -32,11 +40,8 @@ package struct OpaqueRecord: Hashable, Sendable {
         var kept = type
         switch type {
         case 10:
-            identity.writeText(try DelegationTokenRecord(from: &body, version: version).tokenId)
-        case 26:
-            let record = try RemoveDelegationTokenRecord(from: &body, version: version)
-            identity.writeText(record.tokenId)
-            (kept, isRemoval) = (10, true)
+            key = .token(try DelegationTokenRecord(from: &body, version: version).tokenId)
+            return
         case 11:
             let record = try UserScramCredentialRecord(from: &body, version: version)
             Self.identify(record.name, record.mechanism, &identity)
@@ -48,11 +53,9 @@ package struct OpaqueRecord: Hashable, Sendable {
             let record = try ClientQuotaRecord(from: &body, version: version)
             Self.identify(record, &identity)
             isRemoval = record.remove
-        case 18: identity.writeUuid(try AccessControlEntryRecord(from: &body, version: version).id)
-        case 19:
-            identity.writeUuid(
-                try RemoveAccessControlEntryRecord(from: &body, version: version).id)
-            (kept, isRemoval) = (18, true)
+        case 18:
+            key = .acl(try AccessControlEntryRecord(from: &body, version: version).id)
+            return
         case 21: break  // the state of a migration from ZooKeeper: there is one
         default: identity.writeBytes(whole)  // unknown: each stands for itself
         }

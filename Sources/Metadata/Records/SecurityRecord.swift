@@ -1,0 +1,152 @@
+internal import BrokerProtocol
+package import MillraceAuth
+package import MillraceBase
+internal import MillraceProtocol
+
+/// A metadata record that changes an ACL, a SCRAM credential, a quota or a delegation token.
+/// A nil value removes the entry.
+package enum SecurityRecord: Equatable, Sendable, CustomStringConvertible {
+    case acl(id: Uuid, Acl?)
+    case credential(user: String, ScramHash, ScramCredential?)
+    case quota(QuotaEntity, QuotaKey, Double?)
+    case token(DelegationToken)
+    case removeToken(id: String)
+
+    /// Reads a record's body. Returns nil for other record types, and for values that this version
+    /// does not know, such as a new ACL operation.
+    static func read(
+        type: Int16, version: Int16, from reader: inout ByteReader
+    ) throws(CodecError) -> SecurityRecord? {
+        switch type {
+        case 10: return try DelegationTokenRecord(from: &reader, version: version).typed
+        case 11: return try UserScramCredentialRecord(from: &reader, version: version).typed
+        case 14: return try ClientQuotaRecord(from: &reader, version: version).typed
+        case 18: return try AccessControlEntryRecord(from: &reader, version: version).typed
+        case 19:
+            let record = try RemoveAccessControlEntryRecord(from: &reader, version: version)
+            return .acl(id: record.id, nil)
+        case 22:
+            let record = try RemoveUserScramCredentialRecord(from: &reader, version: version)
+            return ScramHash(rawValue: record.mechanism).map {
+                .credential(user: record.name, $0, nil)
+            }
+        case 26:
+            let record = try RemoveDelegationTokenRecord(from: &reader, version: version)
+            return .removeToken(id: record.tokenId)
+        default: return nil
+        }
+    }
+
+    /// The record in Kafka's format.
+    var message: any Message {
+        switch self {
+        case .acl(let id, let acl?): return AccessControlEntryRecord(id, acl)
+        case .acl(let id, nil):
+            var record = RemoveAccessControlEntryRecord()
+            record.id = id
+            return record
+        case .credential(let user, let hash, let credential?):
+            return UserScramCredentialRecord(user, hash, credential)
+        case .credential(let user, let hash, nil):
+            var record = RemoveUserScramCredentialRecord()
+            (record.name, record.mechanism) = (user, hash.rawValue)
+            return record
+        case .quota(let entity, let key, let value): return ClientQuotaRecord(entity, key, value)
+        case .token(let token): return DelegationTokenRecord(token)
+        case .removeToken(let id):
+            var record = RemoveDelegationTokenRecord()
+            record.tokenId = id
+            return record
+        }
+    }
+
+    /// Omits salts and keys.
+    package var description: String {
+        switch self {
+        case .acl(let id, let acl): "ACL \(id): \(acl.map { "\($0)" } ?? "removed")"
+        case .credential(let user, let hash, let credential):
+            "\(hash.mechanism.rawValue) credential of \(user): "
+                + (credential.map { "\($0.iterations) iterations" } ?? "removed")
+        case .quota(let entity, let key, let value):
+            "\(key.rawValue) of \(entity): \(value.map { "\($0)" } ?? "removed")"
+        case .token(let token): "token \(token.id) of \(token.owner): expires at \(token.expiresAt)"
+        case .removeToken(let id): "token \(id): removed"
+        }
+    }
+}
+
+extension AccessControlEntryRecord {
+    fileprivate init(_ id: Uuid, _ acl: Acl) {
+        self.init()
+        (self.id, principal, host) = (id, acl.principal, acl.host)
+        (resourceType, resourceName) = (acl.resource.type.rawValue, acl.resource.name)
+        (patternType, operation) = (acl.pattern.rawValue, acl.operation.rawValue)
+        permissionType = acl.permission.rawValue
+    }
+
+    fileprivate var typed: SecurityRecord? {
+        guard let type = ResourceType(rawValue: resourceType), type != .any,
+            let pattern = PatternType(rawValue: patternType), pattern != .any, pattern != .match,
+            let operation = AclOperation(rawValue: operation), operation != .any,
+            let permission = AclPermission(rawValue: permissionType), permission != .any
+        else { return nil }
+        let resource = Resource(type, resourceName)
+        return .acl(
+            id: id,
+            Acl(permission, principal, operation, on: resource, pattern: pattern, host: host))
+    }
+}
+
+extension UserScramCredentialRecord {
+    fileprivate init(_ user: String, _ hash: ScramHash, _ credential: ScramCredential) {
+        self.init()
+        (name, mechanism, iterations) = (user, hash.rawValue, credential.iterations)
+        (salt, storedKey, serverKey) = (credential.salt, credential.storedKey, credential.serverKey)
+    }
+
+    fileprivate var typed: SecurityRecord? {
+        let credential = ScramCredential(
+            salt: salt, storedKey: storedKey, serverKey: serverKey, iterations: iterations)
+        return ScramHash(rawValue: mechanism).map { .credential(user: name, $0, credential) }
+    }
+}
+
+extension ClientQuotaRecord {
+    fileprivate init(_ entity: QuotaEntity, _ key: QuotaKey, _ value: Double?) {
+        self.init()
+        self.entity = entity.components.map { type, name in
+            var component = Entity()
+            (component.entityType, component.entityName) = (type, name)
+            return component
+        }
+        (self.key, self.value, remove) = (key.rawValue, value ?? 0, value == nil)
+    }
+
+    fileprivate var typed: SecurityRecord? {
+        guard let entity = QuotaEntity(components: entity.map { ($0.entityType, $0.entityName) }),
+            let key = QuotaKey(rawValue: key)
+        else { return nil }
+        return .quota(entity, key, remove ? nil : value)
+    }
+}
+
+extension DelegationTokenRecord {
+    fileprivate init(_ token: DelegationToken) {
+        self.init()
+        (tokenId, owner, requester) = (token.id, "\(token.owner)", "\(token.requester)")
+        renewers = token.renewers.map(\.description)
+        (issueTimestamp, maxTimestamp) = (token.issuedAt, token.maxExpiry)
+        expirationTimestamp = token.expiresAt
+    }
+
+    fileprivate var typed: SecurityRecord? {
+        let principals = renewers.compactMap { Principal($0) }
+        guard let owner = Principal(owner), let requester = Principal(requester),
+            principals.count == renewers.count
+        else { return nil }
+        return .token(
+            DelegationToken(
+                id: tokenId, owner: owner, requester: requester, renewers: principals,
+                issuedAt: issueTimestamp, expiresAt: expirationTimestamp, maxExpiry: maxTimestamp))
+    }
+}
