@@ -9,9 +9,7 @@ extension Handler {
     private static func controlled<Request: Message>(
         _ api: ApiKey, _ versions: ClosedRange<Int16>, by type: Request.Type
     ) -> Handler {
-        deferring(api, versions) { (shard, context, request: Request) in
-            shard.control(.request(request, context.token, context.connection))
-        }
+        forwarded(api, versions, as: type)
     }
 
     static let createTopics = controlled(.createTopics, 2...7, by: CreateTopicsRequest.self)
@@ -29,13 +27,4 @@ extension Handler {
     static let addRaftVoter = controlled(.addRaftVoter, 0...1, by: AddRaftVoterRequest.self)
     static let removeRaftVoter = controlled(
         .removeRaftVoter, 0...0, by: RemoveRaftVoterRequest.self)
-
-    /// DescribeConfigs, from the published image and this node's own settings.
-    static let describeConfigs = Handler.answering(.describeConfigs, 1...4) {
-        shard, context, request -> DescribeConfigsResponse in
-        guard let view = shard.view else { return DescribeConfigsResponse() }
-        let response = view.describer(loggers: shard.log.sink.levels).answer(request)
-        shard.note(context.token, response.results.lazy.map(\.errorCode))
-        return response
-    }
 }

@@ -6,7 +6,7 @@ internal import MillraceProtocol
 // What members of a classic group ask. Each goes to the group's coordinator and is answered when
 // that answers.
 extension Handler {
-    static let joinGroup = Handler.deferring(.joinGroup, 0...9) {
+    static let joinGroup = Handler.deferring(.joinGroup, 0...9, access: .checkedByHandler) {
         (shard, context, request: JoinGroupRequest) in
         let asked = GroupRequest.join(request, version: context.version)
         if request.protocolType == jobProtocolType, !request.memberId.isEmpty {
@@ -29,7 +29,7 @@ extension Handler {
         }
     }
 
-    static let syncGroup = Handler.deferring(.syncGroup, 0...5) {
+    static let syncGroup = Handler.deferring(.syncGroup, 0...5, access: .checkedByHandler) {
         (shard, context, request: SyncGroupRequest) in
         shard.groups.ask([(request.groupId, .sync(request))], context, shard) { shard, answers in
             var response = SyncGroupResponse()
@@ -42,7 +42,7 @@ extension Handler {
         }
     }
 
-    static let heartbeat = Handler.deferring(.heartbeat, 0...4) {
+    static let heartbeat = Handler.deferring(.heartbeat, 0...4, access: .checkedByHandler) {
         (shard, context, request: HeartbeatRequest) in
         // A member goes on so with another coordinator, which it has not joined on this connection.
         let member = JobMember(group: request.groupId, member: request.memberId)
@@ -58,7 +58,7 @@ extension Handler {
         }
     }
 
-    static let leaveGroup = Handler.deferring(.leaveGroup, 0...5) {
+    static let leaveGroup = Handler.deferring(.leaveGroup, 0...5, access: .checkedByHandler) {
         (shard, context, request: LeaveGroupRequest) in
         let asked = GroupRequest.leave(request, version: context.version)
         shard.groups.ask([(request.groupId, asked)], context, shard) { shard, answers in
@@ -76,7 +76,7 @@ extension Handler {
 
 // What administrators ask of groups.
 extension Handler {
-    static let listGroups = Handler.deferring(.listGroups, 0...5) {
+    static let listGroups = Handler.deferring(.listGroups, 0...5, access: .checkedByHandler) {
         (shard, context, request: ListGroupsRequest) in
         shard.groups.askAll(.list(request), context, shard) { shard, answers in
             var response = ListGroupsResponse()
@@ -92,7 +92,7 @@ extension Handler {
         }
     }
 
-    static let describeGroups = Handler.deferring(.describeGroups, 0...6) {
+    static let describeGroups = Handler.deferring(.describeGroups, 0...6, access: .checkedByHandler) {
         (shard, context, request: DescribeGroupsRequest) in
         let asked = request.groups.map { group in
             (group: group, GroupRequest.describe(group: group, version: context.version))
@@ -117,7 +117,7 @@ extension Handler {
         }
     }
 
-    static let deleteGroups = Handler.deferring(.deleteGroups, 0...2) {
+    static let deleteGroups = Handler.deferring(.deleteGroups, 0...2, access: .checkedByHandler) {
         (shard, context, request: DeleteGroupsRequest) in
         var seen: Set<String> = []
         let groups = request.groupsNames.filter { seen.insert($0).inserted }
@@ -141,22 +141,22 @@ extension Handler {
 
 // Committed offsets of groups.
 extension Handler {
-    static let offsetCommit = Handler.deferring(.offsetCommit, 2...10) {
+    static let offsetCommit = Handler.deferring(.offsetCommit, 2...10, access: .checkedByHandler) {
         (shard, context, request: OffsetCommitRequest) in
         OffsetHandlers.commit(request, context, shard)
     }
 
-    static let txnOffsetCommit = Handler.deferring(.txnOffsetCommit, 0...5) {
+    static let txnOffsetCommit = Handler.deferring(.txnOffsetCommit, 0...5, access: .checkedByHandler) {
         (shard, context, request: TxnOffsetCommitRequest) in
         TransactionOffsets.handle(request, context, shard)
     }
 
-    static let offsetFetch = Handler.deferring(.offsetFetch, 1...10) {
+    static let offsetFetch = Handler.deferring(.offsetFetch, 1...10, access: .checkedByHandler) {
         (shard, context, request: OffsetFetchRequest) in
         OffsetHandlers.fetch(request, context, shard)
     }
 
-    static let offsetDelete = Handler.deferring(.offsetDelete, 0...0) {
+    static let offsetDelete = Handler.deferring(.offsetDelete, 0...0, access: .checkedByHandler) {
         (shard, context, request: OffsetDeleteRequest) in
         OffsetHandlers.delete(request, context, shard)
     }

@@ -1,52 +1,8 @@
 internal import BrokerProtocol
 internal import MillraceBase
-package import MillraceProtocol
+internal import MillraceProtocol
 
-/// One API: the versions that are served, and what decides an answer.
-///
-/// A handler answers at once (`answering`), or takes the request and gives `Shard.reply` its token
-/// later, from this shard or, by message, from another thread (`deferring`).
-package struct Handler: Sendable {
-    package let api: ApiKey
-    package let versions: ClosedRange<Int16>
-    /// Versions that ApiVersions tells, if they are not those that are served (Produce below 3).
-    package let advertised: ClosedRange<Int16>
-    let run: @Sendable (Shard, RequestContext, inout ByteReader) throws(CodecError) -> Void
-
-    init(
-        _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
-        run:
-            @escaping @Sendable (Shard, RequestContext, inout ByteReader) throws(CodecError) -> Void
-    ) {
-        (self.api, self.versions, self.run) = (api, versions, run)
-        self.advertised = advertised ?? versions
-    }
-
-    /// A handler whose answer is known at once.
-    static func answering<Q: Message, R: Message>(
-        _ api: ApiKey, _ versions: ClosedRange<Int16>,
-        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> R
-    ) -> Handler {
-        Handler(api, versions) { shard, context, reader throws(CodecError) in
-            let request = try Q(from: &reader, version: context.version)
-            shard.reply(context.token, body(shard, context, request))
-        }
-    }
-
-    /// A handler that answers later, through `Shard.reply` or a message.
-    static func deferring<Q: Message>(
-        _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
-        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> Void
-    ) -> Handler {
-        Handler(api, versions, advertised: advertised) {
-            shard, context, reader throws(CodecError) in
-            body(shard, context, try Q(from: &reader, version: context.version))
-        }
-    }
-}
-
-/// All APIs that this node serves: what is here is what ApiVersions tells. What
-/// answers is in a file of its own.
+/// All APIs that shards serve or forward. ApiVersions lists them.
 package enum HandlerTable {
     package static let all: [Handler] = [
         .produce, .fetch, .listOffsets, .offsetForLeaderEpoch, .deleteRecords, .initProducerID,
@@ -76,43 +32,43 @@ package enum HandlerTable {
 extension Handler {
     /// Versions below 3 are told, since librdkafka before 2.10 takes their absence for a broker
     /// that cannot decompress, and are not served.
-    static let produce = Handler.deferring(.produce, 3...13, advertised: 0...13) {
+    static let produce = Handler.deferring(.produce, 3...13, advertised: 0...13, access: .checkedByHandler) {
         (shard, context, request: ProduceRequest) in
         shard.produces.handle(request, context, shard)
     }
 
-    static let fetch = Handler.deferring(.fetch, 4...18) {
+    static let fetch = Handler.deferring(.fetch, 4...18, access: .checkedByHandler) {
         (shard, context, request: FetchRequest) in
         shard.fetches.handle(request, context, shard)
     }
 
-    static let listOffsets = Handler.deferring(.listOffsets, 1...11) {
+    static let listOffsets = Handler.deferring(.listOffsets, 1...11, access: .checkedByHandler) {
         (shard, context, request: ListOffsetsRequest) in
         ListOffsetsHandler.handle(request, context, shard)
     }
 
-    static let offsetForLeaderEpoch = Handler.deferring(.offsetForLeaderEpoch, 2...4) {
+    static let offsetForLeaderEpoch = Handler.deferring(.offsetForLeaderEpoch, 2...4, access: .checkedByHandler) {
         (shard, context, request: OffsetForLeaderEpochRequest) in
         OffsetForLeaderEpochHandler.handle(request, context, shard)
     }
 
-    static let deleteRecords = Handler.deferring(.deleteRecords, 0...2) {
+    static let deleteRecords = Handler.deferring(.deleteRecords, 0...2, access: .checkedByHandler) {
         (shard, context, request: DeleteRecordsRequest) in
         DeleteRecordsHandler.handle(request, context, shard)
     }
 
-    static let initProducerID = Handler.deferring(.initProducerId, 0...5) {
+    static let initProducerID = Handler.deferring(.initProducerId, 0...5, access: .checkedByHandler) {
         (shard, context, request: InitProducerIdRequest) in
         shard.producerIDs.handle(request, context, shard)
     }
 
-    static let apiVersions = Handler.answering(.apiVersions, 0...4) {
+    static let apiVersions = Handler.answering(.apiVersions, 0...4, access: .open) {
         (shard, context, request: ApiVersionsRequest) in
         ApiVersionsHandler.answer(request, context, shard)
     }
 
     /// Of other brokers' transaction coordinators, and of who ends a hanging transaction (KIP-664).
-    static let writeTxnMarkers = Handler.deferring(.writeTxnMarkers, 1...2) {
+    static let writeTxnMarkers = Handler.deferring(.writeTxnMarkers, 1...2, access: .checkedByHandler) {
         (shard, context, request: WriteTxnMarkersRequest) in
         shard.markers.write(request, shard) { shard, response in
             let partitions = response.markers.lazy.flatMap(\.topics).flatMap(\.partitions)
@@ -121,18 +77,18 @@ extension Handler {
         }
     }
 
-    static let describeProducers = Handler.deferring(.describeProducers, 0...0) {
+    static let describeProducers = Handler.deferring(.describeProducers, 0...0, access: .checkedByHandler) {
         (shard, context, request: DescribeProducersRequest) in
         DescribeProducersHandler.handle(request, context, shard)
     }
 
-    static let describeLogDirs = Handler.deferring(.describeLogDirs, 1...5) {
+    static let describeLogDirs = Handler.deferring(.describeLogDirs, 1...5, access: .checkedByHandler) {
         (shard, context, request: DescribeLogDirsRequest) in
         DescribeLogDirsHandler.handle(request, context, shard)
     }
 
     /// Of groups, transactional ids, and share partitions.
-    static let findCoordinator = Handler.answering(.findCoordinator, 0...6) {
+    static let findCoordinator = Handler.answering(.findCoordinator, 0...6, access: .checkedByHandler) {
         (shard, context, request: FindCoordinatorRequest) in
         FindCoordinatorHandler.answer(request, context, shard)
     }
@@ -140,27 +96,27 @@ extension Handler {
 
 // What producers and administrators ask of transactions.
 extension Handler {
-    static let addPartitionsToTxn = Handler.deferring(.addPartitionsToTxn, 0...5) {
+    static let addPartitionsToTxn = Handler.deferring(.addPartitionsToTxn, 0...5, access: .checkedByHandler) {
         (shard, context, request: AddPartitionsToTxnRequest) in
         shard.transactions.addPartitions(request, context, shard)
     }
 
-    static let addOffsetsToTxn = Handler.deferring(.addOffsetsToTxn, 0...4) {
+    static let addOffsetsToTxn = Handler.deferring(.addOffsetsToTxn, 0...4, access: .checkedByHandler) {
         (shard, context, request: AddOffsetsToTxnRequest) in
         shard.transactions.addOffsets(request, context, shard)
     }
 
-    static let endTxn = Handler.deferring(.endTxn, 0...5) {
+    static let endTxn = Handler.deferring(.endTxn, 0...5, access: .checkedByHandler) {
         (shard, context, request: EndTxnRequest) in
         shard.transactions.end(request, context, shard)
     }
 
-    static let describeTransactions = Handler.deferring(.describeTransactions, 0...0) {
+    static let describeTransactions = Handler.deferring(.describeTransactions, 0...0, access: .checkedByHandler) {
         (shard, context, request: DescribeTransactionsRequest) in
         shard.transactions.describe(request, context, shard)
     }
 
-    static let listTransactions = Handler.deferring(.listTransactions, 0...2) {
+    static let listTransactions = Handler.deferring(.listTransactions, 0...2, access: .checkedByHandler) {
         (shard, context, request: ListTransactionsRequest) in
         shard.transactions.list(request, context, shard)
     }

@@ -47,12 +47,12 @@ final class MetadataRequests {
 
 extension Handler {
     /// Metadata: the cluster and its topics, from the published image.
-    static let metadata = Handler.deferring(.metadata, 0...13) { shard, context, request in
+    static let metadata = Handler.deferring(.metadata, 0...13, access: .checkedByHandler) { shard, context, request in
         shard.metadataRequests.ask(request, context, shard)
     }
 
     /// DescribeCluster: the brokers.
-    static let describeCluster = Handler.answering(.describeCluster, 0...2) {
+    static let describeCluster = Handler.answering(.describeCluster, 0...2, access: .checkedByHandler) {
         shard, context, request -> DescribeClusterResponse in
         guard let view = shard.view else { return DescribeClusterResponse() }
         return ClusterAnswer.response(
@@ -60,12 +60,21 @@ extension Handler {
     }
 
     /// DescribeTopicPartitions: partitions with their eligible leaders, in pages.
-    static let describeTopicPartitions = Handler.answering(.describeTopicPartitions, 0...0) {
+    static let describeTopicPartitions = Handler.answering(.describeTopicPartitions, 0...0, access: .checkedByHandler) {
         shard, context, request -> DescribeTopicPartitionsResponse in
         guard let view = shard.view else { return DescribeTopicPartitionsResponse() }
         return TopicPartitionsAnswer(
             request, cluster: view.seen(through: context.connection.listener),
             limit: shard.identity.settings.describedPartitionsMax
         ).response
+    }
+
+    /// DescribeConfigs, from the published image and this node's own settings.
+    static let describeConfigs = Handler.answering(.describeConfigs, 1...4, access: .checkedByHandler) {
+        shard, context, request -> DescribeConfigsResponse in
+        guard let view = shard.view else { return DescribeConfigsResponse() }
+        let response = view.describer(loggers: shard.log.sink.levels).answer(request)
+        shard.note(context.token, response.results.lazy.map(\.errorCode))
+        return response
     }
 }

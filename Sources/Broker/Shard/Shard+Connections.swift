@@ -22,6 +22,7 @@ extension Shard {
         guard let connection = connection(key) else { return }
         connections[Int(key.slot)] = nil
         fetches.end(of: key, self)
+        access.closed(key)
         let members = connection.jobMembers
         if !members.isEmpty { groups.disconnected(members, self) }
     }
@@ -121,6 +122,9 @@ extension Shard {
 
     /// Answers a request. Answers of a connection leave in the order of its requests.
     package func reply(_ token: ReplyToken, _ body: some Message, slices: [LogSlice] = []) {
+        if !access.amendments.isEmpty, let amended = access.amended(body, to: token) {
+            return reply(token, amended, slices: slices)
+        }
         send(token, Reply(body, to: token, slices: slices, writer: &writer))
     }
 

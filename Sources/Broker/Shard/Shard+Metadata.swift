@@ -18,6 +18,7 @@ extension Shard {
         let former = view
         let isFirst = former == nil
         view = update.view
+        access.replace(update.view.authorizer)
         if let former { disconnectGone(since: former) }
         learnBrokers(update.view)
         for id in update.deleted { remove(topic: id) }

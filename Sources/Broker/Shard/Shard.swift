@@ -46,6 +46,7 @@ package final class Shard {
     package let identity: ShardIdentity
     package let log: Log
     let audit: Audit
+    let access: ShardAccess
     /// The published metadata; nil until the first update.
     package internal(set) var view: MetadataView?
     package internal(set) var now: Moment
@@ -103,6 +104,7 @@ package final class Shard {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
         audit = Audit(log)
+        access = ShardAccess(policy: identity.settings.security.authorization)
         replicas = Replicas(
             of: identity.settings.nodeID, in: identity.directory, files: files, log: log,
             limits: CommitTracker.Limits(

@@ -38,6 +38,8 @@ final class TopicTable {
     private var byName: [String: Int] = [:]
     private var byID: [TopicID: Int] = [:]
     private var free: [Int] = []
+    /// Counts removed topics. An index names the same topic for as long as this does not change.
+    private(set) var removals = 0
 
     func index(name: String) -> Int? { byName[name] }
     func index(id: TopicID) -> Int? { byID[id] }
@@ -96,6 +98,7 @@ final class TopicTable {
         byID[entry.id] = nil
         entries[index] = nil
         free.append(index)
+        removals += 1
     }
 
     /// All topics, in no particular order.

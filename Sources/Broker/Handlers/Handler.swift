@@ -1,0 +1,68 @@
+internal import BrokerProtocol
+internal import MillraceBase
+package import MillraceProtocol
+
+/// Describes one API: its versions, its authorization rule and the code that serves it.
+///
+/// A handler responds at once (`answering`), responds later through `Shard.reply` (`deferring`), or
+/// leaves the request to the controller (`forwarded`). There is no other way to create one, so an
+/// API without an authorization rule does not compile.
+package struct Handler: Sendable {
+    typealias Run = @Sendable (Shard, RequestContext, inout ByteReader) throws(CodecError) -> Void
+
+    package let api: ApiKey
+    package let versions: ClosedRange<Int16>
+    /// The versions in ApiVersions, which differ from `versions` only for Produce.
+    package let advertised: ClosedRange<Int16>
+    let run: Run
+
+    private init(
+        _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
+        run: @escaping Run
+    ) {
+        (self.api, self.versions, self.run) = (api, versions, run)
+        self.advertised = advertised ?? versions
+    }
+
+    /// A handler that responds at once.
+    static func answering<Q: Message, R: Message>(
+        _ api: ApiKey, _ versions: ClosedRange<Int16>, access: AccessRule<Q>,
+        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> R
+    ) -> Handler {
+        deferring(api, versions, access: access) { shard, context, request in
+            shard.reply(context.token, body(shard, context, request))
+        }
+    }
+
+    /// A handler that responds later. It must call `Shard.reply` on the shard that it was given.
+    static func deferring<Q: Message>(
+        _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
+        access: AccessRule<Q>, _ body: @escaping @Sendable (Shard, RequestContext, Q) -> Void
+    ) -> Handler {
+        Handler(api, versions, advertised: advertised) {
+            shard, context, reader throws(CodecError) in
+            var request = try Q(from: &reader, version: context.version)
+            guard access.admit(&request, context, shard) else { return }
+            body(shard, context, request)
+        }
+    }
+
+    /// A request that the active controller authorizes and serves. The shard only decodes it.
+    static func forwarded(
+        _ api: ApiKey, _ versions: ClosedRange<Int16>,
+        decode: @escaping @Sendable (inout ByteReader, Int16) throws(CodecError) -> any Message
+    ) -> Handler {
+        Handler(api, versions) { shard, context, reader throws(CodecError) in
+            let request = try decode(&reader, context.version)
+            shard.control(.request(request, context.token, context.connection))
+        }
+    }
+
+    static func forwarded<Q: Message>(
+        _ api: ApiKey, _ versions: ClosedRange<Int16>, as type: Q.Type
+    ) -> Handler {
+        forwarded(api, versions) { reader, version throws(CodecError) in
+            try Q(from: &reader, version: version)
+        }
+    }
+}
