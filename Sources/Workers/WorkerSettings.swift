@@ -223,6 +223,9 @@ package enum WorkerKeys {
         millrace.worker.cleaning.interval.ms|long|600000|read-only|[100,...]|low
           Interval between checks for stored executables that no job uses. An executable is deleted
           when two consecutive checks find it unused.
+        millrace.worker.job.bootstrap.servers|string||read-only|-|medium
+          SASL listeners on which jobs log in with their delegation tokens, as a comma-separated
+          list of `host:port`.
         millrace.worker.job.ca.file|string||read-only|-|medium
           PEM file with the CA certificates that jobs use to verify brokers. The default is
           `millrace.ssl.ca.file`.

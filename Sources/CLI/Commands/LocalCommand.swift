@@ -29,6 +29,12 @@ enum LocalCommand {
                 DIR/ca. Workers then run only signed jobs; millrace local env sets up the signing
                 key.
 
+                --secure implies --tls and denies every request that no ACL allows. It adds the
+                listeners MTLS (client certificates), SASL (plaintext) and SASL_SSL, the super user
+                admin and the user app, which has no ACLs. Their passwords are in DIR/users and
+                their certificates in DIR/ca. Clients of the PLAINTEXT and SSL listeners are
+                anonymous. The console connects as admin.
+
                 --console also starts the read-only web console, on port 9646 if that port is free.
                 It can be added to an existing cluster.
 
@@ -41,6 +47,7 @@ enum LocalCommand {
                 Flag("nodes", .integer(1...99), "Start N nodes (default: 1)"),
                 Flag("workers", .integer(0...99), "Start N workers, which run jobs (default: 0)"),
                 Flag("tls", "Add a TLS listener with certificates from a development CA"),
+                Flag("secure", "Require authentication and ACLs; implies --tls"),
                 Flag("console", "Start the web console and print its URL"),
                 Flag(
                     "config", .text("KEY=VALUE"), repeated: true,
@@ -66,7 +73,8 @@ enum LocalCommand {
         Command(
             path: ["local", "env"], summary: "Print shell variables for connecting to a cluster",
             details: """
-                The variables select the TLS listener if the cluster has one.
+                The variables select the TLS listener if the cluster has one. On a secure cluster,
+                they select the MTLS listener and the certificate of the super user admin.
 
                   eval "$(millrace local env --dir /tmp/m)"
                   millrace cluster health
@@ -120,7 +128,7 @@ enum LocalCommand {
             return try LocalCluster.make(
                 directory: invocation.text("dir") ?? "", nodes: invocation.integer("nodes") ?? 1,
                 workers: invocation.integer("workers") ?? 0, tls: invocation.has("tls"),
-                config: config)
+                secure: invocation.has("secure"),                config: config)
         }
         let directory = quoted(invocation.text("dir") ?? "")
         do throws(CommandError) {
@@ -148,7 +156,8 @@ enum LocalCommand {
             let cluster = try? open(invocation), let found = try? cluster.describe(),
             invocation.integer("nodes") ?? found.nodes.count == found.nodes.count,
             invocation.integer("workers") ?? found.workers.count == found.workers.count,
-            !invocation.has("tls") || found.tls != nil
+            !invocation.has("tls") || found.tls != nil,
+            !invocation.has("secure") || found.security != nil
         else { return nil }
         return cluster
     }
@@ -156,13 +165,13 @@ enum LocalCommand {
     private static func env(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try open(invocation)
         let found = try command { () throws(CommandError) in try cluster.describe() }
-        let bootstrap = found.tls ?? found.plaintext ?? ""
+        let bootstrap = found.security?.mtls ?? found.tls ?? found.plaintext ?? ""
         Terminal.write("export MILLRACE_BOOTSTRAP_SERVER=\(quoted(bootstrap))\n")
         let ca = found.tls == nil ? nil : found.ca
-        let submitter = found.tls == nil ? nil : found.submitter
+        let identity = found.tls == nil ? nil : found.security?.admin ?? found.submitter
         for (variable, path) in [
-            ("MILLRACE_CA", ca), ("MILLRACE_CERT", submitter?.certificate),
-            ("MILLRACE_KEY", submitter?.key),
+            ("MILLRACE_CA", ca), ("MILLRACE_CERT", identity?.certificate),
+            ("MILLRACE_KEY", identity?.key),
         ] {
             Terminal.write(
                 path.map { "export \(variable)=\(quoted($0))\n" } ?? "unset \(variable)\n")
@@ -324,6 +333,7 @@ enum LocalCommand {
                     ]
                 }
                     + otherRows(found), json: json(found)))
+        if let security = found.security, invocation.output != .json { note(security) }
         if let console = found.console, console.processID != nil, invocation.output != .json {
             Terminal.note("Console: \(console.url)")
         }
@@ -383,11 +393,10 @@ enum LocalCommand {
                 ("ports", .list(node.ports.map { JSONValue($0) })), ("state", .text(state(node))),
             ])
         }
+        var bootstrap = [("plaintext", found.plaintext), ("tls", found.tls)]
+        bootstrap += (found.security.map(listeners) ?? [])
         return .object([
-            (
-                "bootstrap",
-                .object([("plaintext", JSONValue(found.plaintext)), ("tls", JSONValue(found.tls))])
-            ),
+            ("bootstrap", .object(bootstrap.map { ($0, JSONValue($1)) })),
             ("ca", JSONValue(found.ca)), ("nodes", .list(nodes)),
             (
                 "workers",
@@ -402,6 +411,6 @@ enum LocalCommand {
                     })
             ),
             ("console", json(console: found.console)),
-        ])
+        ] + (found.security.map(credentials) ?? []))
     }
 }

@@ -57,8 +57,15 @@ extension LocalCluster {
     ) throws(CommandError) -> Bool {
         let (cluster, process) = (try describe(), consoleProcess(port))
         var arguments = ["console", process.argument, "--output=json"]
-        arguments.append("--bootstrap-server=\(cluster.plaintext ?? cluster.tls ?? "")")
-        if cluster.plaintext == nil, let ca = cluster.ca { arguments.append("--ca=\(ca)") }
+        if let security = cluster.security, let address = security.mtls, let ca = cluster.ca {
+            arguments += [
+                "--bootstrap-server=\(address)", "--ca=\(ca)",
+                "--cert=\(security.admin.certificate)", "--key=\(security.admin.key)",
+            ]
+        } else {
+            arguments.append("--bootstrap-server=\(cluster.plaintext ?? cluster.tls ?? "")")
+            if cluster.plaintext == nil, let ca = cluster.ca { arguments.append("--ca=\(ca)") }
+        }
         let environment = SettingsLoader.environment().filter {
             !$0.key.hasPrefix("MILLRACE_") || $0.key == "MILLRACE_CONSOLE_ASSETS"
         }

@@ -23,8 +23,8 @@ extension LocalCluster {
     }
 
     /// Makes the files of a worker.
-    static func makeWorkers(_ count: Int, _ plan: LocalPlan) throws(CommandError) {
-        for (index, port) in try FreePorts.take(count).enumerated() {
+    static func makeWorkers(_ plan: LocalPlan) throws(CommandError) {
+        for (index, port) in try FreePorts.take(plan.workerCount).enumerated() {
             let worker = LocalWorker(
                 folder: "\(plan.directory)/worker-\(index + 1)", position: index + 1)
             try LocalFiles.makeDirectory(worker.folder)

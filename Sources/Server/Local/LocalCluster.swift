@@ -55,6 +55,8 @@ package struct LocalCluster {
         package var console: WebConsole?
         /// Of somebody who may submit jobs; nil where nobody asks for a signature.
         package var submitter: (certificate: String, key: String)?
+        /// Nil if the cluster was created without `--secure`.
+        package var security: Security?
     }
 
     /// Absolute.
@@ -123,7 +125,8 @@ package struct LocalCluster {
             ca: access(ca, R_OK) == 0 ? ca : nil, nodes: found, workers: describeWorkers(),
             console: describeConsole(),
             submitter: access("\(submitter).key", R_OK) == 0
-                ? ("\(submitter).crt", "\(submitter).key") : nil)
+                ? ("\(submitter).crt", "\(submitter).key") : nil,
+            security: try describeSecurity())
     }
 
     private func describe(_ node: LocalNode) throws(CommandError) -> Node {

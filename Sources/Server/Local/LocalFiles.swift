@@ -39,9 +39,16 @@ enum LocalFiles {
     }
 
     /// Writes a file through a temporary one, so that nobody reads a half.
-    static func write(_ text: String, to path: String) throws(CommandError) {
+    /// - Parameter isSecret: whether only the owner can read the file.
+    static func write(
+        _ text: String, to path: String, isSecret: Bool = false
+    ) throws(CommandError) {
         let temporary = "\(path).new"
-        guard let file = fopen(temporary, "we") else {
+        // A leftover file would keep its mode.
+        unlink(temporary)
+        let descriptor = open(
+            temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, isSecret ? 0o600 : 0o666)
+        guard descriptor >= 0, let file = fdopen(descriptor, "w") else {
             throw CommandError("cannot write \(path): \(NetError.text(of: errno))")
         }
         let bytes = Array(text.utf8)

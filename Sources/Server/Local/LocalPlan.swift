@@ -11,14 +11,18 @@ struct LocalPlan {
         /// Of a cluster: brokers among themselves where there is TLS.
         var internals: UInt16
         var controller: UInt16
+        var mtls: UInt16
+        var sasl: UInt16
+        var saslSSL: UInt16
 
         /// How many different ones a node is given.
-        static let count = 5
+        static let count = 8
 
         /// - Parameter numbers: as many as `count` says.
         init(_ numbers: ArraySlice<UInt16>) {
             let all = Array(numbers)
             (plaintext, http, tls, internals, controller) = (all[0], all[1], all[2], all[3], all[4])
+            (mtls, sasl, saslSSL) = (all[5], all[6], all[7])
         }
     }
 
@@ -28,7 +32,10 @@ struct LocalPlan {
     let directory: String
     /// One for each node.
     let ports: [Ports]
+    let workerCount: Int
     let hasTLS: Bool
+    /// The key of delegation tokens; nil if the cluster is not secure.
+    let tokenSecret: String?
     let clusterID: String
     /// Of each node's metadata directory.
     let directoryIDs: [Uuid]
@@ -36,6 +43,10 @@ struct LocalPlan {
     let config: [Setting]
 
     var nodes: ClosedRange<Int> { 1...ports.count }
+
+    var workerNames: [String] { (0..<workerCount).map { "worker-\($0 + 1)" } }
+
+    var isSecure: Bool { tokenSecret != nil }
 
     var controllers: ClosedRange<Int> { 1...ClusterDefaults.controllers(nodes: ports.count) }
 
@@ -62,7 +73,7 @@ struct LocalPlan {
             ("millrace.http.listener", "\(Self.host):\(ports[node - 1].http)"),
             ("log.dirs", "\(folder)/data"), ("millrace.storage.format", "true"),
         ]
-        settings += ports.count > 1 ? clustered : []
+        settings += ports.count > 1 ? clustered : isSecure ? ClusterDefaults.secured : []
         settings += ClusterDefaults.replication(nodes: ports.count)
         if hasTLS {
             settings += [
@@ -71,7 +82,7 @@ struct LocalPlan {
                 ("millrace.ssl.ca.file", "\(directory)/ca/ca.crt"),
             ]
         }
-        for (key, value) in config {
+        for (key, value) in (tokenSecret.map(securitySettings) ?? []) + config {
             settings.removeAll { $0.key == key }
             settings.append((key, value))
         }
@@ -82,7 +93,12 @@ struct LocalPlan {
         let own = ports[node - 1]
         var listeners = ["PLAINTEXT://\(Self.host):\(own.plaintext)"]
         if hasTLS { listeners.append("SSL://\(Self.host):\(own.tls)") }
-        if ports.count > 1 {
+        if isSecure {
+            listeners += [("MTLS", own.mtls), ("SASL", own.sasl), ("SASL_SSL", own.saslSSL)].map {
+                "\($0)://\(Self.host):\($1)"
+            }
+        }
+        if ports.count > 1 || isSecure {
             if hasTLS { listeners.append("INTERNAL://\(Self.host):\(own.internals)") }
             if controllers.contains(node) {
                 listeners.append("CONTROLLER://\(Self.host):\(own.controller)")

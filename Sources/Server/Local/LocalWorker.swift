@@ -25,9 +25,16 @@ extension LocalPlan {
     /// - Parameter port: for its metrics.
     func settings(ofWorker number: Int, port: UInt16) -> [Setting] {
         let folder = "\(directory)/worker-\(number)"
-        let brokers = ports.map { "\(Self.host):\(hasTLS ? $0.tls : $0.plaintext)" }
+        func addresses(_ port: KeyPath<Ports, UInt16>) -> String {
+            ports.map { "\(Self.host):\($0[keyPath: port])" }.joined(separator: ",")
+        }
+        let credentials: [Setting] = [
+            ("millrace.ssl.certificate.file", "\(folder)/worker.crt"),
+            ("millrace.ssl.key.file", "\(folder)/worker.key"),
+            (SecurityDefaults.jobBootstrapKey, addresses(\.saslSSL)),
+        ]
         return [
-            ("bootstrap.servers", brokers.joined(separator: ",")),
+            ("bootstrap.servers", addresses(isSecure ? \.mtls : hasTLS ? \.tls : \.plaintext)),
             ("millrace.worker.name", "worker-\(number)"), ("millrace.worker.dir", "\(folder)/work"),
             ("millrace.http.listener", "\(Self.host):\(port)"),
             ("millrace.worker.secrets.dir", "\(directory)/secrets"),
@@ -36,6 +43,6 @@ extension LocalPlan {
                 ? [
                     ("security.protocol", "SSL"),
                     ("millrace.ssl.ca.file", "\(directory)/ca/ca.crt"),
-                ] : [("millrace.worker.allow.unsigned", "true")])
+                ] : [("millrace.worker.allow.unsigned", "true")]) + (isSecure ? credentials : [])
     }
 }
