@@ -52,7 +52,8 @@ package struct BrokerConfigView: Sendable {
         {
             return value
         }
-        return fixed.ofListeners[listener.lowercased()]?[name] ?? value(name)
+        return fixed.ofListeners[listener.lowercased()]?[name]
+            ?? (fixed.requiresPrefix(name, listener: listener) ? nil : value(name))
     }
 
     /// Other names that say the same in another unit, with the name itself in its place.

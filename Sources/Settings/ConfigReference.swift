@@ -19,8 +19,8 @@ package enum ConfigReference {
         text += "\n## Kafka settings that take effect\n\n"
         text += table(used.sorted { $0.name < $1.name })
         text += "\n## Kafka security settings that stop the start\n\n"
-        text += "This version cannot enforce these settings. A value other than the default stops "
-        text += "the start, and is rejected at run time.\n\n"
+        text += "Java plug-ins and Kerberos are not supported. A value other than the default or "
+        text += "Kafka's built-in class stops the start, and is rejected at run time.\n\n"
         text += list(unused.filter(\.isUnsupportedSecurity))
         text += "\n## Kafka settings without effect\n\n"
         text += "These settings are validated, accepted and named in a warning.\n\n"
@@ -39,7 +39,8 @@ package enum ConfigReference {
         - **Environment.** The variable for a key is `MILLRACE_` and the key in upper case, with `_`
           for `.`: `MILLRACE_LOG_DIRS`, `MILLRACE_MILLRACE_SHARDS`. `KAFKA_` variables are reported,
           not applied.
-        - **Per listener.** The prefix `listener.name.NAME.` sets a TLS setting for one listener.
+        - **Per listener.** The prefix `listener.name.NAME.` sets a TLS or SASL setting for one
+          listener, and `listener.name.NAME.MECHANISM.` sets a SASL setting for one mechanism.
         - **Run time.** Change `cluster-wide` and `per-broker` settings with `millrace config` or
           IncrementalAlterConfigs. `read-only` settings require a restart.
         - **Validation.** An unknown key stops the start. A setting without effect is logged as
@@ -84,7 +85,9 @@ package enum ConfigReference {
         for key in keys where !key.isInternal || key.documentation != nil {
             let value = key.isRequired && key.name == "node.id" ? "(required)" : nil
             text += "| `\(key.name)` | \(key.type) | \(value ?? shown(key.defaultValue)) | "
-            let isStatic = DynamicSettingsAudit.staticOnly.contains(key.name)
+            let isStatic =
+                DynamicSettingsAudit.staticOnly.contains(key.name)
+                || SecurityRequests.loginKeys.contains(key.name)
             text += "\(cell(key.valid)) | \((isStatic ? .readOnly : key.mutability).rawValue) | "
             text += "\(cell(key.shownDocumentation)) |\n"
         }

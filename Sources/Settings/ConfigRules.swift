@@ -69,6 +69,10 @@ package struct ConfigRules: Sendable {
                 if let reason = SecurityRequests.unsupported(base, value.text) {
                     return "\(name) cannot be enforced: \(reason)"
                 }
+                if SecurityRequests.controlsAccess(base, value.text) {
+                    return "\(name) cannot be enforced at run time: set it in server.properties "
+                        + "and restart the node"
+                }
                 if base == "ssl.enabled.protocols" { _ = try TLSProtocols(value.text) }
                 if name == ConnectionLimits.overridesKey {
                     _ = try ConnectionLimits.overrides(text)

@@ -94,23 +94,3 @@ package struct GivenSetting: Sendable {
         return parsed
     }
 }
-
-/// A broker setting's key, split into the optional `listener.name.NAME.` prefix and the rest.
-struct ListenerKey: Hashable, CustomStringConvertible {
-    static let prefix = "listener.name."
-
-    /// In lower case; nil without a prefix.
-    var listener: String?
-    var name: String
-
-    init(_ key: String) {
-        let rest = key.dropFirst(Self.prefix.count)
-        if key.hasPrefix(Self.prefix), let dot = rest.firstIndex(of: ".") {
-            (listener, name) = (rest[..<dot].lowercased(), String(rest[rest.index(after: dot)...]))
-        } else {
-            (listener, name) = (nil, key)
-        }
-    }
-
-    var description: String { listener.map { "\(Self.prefix)\($0).\(name)" } ?? name }
-}

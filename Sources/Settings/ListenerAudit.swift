@@ -31,10 +31,18 @@ struct ListenerAudit {
             return finding(reason, isFatal: true)
         }
         guard ConfigTable.broker[key.name]?.documentation != nil else { return nil }
+        if Self.isLoginKey(key.name) {
+            return missingSASL(key, value).map { finding($0, isFatal: $1) }
+        }
+        if key.mechanism != nil {
+            return finding("only SASL settings can be set per mechanism", isFatal: true)
+        }
+        if let reason = missingAuthorizer(key) { return finding(reason, isFatal: false) }
         guard key.name.hasPrefix("ssl.") || key.name.hasPrefix("millrace.ssl.") else {
             guard key.listener != nil else { return nil }
             return finding(
-                "only TLS settings can be set per listener; set \(key.name) without the prefix",
+                "only TLS and SASL settings can be set per listener; set \(key.name) without the "
+                    + "prefix",
                 isFatal: SecurityRequests.asksForSecurity(key.name, value))
         }
         if text != key.description {
@@ -50,7 +58,7 @@ struct ListenerAudit {
 
     /// The protocol of a listener name, whether or not this node opens that listener.
     private func isMappedToTLS(_ name: String) -> Bool {
-        (try? ListenerSettings.protocolMap(view.fixed))?[name] == .ssl
+        (try? ListenerSettings.protocolMap(view.fixed))?[name]?.usesTLS == true
     }
 
     /// The listener name whose TLS settings this node uses to connect to controllers.
@@ -63,7 +71,15 @@ struct ListenerAudit {
         let restricts = SecurityRequests.restrictsTLS(key.name, value)
         guard let name = key.listener?.uppercased() else {
             let isClientAuth = key.name == "ssl.client.auth"
-            if listeners.contains(where: { $0.tls != nil }) { return nil }
+            if listeners.contains(where: { $0.securityProtocol == .ssl }) { return nil }
+            if let sasl = listeners.first(where: { $0.tls != nil }) {
+                guard isClientAuth, value.lowercased() != "none" else { return nil }
+                return (
+                    "a SASL_SSL listener uses only its own value; set "
+                        + "\(ListenerKey.prefix)\(sasl.name.lowercased()).ssl.client.auth",
+                    restricts
+                )
+            }
             if controllerLink != nil, !isClientAuth { return nil }
             return (
                 "no listener uses SSL; add one to listeners, or remove the setting",
@@ -73,7 +89,7 @@ struct ListenerAudit {
         if let listener = listeners.first(where: { $0.name == name }) {
             guard listener.tls == nil else { return nil }
             return (
-                "listener \(name) uses PLAINTEXT; map it to SSL in "
+                "listener \(name) uses \(listener.securityProtocol.rawValue); map it to SSL in "
                     + "listener.security.protocol.map, or remove the setting",
                 restricts || SecurityRequests.identityKeys.contains(key.name) && !value.isEmpty
             )

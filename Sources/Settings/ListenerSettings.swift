@@ -7,6 +7,9 @@ package enum SecurityProtocol: String, Sendable, CaseIterable {
     case saslPlaintext = "SASL_PLAINTEXT"
     case saslSSL = "SASL_SSL"
 
+    package var usesSASL: Bool { self == .saslPlaintext || self == .saslSSL }
+    package var usesTLS: Bool { self == .ssl || self == .saslSSL }
+
     /// Kafka's number for it, in broker registrations.
     package var code: Int16 {
         switch self {
@@ -213,14 +216,7 @@ extension TLSSettings {
         _ listener: String, _ securityProtocol: SecurityProtocol,
         _ setting: (String) -> ConfigValue?
     ) throws(ConfigError) -> TLSSettings? {
-        switch securityProtocol {
-        case .plaintext: return nil
-        case .saslPlaintext, .saslSSL:
-            throw ConfigError(
-                "listener \(listener): \(securityProtocol.rawValue) is not supported: use SSL, "
-                    + "with ssl.client.auth=required to authenticate clients")
-        case .ssl: break
-        }
+        guard securityProtocol.usesTLS else { return nil }
         func value(_ key: String) -> String? {
             let text = setting(key)?.text
             return text?.isEmpty == true ? nil : text

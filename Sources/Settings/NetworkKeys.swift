@@ -53,6 +53,7 @@ enum NetworkKeys {
           Time without a request after which a connection is closed. A negative value disables the
           timeout.
         connection.failed.authentication.delay.ms|int|100|read-only|[0,...]|low
+          Delay before a failed login is answered and its connection closed.
         queued.max.requests|int|500|read-only|[1,...]|high
         queued.max.request.bytes|long|-1|read-only|-|medium
           Maximum memory for received requests before the node stops reading. -1 means 256 MiB.
@@ -99,10 +100,14 @@ enum NetworkKeys {
         controller.quorum.fetch.snapshot.max.bytes|int|1048576|read-only|[1,...]|low
         controller.quorum.fetch.max.bytes|int|1048576|read-only|[1,...]|low
         quota.window.num|int|11|read-only|[1,...]|low
+          Number of samples over which client quotas are measured; at most 1000 are used.
         replication.quota.window.num|int|11|read-only|[1,...]|low
         controller.quota.window.num|int|11|read-only|[1,...]|low
+          Number of samples over which `controller_mutation_rate` is measured.
         quota.window.size.seconds|int|1|read-only|[1,...]|low
+          Length of one sample of client quotas; at most 3600 is used.
         replication.quota.window.size.seconds|int|1|read-only|[1,...]|low
         controller.quota.window.size.seconds|int|1|read-only|[1,...]|low
+          Length of one sample of `controller_mutation_rate`.
         """#
 }

@@ -33,13 +33,10 @@ extension NodeSettings {
             "the inter-broker listener \(link.listener) uses \(link.securityProtocol.rawValue)"
         switch SecurityProtocol(rawValue: wanted) {
         case .plaintext?: warnings.append("\(key)=\(wanted) has no effect: \(actual)")
-        case .ssl?:
-            throw ConfigError(
-                "\(key)=\(wanted) cannot be enforced: \(actual); add an SSL listener, and name "
-                    + "it in inter.broker.listener.name if that is set")
         default:
             throw ConfigError(
-                "\(key)=\(wanted) cannot be enforced: this version has no SASL; use SSL")
+                "\(key)=\(wanted) cannot be enforced: \(actual); add a listener that uses "
+                    + "\(wanted), and name it in inter.broker.listener.name if that is set")
         }
     }
 }

@@ -156,6 +156,7 @@ package struct NodeSettings: Sendable {
         if !isSole || listeners.contains(where: \.isController) {
             controller = try Self.controllerLink(config, listeners: isSole ? listeners : [])
         }
+        try readSecurity()
         try audit()
     }
 

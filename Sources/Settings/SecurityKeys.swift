@@ -3,9 +3,18 @@
 enum SecurityKeys {
     static let rows = #"""
         authorizer.class.name|string||read-only|non-null string|low
+          Set it to `org.apache.kafka.metadata.authorizer.StandardAuthorizer` to enforce ACLs. Other
+          Java classes stop the start.
+        super.users|string|null|read-only|-|internal
+          Principals that ACLs do not restrict, separated by semicolons: `User:admin;User:ops`.
+        allow.everyone.if.no.acl.found|boolean|false|read-only|-|internal
+          Whether everyone may access a resource that has no ACL for any principal.
         sasl.mechanism.controller.protocol|string|GSSAPI|read-only|-|high
+          Mechanism with which this node logs in to a SASL controller listener. It must be `PLAIN`.
         connections.max.reauth.ms|long|0|read-only|-|medium
+          Maximum age of a SASL session. The client must then authenticate again. 0 sets no limit.
         sasl.server.max.receive.size|int|524288|read-only|-|medium
+          Maximum size of a request before the login. Unless it is set, the limit is 8188 bytes.
         security.providers|string|null|read-only|-|low
         principal.builder.class|class|org.apache.kafka.common.security.authenticator.\#
         DefaultKafkaPrincipalBuilder|per-broker|-|medium
@@ -13,6 +22,9 @@ enum SecurityKeys {
           Whether a client certificate is `required`, `requested` (optional) or not requested
           (`none`).
         ssl.principal.mapping.rules|string|DEFAULT|read-only|-|low
+          Rules that map the subject of a client certificate to a user name:
+          `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first full match
+          applies.
         ssl.allow.dn.changes|boolean|false|read-only|-|low
         ssl.allow.san.changes|boolean|false|read-only|-|low
         ssl.protocol|string|TLSv1.3|per-broker|-|medium
@@ -48,10 +60,16 @@ enum SecurityKeys {
           Enabled cipher suites, by IANA or OpenSSL name. An empty value uses OpenSSL's defaults.
         ssl.engine.factory.class|class|null|per-broker|-|low
         sasl.mechanism.inter.broker.protocol|string|GSSAPI|per-broker|-|medium
+          Mechanism with which this node logs in to a SASL inter-broker listener: `PLAIN`,
+          `SCRAM-SHA-256` or `SCRAM-SHA-512`.
         sasl.enabled.mechanisms|list|GSSAPI|per-broker|-|medium
+          Mechanisms of SASL listeners: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512` and `OAUTHBEARER`.
+          The default, Kerberos, is not supported.
         sasl.server.callback.handler.class|class|null|read-only|-|medium
         sasl.kerberos.principal.to.local.rules|list|DEFAULT|per-broker|-|medium
         sasl.jaas.config|password|null|per-broker|-|medium
+          Login module options, usually with a listener and mechanism prefix. `user_NAME="PASSWORD"`
+          defines a PLAIN user. `username` and `password` are this node's own credentials.
         sasl.client.callback.handler.class|class|null|read-only|-|medium
         sasl.login.class|class|null|read-only|-|medium
         sasl.login.callback.handler.class|class|null|read-only|-|medium
@@ -89,17 +107,29 @@ enum SecurityKeys {
         sasl.oauthbearer.assertion.template.file|string|null|read-only|-|medium
         sasl.oauthbearer.scope.claim.name|string|scope|read-only|-|low
         sasl.oauthbearer.sub.claim.name|string|sub|read-only|-|low
+          Claim of a token that holds the user name.
         sasl.oauthbearer.token.endpoint.url|string|null|read-only|-|medium
         sasl.oauthbearer.jwks.endpoint.url|string|null|read-only|-|medium
+          `file:` or `https:` URL of the JSON Web Key Set that verifies tokens. OAUTHBEARER requires
+          it.
         sasl.oauthbearer.jwks.endpoint.refresh.ms|long|3600000|read-only|-|low
+          Interval at which the key set is reloaded; at least one second.
         sasl.oauthbearer.jwks.endpoint.retry.backoff.ms|long|100|read-only|-|low
         sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms|long|10000|read-only|-|low
         sasl.oauthbearer.clock.skew.seconds|int|30|read-only|-|low
+          Tolerance for the `exp` and `nbf` claims of a token.
         sasl.oauthbearer.expected.audience|list||read-only|-|high
+          A token's `aud` claim must contain one of these values.
         sasl.oauthbearer.expected.issuer|string|null|read-only|-|high
+          Required value of a token's `iss` claim.
         delegation.token.secret.key|password|null|read-only|-|medium
+          Key from which the passwords of delegation tokens are derived. It enables tokens, and must
+          be the same on all nodes.
         delegation.token.max.lifetime.ms|long|604800000|read-only|[1,...]|medium
+          Age after which a delegation token cannot be renewed.
         delegation.token.expiry.time.ms|long|86400000|read-only|[1,...]|medium
+          Time for which a delegation token is valid after its creation or renewal.
         delegation.token.expiry.check.interval.ms|long|3600000|read-only|[1,...]|low
+          Interval at which the controller removes expired delegation tokens.
         """#
 }

@@ -1,17 +1,30 @@
 /// Recognizes settings that ask for authorization, authentication or encryption. Such a setting
 /// must take effect or stop the start: a warning is not enough.
 enum SecurityRequests {
-    private static let saslKeys: Set = [
+    /// Settings that ask for SASL logins.
+    static let loginKeys: Set = [
         "sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
-        "sasl.mechanism.controller.protocol", "sasl.server.callback.handler.class",
-        "sasl.kerberos.service.name", "sasl.oauthbearer.jwks.endpoint.url",
+        "sasl.mechanism.controller.protocol", "sasl.oauthbearer.jwks.endpoint.url",
         "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer",
-        "delegation.token.secret.key",
+    ]
+    private static let authorizers = [
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "kafka.security.authorizer.AclAuthorizer",
     ]
     private static let pluginKeys: Set = [
         "principal.builder.class", "ssl.engine.factory.class", "security.providers",
-        "ssl.provider", "ssl.trustmanager.algorithm",
+        "ssl.provider", "ssl.trustmanager.algorithm", "sasl.server.callback.handler.class",
+        "sasl.oauthbearer.jwt.validator.class",
     ]
+    /// Java's and Kafka's own implementations, which Millrace replaces.
+    private static let builtInPlugins =
+        ["SunX509", "SunJSSE"]
+        + [
+            "ssl.DefaultSslEngineFactory", "plain.internals.PlainServerCallbackHandler",
+            "scram.internals.ScramServerCallbackHandler", "oauthbearer.BrokerJwtValidator",
+            "oauthbearer.OAuthBearerValidatorCallbackHandler",
+            "oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+        ].map { "org.apache.kafka.common.security.\($0)" }
     static let trustKeys: Set = [
         "ssl.truststore.location", "ssl.truststore.certificates", "millrace.ssl.ca.file",
     ]
@@ -23,20 +36,20 @@ enum SecurityRequests {
     /// Why this version cannot enforce the value on any listener; nil if that is not the case.
     static func unsupported(_ name: String, _ text: String) -> String? {
         if text.isEmpty || text == ConfigTable.broker[name]?.defaultValue { return nil }
-        if name == "authorizer.class.name" {
-            return "this version has no authorizer, so every client would be allowed everything; "
-                + "remove the setting, and limit access with ssl.client.auth=required"
+        if name == "authorizer.class.name", !authorizers.contains(text) {
+            return "Java authorizers cannot be loaded; set it to \(authorizers[0])"
         }
-        if saslKeys.contains(name) {
-            return "this version has no SASL, so clients would not be authenticated; remove the "
-                + "setting, and authenticate clients with ssl.client.auth=required"
+        if name == "sasl.kerberos.service.name" {
+            return "Kerberos is not supported; remove the setting, and use SCRAM or OAUTHBEARER"
         }
-        // These name Java's built-in implementations, which OpenSSL replaces.
-        let builtIn = [
-            "SunX509", "SunJSSE", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
-        ]
-        guard pluginKeys.contains(name), !builtIn.contains(text) else { return nil }
+        guard pluginKeys.contains(name), !builtInPlugins.contains(text) else { return nil }
         return "Java security plug-ins cannot be loaded; remove the setting"
+    }
+
+    /// Whether the value configures logins or authorization. A node reads these only at its start.
+    static func controlsAccess(_ name: String, _ text: String) -> Bool {
+        if text.isEmpty || text == ConfigTable.broker[name]?.defaultValue { return false }
+        return loginKeys.contains(name) || name == "authorizer.class.name"
     }
 
     /// Whether an unknown key is probably a misspelled or unsupported security setting.
@@ -59,6 +72,7 @@ enum SecurityRequests {
     /// Whether ignoring the value would make the node less secure than the operator intends.
     static func asksForSecurity(_ name: String, _ text: String) -> Bool {
         if unsupported(name, text) != nil || restrictsTLS(name, text) { return true }
+        if controlsAccess(name, text) { return true }
         let entries = ConfigKey.elements(of: text.uppercased())
         func isSecure(_ word: Substring?) -> Bool {
             word.flatMap { SecurityProtocol(rawValue: String($0)) }.map { $0 != .plaintext } == true

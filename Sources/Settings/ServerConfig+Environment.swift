@@ -26,10 +26,27 @@ extension ServerConfig {
         let rest = spelling.dropFirst(start.count)
         for index in rest.indices where rest[index] == "_" && index != rest.startIndex {
             if let name = names[String(rest[rest.index(after: index)...])] {
-                return "\(ListenerKey.prefix)\(rest[..<index].lowercased()).\(name)"
+                let prefix = rest[..<index]
+                let scope =
+                    ListenerAudit.isLoginKey(name) ? scope(spelled: prefix) : prefix.lowercased()
+                return "\(ListenerKey.prefix)\(scope).\(name)"
             }
         }
         return nil
+    }
+
+    /// `SASL_SSL_SCRAM_SHA_256` is sasl_ssl.scram-sha-256. A hyphen may also be spelled `___`.
+    private static func scope(spelled spelling: Substring) -> String {
+        let scope = spelling.lowercased()
+        for mechanism in ListenerKey.mechanisms {
+            for hyphen in ["_", "___", "-"] {
+                let suffix = "_" + mechanism.split(separator: "-").joined(separator: hyphen)
+                if scope.hasSuffix(suffix) {
+                    return "\(scope.dropLast(suffix.count)).\(mechanism)"
+                }
+            }
+        }
+        return scope
     }
 
     /// Returns the settings in `MILLRACE_` variables.

@@ -33,7 +33,7 @@ package struct ServerConfig: Sendable {
             let value = try setting.parsed(as: row, warnings: &warnings)
             if row.documentation == nil { unused.insert(setting.key) }
             if let listener = key.listener {
-                ofListeners[listener, default: [:]][key.name] = value
+                ofListeners[listener, default: [:]][key.nameInListener] = value
             } else {
                 explicit[key.name] = value
             }
@@ -73,7 +73,8 @@ package struct ServerConfig: Sendable {
 
     /// The same for one listener, whose own settings come first.
     package func value(_ name: String, listener: String) -> ConfigValue? {
-        ofListeners[listener.lowercased()]?[name] ?? value(name)
+        ofListeners[listener.lowercased()]?[name]
+            ?? (requiresPrefix(name, listener: listener) ? nil : value(name))
     }
 
     package func integer(_ name: String) -> Int64? {

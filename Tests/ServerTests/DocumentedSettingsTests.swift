@@ -19,6 +19,12 @@ struct DocumentedSettingsTests {
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,C:PLAINTEXT",
         "process.roles=broker",
     ]
+    private static let sasl = [
+        "listeners=SASL_PLAINTEXT://:1,C://:2", "controller.listener.names=C",
+        "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,C:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file:/a",
+        "sasl.jaas.config=Module required username=a password=b;",
+    ]
     /// Keys that matter only together with others.
     private static let contexts = [
         "ssl.keystore.key": inline, "ssl.keystore.certificate.chain": inline,
@@ -33,7 +39,9 @@ struct DocumentedSettingsTests {
     private static let values = [
         "1500", "2", "20000000", "true", "false", "0.25", "/b", "gzip", "compact", "LogAppendTime",
         "debug", "json", "required", "TLSv1.3", "SSL", "", "a:1", "1@a:1", "127.0.0.1:5",
-        "PLAINTEXT://a:7", "PLAINTEXT:SSL,SSL:SSL", "localhost:9",
+        "PLAINTEXT://a:7", "PLAINTEXT:SSL,SSL:SSL", "localhost:9", "PLAIN", "file:/b",
+        "Module required user_a=b;", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "RULE:a/b/",
     ]
     /// The names under which the node's code refers to each group of fields.
     private static let groups = [
@@ -52,7 +60,7 @@ struct DocumentedSettingsTests {
     private let storage: SourceText
 
     init() throws {
-        node = try SourceText(modules: ["Broker", "Server", "Metadata"])
+        node = try SourceText(modules: ["Broker", "Server", "Metadata", "MillraceAuth"])
         storage = try SourceText(modules: ["Storage", "Replication"])
     }
 
@@ -63,6 +71,10 @@ struct DocumentedSettingsTests {
             let nested: [String: String]
             if let label, label != "some" {
                 if label == "config" || label == "warnings" { continue }
+                if label == "security" {
+                    found.merge(leaves(of: child, as: "")) { "\($0) \($1)" }
+                    continue
+                }
                 nested =
                     groups[label].map { fields(of: child, as: $0) }
                     ?? ["\(receiver).\(label)": "\(child)"]
@@ -72,6 +84,18 @@ struct DocumentedSettingsTests {
             found.merge(nested) { "\($0) \($1)" }
         }
         return found
+    }
+
+    /// Values by their own name, such as `.issuer`, in an order that does not depend on hashing.
+    private static func leaves(of value: Any, as name: String) -> [String: String] {
+        let children = Mirror(reflecting: value).children
+        guard !children.isEmpty, !(value is Duration) else { return [name: "\(value)"] }
+        let isCollection = children.contains { $0.label == nil } && name != ".listeners"
+        guard !isCollection else { return [name: "\(children.map { "\($1)" }.sorted())"] }
+        let all = children.flatMap { label, child in
+            leaves(of: child, as: label.flatMap { $0 == "some" ? nil : ".\($0)" } ?? name)
+        }
+        return Dictionary(grouping: all, by: \.key).mapValues { "\($0.map(\.value).sorted())" }
     }
 
     private static func fields(_ overrides: [String]) -> [String: String]? {
@@ -102,7 +126,8 @@ struct DocumentedSettingsTests {
 
     private func isUsed(_ key: String) -> Bool {
         if node.contains("config.int(\"\(key)\")") { return true }
-        let base = Self.base + (Self.contexts[key] ?? [])
+        let isLogin = key.hasPrefix("sasl.") || key == "connections.max.reauth.ms"
+        let base = Self.base + (isLogin ? Self.sasl : Self.contexts[key] ?? [])
         switch key {
         case "ssl.keystore.type", "ssl.truststore.type":
             // The only effect of a store type is that another format is refused.

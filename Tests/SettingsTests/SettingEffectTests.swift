@@ -27,7 +27,7 @@ struct SettingEffectTests {
     }
 
     private static let unenforceable: [(String, String)] = [
-        ("", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("", "authorizer.class.name=com.example.Authorizer"),
         ("", "sasl.enabled.mechanisms=PLAIN"),
         ("", "listener.name.plaintext.sasl.enabled.mechanisms=PLAIN"),
         ("", "principal.builder.class=com.example.Builder"),

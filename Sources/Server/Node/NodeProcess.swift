@@ -36,6 +36,9 @@ package final class NodeProcess: Sendable {
         let log = sink.logger("node")
         self.log = log
         log.warn(settings: settings.warnings)
+        if let openAccess = settings.openAccess {
+            log.warn("\(openAccess); see docs/operations/security.md", code: "security.open")
+        }
         _ = ProcessLimits.raiseDescriptorLimit()
         health = NodeHealth(clock: { SystemClock.instant() })
         health.report("metadata", problem: "not loaded yet")

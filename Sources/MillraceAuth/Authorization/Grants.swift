@@ -1,0 +1,42 @@
+/// The ACLs that jobs, workers and submitters need.
+package enum Grants {
+    /// The prefix of every job's user name.
+    package static let jobUserPrefix = "job-"
+    private static let poolPrefix = "__millrace_"
+    private static let workerGroup = Resource.group("__millrace_workers")
+
+    package static func principal(ofJob name: String) -> Principal {
+        Principal(user: jobUserPrefix + name)
+    }
+
+    /// A job owns the topics that start with `NAME.`, its group and its transactional ids.
+    package static func job(_ name: String, inputs: [String], outputs: [String]) -> [Acl] {
+        let job = principal(ofJob: name)
+        return allow(job, [.create, .read, .write, .delete], .topic("\(name)."), .prefixed)
+            + allow(job, [.read], .group(name))
+            + allow(job, [.write], .transactionalID("\(name)/"), .prefixed)
+            + inputs.flatMap { allow(job, [.read], .topic($0)) }
+            + outputs.flatMap { allow(job, [.write], .topic($0)) }
+    }
+
+    package static func worker(_ worker: Principal) -> [Acl] {
+        allow(worker, [.create, .read], .topic(poolPrefix), .prefixed)
+            + allow(worker, [.write], .topic("__millrace_status"))
+            + allow(worker, [.write], .topic("__millrace_executables"))
+            + allow(worker, [.read], workerGroup)
+            + allow(worker, [.createTokens], Resource(.user, "User:\(jobUserPrefix)"), .prefixed)
+    }
+
+    package static func submitter(_ submitter: Principal) -> [Acl] {
+        allow(submitter, [.create, .read, .write], .topic(poolPrefix), .prefixed)
+            + allow(submitter, [.write], .transactionalID("__millrace_jobs/"), .prefixed)
+            + allow(submitter, [.describe], workerGroup)
+    }
+
+    private static func allow(
+        _ principal: Principal, _ operations: [AclOperation], _ resource: Resource,
+        _ pattern: PatternType = .literal
+    ) -> [Acl] {
+        operations.map { Acl(.allow, principal.description, $0, on: resource, pattern: pattern) }
+    }
+}
