@@ -1,3 +1,4 @@
+internal import MillraceAuth
 package import MillraceBase
 package import MillraceProtocol
 internal import Metadata
@@ -129,7 +130,13 @@ package struct ConfigDescriber {
                     + "but received \(name)")
         }
         let dynamic = ConfigTable.throttles.keys.filter { view.ofBroker[$0.name] != nil }
-        return (ConfigTable.broker.keys.filter { !$0.isInternal } + dynamic).map { key in
+        // `millrace acl test` reads the authorizer's settings, which are internal in Kafka.
+        let shown = ConfigTable.broker.keys.filter {
+            !$0.isInternal
+                || AuthorizationPolicy.settingNames.contains($0.name)
+                    && view.fixed.explicit[$0.name] != nil
+        }
+        return (shown + dynamic).map { key in
             entry(
                 key, value: view.value(key.name)?.text ?? view.ofBroker[key.name],
                 view.synonyms(of: key.name), readOnly: key.mutability == .readOnly, detail)

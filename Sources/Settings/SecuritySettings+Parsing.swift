@@ -4,8 +4,7 @@ internal import MillraceBase
 extension SecuritySettings {
     /// Reads the settings of the listeners that the node opens.
     init(_ config: ServerConfig, listeners: [ListenerSettings]) throws(ConfigError) {
-        authorization.isEnabled = config.text("authorizer.class.name")?.isEmpty == false
-        authorization.allowsWithoutAcl = config.boolean("allow.everyone.if.no.acl.found")
+        authorization = AuthorizationPolicy { config.value($0)?.text }
         for entry in (config.text("super.users") ?? "").split(separator: ";") {
             let text = String(entry).trimmed
             guard !text.isEmpty else { continue }
@@ -14,7 +13,6 @@ extension SecuritySettings {
                     "super.users: '\(text)' is not a principal; separate entries with "
                         + "semicolons, as in User:admin;User:ops")
             }
-            authorization.superUsers.insert(principal)
         }
         for listener in listeners {
             self.listeners[listener.name] = try Listener(ListenerConfig(config, listener.name))

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A node's authorization settings.
 package struct AuthorizationPolicy: Equatable, Sendable {
     /// Whether `authorizer.class.name` is set.
@@ -7,7 +9,19 @@ package struct AuthorizationPolicy: Equatable, Sendable {
     /// `allow.everyone.if.no.acl.found`
     package var allowsWithoutAcl = false
 
+    package static let settingNames = [
+        "authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found",
+    ]
+
     package init() {}
+
+    /// Reads the policy from a broker's settings, as DescribeConfigs returns them.
+    package init(setting: (String) -> String?) {
+        isEnabled = setting("authorizer.class.name")?.isEmpty == false
+        allowsWithoutAcl = setting("allow.everyone.if.no.acl.found") == "true"
+        let entries = (setting("super.users") ?? "").split(separator: ";")
+        superUsers = Set(entries.compactMap { Principal(String($0).trimmed) })
+    }
 }
 
 /// The outcome of an authorization check, with its reason.
