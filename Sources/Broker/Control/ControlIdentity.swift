@@ -1,4 +1,5 @@
 package import Metadata
+internal import MillraceAuth
 package import MillraceBase
 package import Raft
 package import Settings
@@ -117,6 +118,12 @@ package struct ControlIdentity: Sendable {
         controller.interBrokerListener = settings.interBrokerListener
         controller.restoresPreferred = settings.elections.returnsLeadership
         controller.reviewInterval = settings.elections.imbalanceCheckInterval
+        controller.hasAuthorizer = settings.security.authorization.isEnabled
+        let tokens = settings.security.tokens
+        controller.tokens.secretKey = tokens.secretKey
+        controller.tokens.lifetimeMax = tokens.lifetimeMax
+        controller.tokens.renewalPeriod = tokens.renewalPeriod
+        controller.tokens.expiryCheckInterval = tokens.expiryCheckInterval
         let groups = settings.groups
         controller.internalTopics[InternalTopic.consumerOffsets] =
             ControllerSettings.InternalTopic(

@@ -63,7 +63,7 @@ extension ControlLoop {
             shown.securityProtocol = listener.securityProtocol.code
             return shown
         }
-        request.features = Bootstrap.supportedFeatures.map { feature in
+        request.features = Bootstrap.registeredFeatures.map { feature in
             var shown = ControllerRegistrationRequest.Feature()
             shown.name = feature.name
             shown.minSupportedVersion = feature.levels.lowerBound
@@ -233,6 +233,7 @@ extension ControlLoop {
         }
         let ticket = ControllerTicket(newNumber())
         askers.waiting[ticket] = waiting
+        controller?.voters = quorum.voters.voters.map(\.key.id)
         stepController(.request(request, ticket, connection: connection?.number))
     }
 

@@ -283,7 +283,7 @@ package final class ControlLoop {
             shown.securityProtocol = listener.securityProtocol.code
             return shown
         }
-        request.features = Bootstrap.supportedFeatures.map { feature in
+        request.features = Bootstrap.registeredFeatures.map { feature in
             var shown = BrokerRegistrationRequest.Feature()
             shown.name = feature.name
             shown.minSupportedVersion = feature.levels.lowerBound

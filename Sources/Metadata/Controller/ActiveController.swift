@@ -1,4 +1,5 @@
 internal import BrokerProtocol
+internal import MillraceAuth
 package import MillraceBase
 internal import MillraceProtocol
 
@@ -59,6 +60,11 @@ package struct ActiveController: Sendable {
     /// When leaders are looked over the next time.
     var reviewAt: Instant
     private var appendedAt: Instant
+    private var tokenIndex: TokenIndex
+    /// When expired delegation tokens are removed next.
+    private var tokenSweepAt: Instant
+    /// The voters of the controller quorum. Nil counts every registered controller as one.
+    package var voters: [NodeID]?
     /// Who led the quorum before, and when this node last heard it.
     let predecessor: (node: NodeID, heardAt: Instant)?
     /// Partitions whose new leader may have lacked something that was committed.
@@ -80,6 +86,8 @@ package struct ActiveController: Sendable {
         (end, committed, self.predecessor) = (image.end, .none, predecessor)
         reviewAt = now.instant + settings.reviewDelay
         appendedAt = now.instant
+        tokenIndex = TokenIndex(secretKey: settings.tokens.secretKey, image: image)
+        tokenSweepAt = now.instant
     }
 
     package var settings: ControllerSettings { controller.settings }
@@ -96,6 +104,7 @@ package struct ActiveController: Sendable {
         for (id, life) in lives where staged.brokers[id]?.isFenced == false {
             first = min(first, life.heardAt + settings.sessionTimeout)
         }
+        if !staged.tokens.isEmpty { first = min(first, tokenSweepAt) }
         if let idle = settings.idleInterval { first = min(first, appendedAt + idle) }
         return first
     }
@@ -237,7 +246,7 @@ package struct ActiveController: Sendable {
         logEnds: [TopicPartition: [NodeID: LogEnd]] = [:], at now: Moment
     ) -> Decision {
         var context = DecisionContext(image: staged, nextOffset: end, now: now)
-        context.logEnds = logEnds
+        (context.logEnds, context.voters, context.tokenIndex) = (logEnds, voters, tokenIndex)
         context.isShutdownKnown = isShutdownKnown
         return controller.decide(request, in: context, using: &random)
     }
@@ -324,6 +333,7 @@ package struct ActiveController: Sendable {
         do throws(MetadataError) {
             for record in records {
                 try staged.apply(record, at: end, into: &ignored)
+                if case .security(let change) = record { tokenIndex.apply(change) }
                 end = end + 1
             }
         } catch {
@@ -345,6 +355,11 @@ package struct ActiveController: Sendable {
             election.fill(restoresPreferred: settings.restoresPreferred)
             append(
                 Decision(election), at: now, into: &effects)
+        }
+        if now.instant >= tokenSweepAt {
+            tokenSweepAt = now.instant + settings.tokens.expiryCheckInterval
+            let expired = staged.tokens.values.filter { $0.hasExpired(at: now) }
+            append(expired.map { .security(.removeToken(id: $0.id)) }, at: now, into: &effects)
         }
         if let idle = settings.idleInterval, now.instant >= appendedAt + idle {
             append([Controller.idleRecord], at: now, into: &effects)

@@ -25,6 +25,26 @@ package struct AdminContext: Sendable {
     /// Includes records that are not committed yet.
     package var image: ClusterImage
     package var now: Moment
+    /// The voters of the controller quorum, if known.
+    var voters: [NodeID]?
+    var tokenIndex: TokenIndex
+}
+
+extension Refusal {
+    /// An error without details, or success for `.none`.
+    init(_ code: ErrorCode) {
+        self.init(code, code == .clusterAuthorizationFailed ? "Cluster authorization failed." : nil)
+    }
+
+    static func invalid(_ text: String) -> Refusal { Refusal(.invalidRequest, text) }
+
+    /// Refuses a request whose changes may not fit in one batch of the metadata log.
+    static func ifTooMany(_ count: Int, _ items: String) -> Refusal? {
+        guard count > ActiveController.batchMax else { return nil }
+        return .invalid(
+            "The request has more than \(ActiveController.batchMax) \(items): split it into "
+                + "smaller requests.")
+    }
 }
 
 /// An `AdminRequest` of any type, with its caller.

@@ -15,6 +15,9 @@ package enum Bootstrap {
         ("transaction.version", 0...2),
     ]
 
+    /// The features that a node lists when it registers.
+    package static let registeredFeatures = supportedFeatures + [(AclFeature.name, 0...1)]
+
     /// The records of `bootstrap.checkpoint`, as `storage format` writes it: the levels of Kafka
     /// 4.3, the metadata version first.
     package static func records() -> [MetadataRecord] {

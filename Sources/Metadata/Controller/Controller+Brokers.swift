@@ -62,7 +62,7 @@ extension Controller {
                 level >= feature.minSupportedVersion && level <= feature.maxSupportedVersion
             if !isSupported { return .unsupportedVersion }
         }
-        return nil
+        return AclFeature.admits(request.features.map(\.name), to: image) ? nil : .unsupportedVersion
     }
 
     private static func record(of request: BrokerRegistrationRequest) -> RegisterBrokerRecord {
@@ -196,6 +196,13 @@ extension Controller {
         }
         var response = ControllerRegistrationResponse()
         response.errorMessage = nil
+        guard AclFeature.admits(request.features.map(\.name), to: context.image) else {
+            response.errorCode = ErrorCode.unsupportedVersion.rawValue
+            response.errorMessage =
+                "The cluster has ACLs, but controller \(request.controllerId) lacks the feature "
+                + "\(AclFeature.name): upgrade it."
+            return Decision(reply: .registerController(response))
+        }
         let known = context.image.controllers[NodeID(record.controllerId)]
         return Decision(
             records: known == record ? [] : [.registerController(record)],

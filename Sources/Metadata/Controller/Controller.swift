@@ -49,6 +49,9 @@ package struct ControllerSettings: Sendable {
     package var returnTime: Duration { sessionTimeout * 3 }
     /// `metadata.max.idle.interval.ms`; nil: nothing is appended while nothing happens.
     package var idleInterval: Duration?
+    /// Whether `authorizer.class.name` is set.
+    package var hasAuthorizer = false
+    package var tokens = TokenSettings()
     package var mutations = ControllerMutations()
     /// How many records of the controller's own decisions one batch has at most: few in a
     /// simulation, where as few partitions are to show what befalls between two batches.
@@ -68,6 +71,9 @@ package struct DecisionContext: Sendable {
     package var isShutdownKnown = true
     /// Where replicas' logs end, of partitions whose logs were compared for this decision.
     var logEnds: [TopicPartition: [NodeID: LogEnd]] = [:]
+    /// The voters of the controller quorum, if known.
+    var voters: [NodeID]?
+    var tokenIndex = TokenIndex()
 
     package init(image: ClusterImage, nextOffset: Offset, now: Moment) {
         (self.image, self.nextOffset, self.now) = (image, nextOffset, now)
@@ -142,7 +148,8 @@ package struct Controller: Sendable {
         case .registerController(let request): return registerController(request, context)
         case .admin(let call):
             let context = AdminContext(
-                caller: call.caller, settings: settings, image: context.image, now: context.now)
+                caller: call.caller, settings: settings, image: context.image, now: context.now,
+                voters: context.voters, tokenIndex: context.tokenIndex)
             return call.request.decision(in: context, using: &random)
         }
     }

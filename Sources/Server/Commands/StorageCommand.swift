@@ -1,6 +1,6 @@
 internal import Broker
 package import MillraceBase
-internal import Metadata
+package import Metadata
 internal import Raft
 package import Settings
 package import Storage
@@ -26,12 +26,16 @@ package enum StorageCommand {
         package var controllers: InitialControllers?
         /// Leaves directories that are formatted already as they are.
         package var ignoreFormatted: Bool
+        /// The SCRAM users of a new cluster. Every initial controller needs the same ones.
+        package var users: [InitialUser]
 
         package init(
             clusterID: String? = nil, directoryID: Uuid? = nil,
-            controllers: InitialControllers? = nil, ignoreFormatted: Bool = false
+            controllers: InitialControllers? = nil, ignoreFormatted: Bool = false,
+            users: [InitialUser] = []
         ) {
             (self.clusterID, self.directoryID) = (clusterID, directoryID)
+            self.users = users
             (self.controllers, self.ignoreFormatted) = (controllers, ignoreFormatted)
         }
     }
@@ -55,7 +59,7 @@ package enum StorageCommand {
         }
         let cluster = try clusterID(format.clusterID, found: Set(found.values.map(\.clusterID)))
         let quorum = try InitialQuorum(settings, format)
-        let bootstrap = try bootstrap()
+        let bootstrap = try bootstrap(users: format.users)
         var generator = SystemRandomNumberGenerator()
         var formatted: [DirectoryInfo] = []
         for path in settings.logDirectories where found[path] == nil {
@@ -149,9 +153,9 @@ package enum StorageCommand {
             || ["lost+found", LogDirectory.lockFile, LogDirectory.cleanMark].contains(name)
     }
 
-    private static func bootstrap() throws(CommandError) -> InitialFiles.File {
+    private static func bootstrap(users: [InitialUser]) throws(CommandError) -> InitialFiles.File {
         do throws(MetadataError) {
-            return try InitialFiles.bootstrap(at: SystemClock.now().timestamp)
+            return try InitialFiles.bootstrap(at: SystemClock.now().timestamp, users: users)
         } catch {
             throw CommandError("\(MetadataLogStore.bootstrapName): \(error)")
         }

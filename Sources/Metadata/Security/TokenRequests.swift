@@ -1,0 +1,228 @@
+package import MillraceAuth
+internal import MillraceBase
+package import MillraceProtocol
+
+/// The controller's `delegation.token.*` settings.
+package struct TokenSettings: Sendable {
+    /// The limit for tokens that one principal requested and that are not removed yet.
+    package static let perRequesterMax = 10_000
+    package static let renewersMax = 100
+    /// The limit for the names of a token's owner and renewers together, in bytes.
+    package static let nameBytesMax = 8192
+
+    /// Nil disables delegation tokens.
+    package var secretKey: String?
+    package var lifetimeMax: Duration = .seconds(7 * 86_400)
+    package var renewalPeriod: Duration = .seconds(86_400)
+    package var expiryCheckInterval: Duration = .seconds(3600)
+}
+
+extension Caller {
+    /// Token requests require a SASL login or a client certificate, and not a token.
+    package var mayUseTokenRequests: Bool { !usesToken && principal != .anonymous }
+}
+
+extension DelegationToken {
+    /// Whether a principal may describe, renew and expire this token without an ACL.
+    fileprivate func isManaged(by principal: Principal) -> Bool {
+        principal == owner || principal == requester || renewers.contains(principal)
+    }
+
+    func hasExpired(at now: Moment) -> Bool { min(expiresAt, maxExpiry) < now.timestamp.rawValue }
+}
+
+extension AdminContext {
+    /// The current time plus a period, saturating.
+    fileprivate func time(after milliseconds: Int64) -> Int64 {
+        let (sum, overflow) = now.timestamp.rawValue.addingReportingOverflow(milliseconds)
+        return overflow ? .max : sum
+    }
+
+    /// The current time plus the requested period, or plus the limit if that is shorter. A period
+    /// that is not positive selects the limit.
+    fileprivate func time(after requested: Int64, limit: Duration) -> Int64 {
+        let limit = limit.nanosecondsClamped / 1_000_000
+        return time(after: requested > 0 ? min(requested, limit) : limit)
+    }
+
+    fileprivate func secretKey() throws(Refusal) -> String {
+        guard caller.mayUseTokenRequests else { throw Refusal(.delegationTokenRequestNotAllowed) }
+        guard let key = settings.tokens.secretKey else {
+            throw Refusal(.delegationTokenAuthDisabled)
+        }
+        return key
+    }
+
+    /// The token that the caller wants to renew or expire.
+    fileprivate func managedToken(hmac: [UInt8]) throws(Refusal) -> DelegationToken {
+        _ = try secretKey()
+        guard let token = tokenIndex.id(forHMAC: hmac).flatMap(image.token) else {
+            throw Refusal(.delegationTokenNotFound)
+        }
+        guard token.isManaged(by: caller.principal) else {
+            throw Refusal(.delegationTokenOwnerMismatch)
+        }
+        return token
+    }
+}
+
+extension CreateDelegationTokenRequest: AdminRequest {
+    /// The owner that the request names (KIP-373). Nil selects the caller.
+    package var owner: Principal? {
+        guard let name = ownerPrincipalName, !name.isEmpty else { return nil }
+        return Principal(type: ownerPrincipalType ?? "", name: name)
+    }
+
+    package func refused(with code: ErrorCode) -> CreateDelegationTokenResponse {
+        var response = CreateDelegationTokenResponse()
+        response.errorCode = code.rawValue
+        (response.issueTimestampMs, response.expiryTimestampMs) = (-1, -1)
+        response.maxTimestampMs = -1
+        return response
+    }
+
+    package func decide(
+        in context: AdminContext, using random: inout some RandomNumberGenerator
+    ) -> (records: [MetadataRecord], response: CreateDelegationTokenResponse) {
+        do throws(Refusal) {
+            let key = try context.secretKey()
+            let token = try token(id: Uuid.random(using: &random).description, in: context)
+            var response = CreateDelegationTokenResponse()
+            (response.principalType, response.principalName) = (token.owner.type, token.owner.name)
+            response.tokenRequesterPrincipalType = token.requester.type
+            response.tokenRequesterPrincipalName = token.requester.name
+            (response.issueTimestampMs, response.maxTimestampMs) = (token.issuedAt, token.maxExpiry)
+            (response.expiryTimestampMs, response.tokenId) = (token.expiresAt, token.id)
+            response.hmac = DelegationToken.hmac(id: token.id, secretKey: key)
+            return ([.security(.token(token))], response)
+        } catch {
+            return ([], refused(with: error.code))
+        }
+    }
+
+    private func token(id: String, in context: AdminContext) throws(Refusal) -> DelegationToken {
+        let (requester, settings) = (context.caller.principal, context.settings.tokens)
+        let renewers = renewers.map { Principal(type: $0.principalType, name: $0.principalName) }
+        let named = [owner ?? requester] + renewers
+        guard named.allSatisfy({ $0.type == "User" }) else { throw Refusal(.invalidPrincipalType) }
+        guard renewers.count <= TokenSettings.renewersMax,
+            named.reduce(0, { $0 + $1.name.utf8.count }) <= TokenSettings.nameBytesMax,
+            context.tokenIndex.count(requestedBy: requester) < TokenSettings.perRequesterMax
+        else { throw Refusal(.policyViolation) }
+        let maxExpiry = context.time(after: maxLifetimeMs, limit: settings.lifetimeMax)
+        return DelegationToken(
+            id: id, owner: owner ?? requester, requester: requester, renewers: renewers,
+            issuedAt: context.now.timestamp.rawValue,
+            expiresAt: min(maxExpiry, context.time(after: 0, limit: settings.renewalPeriod)),
+            maxExpiry: maxExpiry)
+    }
+}
+
+extension RenewDelegationTokenRequest: AdminRequest {
+    package func refused(with code: ErrorCode) -> RenewDelegationTokenResponse {
+        var response = RenewDelegationTokenResponse()
+        (response.errorCode, response.expiryTimestampMs) = (code.rawValue, -1)
+        return response
+    }
+
+    package func decide(
+        in context: AdminContext, using random: inout some RandomNumberGenerator
+    ) -> (records: [MetadataRecord], response: RenewDelegationTokenResponse) {
+        do throws(Refusal) {
+            var token = try context.managedToken(hmac: hmac)
+            guard !token.hasExpired(at: context.now) else { throw Refusal(.delegationTokenExpired) }
+            let period = context.settings.tokens.renewalPeriod
+            token.expiresAt = min(
+                token.maxExpiry, context.time(after: renewPeriodMs, limit: period))
+            var response = RenewDelegationTokenResponse()
+            response.expiryTimestampMs = token.expiresAt
+            return ([.security(.token(token))], response)
+        } catch {
+            return ([], refused(with: error.code))
+        }
+    }
+}
+
+extension ExpireDelegationTokenRequest: AdminRequest {
+    package func refused(with code: ErrorCode) -> ExpireDelegationTokenResponse {
+        var response = ExpireDelegationTokenResponse()
+        (response.errorCode, response.expiryTimestampMs) = (code.rawValue, -1)
+        return response
+    }
+
+    /// A negative period removes the token at once.
+    package func decide(
+        in context: AdminContext, using random: inout some RandomNumberGenerator
+    ) -> (records: [MetadataRecord], response: ExpireDelegationTokenResponse) {
+        do throws(Refusal) {
+            var token = try context.managedToken(hmac: hmac)
+            var response = ExpireDelegationTokenResponse()
+            guard expiryTimePeriodMs >= 0 else {
+                response.expiryTimestampMs = context.now.timestamp.rawValue
+                return ([.security(.removeToken(id: token.id))], response)
+            }
+            guard !token.hasExpired(at: context.now) else { throw Refusal(.delegationTokenExpired) }
+            token.expiresAt = min(token.maxExpiry, context.time(after: expiryTimePeriodMs))
+            response.expiryTimestampMs = token.expiresAt
+            return ([.security(.token(token))], response)
+        } catch {
+            return ([], refused(with: error.code))
+        }
+    }
+}
+
+extension DescribeDelegationTokenRequest {
+    package typealias Response = DescribeDelegationTokenResponse
+
+    package func refused(with code: ErrorCode) -> Response {
+        var response = Response()
+        response.errorCode = code.rawValue
+        return response
+    }
+
+    /// Lists the tokens that the caller manages or may describe, with their HMACs.
+    package func response(
+        from image: ClusterImage, for caller: Caller, authorizer: Authorizer, secretKey: String?
+    ) -> Response {
+        guard caller.mayUseTokenRequests else {
+            return refused(with: .delegationTokenRequestNotAllowed)
+        }
+        guard let secretKey else { return refused(with: .delegationTokenAuthDisabled) }
+        let wanted = owners.map { owners in
+            Set(owners.map { Principal(type: $0.principalType, name: $0.principalName) })
+        }
+        var response = Response()
+        for (_, token) in image.tokens {
+            if let wanted, wanted.isDisjoint(with: [token.owner, token.requester] + token.renewers)
+            {
+                continue
+            }
+            guard
+                token.isManaged(by: caller.principal)
+                    || authorizer.allows(
+                        caller, .describe, on: Resource(.delegationToken, token.id))
+                    || authorizer.allows(
+                        caller, .describeTokens, on: Resource(.user, token.owner.description))
+            else { continue }
+            response.tokens.append(Response.Token(token, secretKey: secretKey))
+        }
+        return response
+    }
+}
+
+extension DescribeDelegationTokenResponse.Token {
+    fileprivate init(_ token: DelegationToken, secretKey: String) {
+        self.init()
+        (principalType, principalName) = (token.owner.type, token.owner.name)
+        tokenRequesterPrincipalType = token.requester.type
+        tokenRequesterPrincipalName = token.requester.name
+        (issueTimestamp, expiryTimestamp) = (token.issuedAt, token.expiresAt)
+        (maxTimestamp, tokenId) = (token.maxExpiry, token.id)
+        hmac = DelegationToken.hmac(id: token.id, secretKey: secretKey)
+        renewers = token.renewers.map { principal in
+            var renewer = Renewer()
+            (renewer.principalType, renewer.principalName) = (principal.type, principal.name)
+            return renewer
+        }
+    }
+}
