@@ -18,6 +18,8 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
+#include "stores.h"
+
 /// The ciphertext of the connection that is being worked on: what came from the socket, and where
 /// what goes to it is gathered. One a loop.
 typedef struct millrace_tls_io {

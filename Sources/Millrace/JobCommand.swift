@@ -29,6 +29,12 @@ package struct JobCommand {
         --tls                               Connect with TLS
         --ca FILE                           Trust these CA certificates (default: MILLRACE_CA)
         --cert FILE --key FILE              Authenticate with this client certificate and key
+        --key-password-file FILE            Decrypt the key and PKCS#12 stores with this password
+        --sasl-user NAME                    Log in as this SASL user
+        --sasl-password-file FILE           Read the user's password from this file
+        --sasl-mechanism NAME               Log in with this mechanism (default: SCRAM-SHA-512)
+        --sasl-token-file FILE              Log in with this OAUTHBEARER token
+        --command-config FILE               Read security settings from a Kafka client.properties
         --name NAME                         Set the job name; processes with the same name share
                                             the job's state and work (default: \(name))
         --lanes N                           Set the number of lanes (parallel tasks) of a new job
@@ -51,9 +57,9 @@ package struct JobCommand {
         package var parameters: [String: String] = [:]
 
         private static let flags = [
-            "--bootstrap-server", "--ca", "--cert", "--key", "--name", "--lanes", "--interval",
-            "--param", "--state-dir", "--secrets-dir",
-        ]
+            "--bootstrap-server", "--name", "--lanes", "--interval", "--param", "--state-dir",
+            "--secrets-dir",
+        ] + ConnectionFlags.names.map { "--\($0)" }
 
         package init(_ words: [String]) throws(Usage) {
             var rest = words[...]
@@ -128,19 +134,36 @@ package struct JobCommand {
         }
     }
 
+    private func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
+
+    private func client(_ values: [String: String]) throws(Usage) -> ClientSettings {
+        var flags = ConnectionFlags(requiresTLS: values["--tls"] != nil)
+        var variables: [String: String] = [:]
+        for name in ConnectionFlags.names {
+            flags.values[name] = values["--\(name)"]
+            variables[name] = variable(ConnectionFlags.variable(for: name))
+        }
+        let server = variable("MILLRACE_BOOTSTRAP_SERVER")
+        do throws(ClientError) {
+            var properties = try flags.properties()
+            let named = values["--bootstrap-server"] ?? properties["bootstrap.servers"]
+            if values["--command-config"] == nil {
+                // Another cluster must not get the environment's credentials.
+                let isByVariable = named == nil && server != nil
+                flags.fill(from: variables.filter { isByVariable || $0.key == "ca" })
+                properties = try flags.properties()
+            }
+            return try ClientSettings(
+                servers: named ?? server ?? properties["bootstrap.servers"] ?? "localhost:9092",
+                properties: properties, flags: flags)
+        } catch {
+            throw Usage(description: error.description)
+        }
+    }
+
     private func options(_ arguments: Arguments) throws -> JobOptions {
-        func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
         let values = arguments.values
-        let server = values["--bootstrap-server"] ?? variable("MILLRACE_BOOTSTRAP_SERVER")
-        var client = try ClientSettings(bootstrap: server ?? "localhost:9092")
-        let ca = values["--ca"] ?? variable("MILLRACE_CA")
-        guard (values["--cert"] == nil) == (values["--key"] == nil) else {
-            throw Usage(description: "--cert and --key must be given together")
-        }
-        if ca != nil || values["--cert"] != nil || values["--tls"] != nil {
-            client.useTLS(authority: ca, certificate: values["--cert"], key: values["--key"])
-        }
-        var options = JobOptions(client: client)
+        var options = JobOptions(client: try client(values))
         options.lanes = try arguments.number("--lanes", 1...1000).map { Int32($0) }
         if let interval = try arguments.number("--interval", 1...60_000) {
             options.interval = .milliseconds(interval)

@@ -68,17 +68,33 @@ public struct ClientSettings: Sendable {
         }
     }
 
-    /// Asks for TLS with these PEM files.
+    /// Enables TLS. The files can be in PEM, DER, PKCS#7 or PKCS#12 format.
     /// - Parameters:
-    ///   - authority: certificates to trust; nil: the system's.
-    ///   - certificate: with `key`, where the broker asks for the client's.
+    ///   - authority: the CA certificates to trust; nil for the system's.
+    ///   - certificate: the client's certificate chain, for brokers that require one.
+    ///   - key: its private key; nil if `certificate` also holds the key.
     public mutating func useTLS(
         authority: String? = nil, certificate: String? = nil, key: String? = nil
     ) {
+        useTLS(authority: authority, certificate: certificate, key: key, password: nil)
+    }
+
+    /// Enables TLS with an encrypted key or PKCS#12 stores.
+    /// - Parameters:
+    ///   - authority: the CA certificates to trust; nil for the system's.
+    ///   - certificate: the client's certificate chain or key store.
+    ///   - key: its private key; nil if `certificate` also holds the key.
+    ///   - password: decrypts the key or key store.
+    ///   - authorityPassword: decrypts `authority`; nil to use `password`.
+    public mutating func useTLS(
+        authority: String? = nil, certificate: String? = nil, key: String? = nil,
+        password: String?, authorityPassword: String? = nil
+    ) {
         var settings = TLSSettings()
+        (settings.keyPassword, settings.trustStorePassword) = (password, authorityPassword)
         settings.trusted = authority.map { .file($0) }
         settings.certificateChain = certificate.map { .file($0) }
-        settings.key = key.map { .file($0) }
+        settings.key = (key ?? certificate).map { .file($0) }
         tls = settings
     }
 

@@ -13,14 +13,16 @@ package struct OperationError: Error, Sendable, CustomStringConvertible {
         case notFound
         /// The cluster did not respond in time (exit code 3, HTTP 503).
         case unreachable
-        /// The principal lacks permission (exit code 4, HTTP 403).
+        /// The login failed, or the principal lacks permission (exit code 4, HTTP 403).
         case denied
         /// Any other failure (exit code 1, HTTP 500).
         case failed
 
         package init(_ code: ErrorCode) {
             switch code {
-            case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed:
+            case .topicAuthorizationFailed, .groupAuthorizationFailed, .clusterAuthorizationFailed,
+                .transactionalIdAuthorizationFailed, .delegationTokenAuthorizationFailed,
+                .saslAuthenticationFailed, .unsupportedSaslMechanism, .illegalSaslState:
                 self = .denied
             case .requestTimedOut: self = .unreachable
             case .unknownTopicOrPartition, .unknownTopicId, .groupIdNotFound,

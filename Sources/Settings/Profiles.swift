@@ -1,6 +1,9 @@
 /// The connection profiles of the command line: `NAME.bootstrap.server=…` in profiles.properties.
 package struct Profiles: Sendable {
-    package static let keys = ["bootstrap.server", "ca", "cert", "key", "tls"]
+    package static let keys = [
+        "bootstrap.server", "ca", "cert", "key", "tls", "command.config", "key.password.file",
+        "sasl.user", "sasl.password.file", "sasl.mechanism", "sasl.token.file",
+    ]
 
     /// Values by profile name and key. `tls` is `true` or `false`, in lower case.
     package private(set) var values: [String: [String: String]] = [:]

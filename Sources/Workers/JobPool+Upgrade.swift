@@ -36,7 +36,7 @@ extension JobPool {
         do throws(NetError) { try sign(&next) } catch { throw PoolError("\(error)") }
         guard inherits, next.signature != nil else { return next }
         do throws(PoolError) {
-            guard case .file(let authority)? = client.tls?.trusted else {
+            guard let authority = client.tls?.trustStore else {
                 throw PoolError("--ca was not given")
             }
             try JobTrust(authority: authority).check(current)

@@ -164,10 +164,9 @@ package struct JobPool: Sendable {
     }
 
     func sign(_ record: inout JobRecord) throws(NetError) {
-        guard case .file(let certificate)? = client.tls?.certificateChain,
-            case .file(let key)? = client.tls?.key, try CodeSignature.isCertified(certificate)
+        guard let tls = client.tls,
+            let made = try CodeSignature(of: record.statement, ifCertified: tls)
         else { return }
-        let made = try CodeSignature(of: record.statement, certificate: certificate, key: key)
         record.certificate = String(decoding: made.certificates, as: UTF8.self)
         record.signature = HexText.of(made.signature)
     }

@@ -3,14 +3,14 @@ internal import MillraceNet
 /// Whose jobs a worker runs.
 struct JobTrust {
     private let allowsUnsigned: Bool
-    private let authority: String?
+    private let authority: TrustStore?
 
     init(_ settings: WorkerSettings) {
-        (allowsUnsigned, authority) = (settings.allowsUnsigned, settings.own.authority)
+        (allowsUnsigned, authority) = (settings.allowsUnsigned, settings.trustStore)
     }
 
     /// Requires a signature from this CA.
-    init(authority: String) { (allowsUnsigned, self.authority) = (false, authority) }
+    init(authority: TrustStore) { (allowsUnsigned, self.authority) = (false, authority) }
 
     /// - Throws: why the job does not run here.
     func check(_ record: JobRecord) throws(PoolError) {
@@ -28,7 +28,7 @@ struct JobTrust {
         }
         do throws(NetError) {
             _ = try CodeSignature(certificates: Array(certificate.utf8), signature: signature)
-                .check(record.statement, authority: .file(authority))
+                .check(record.statement, authority: authority.source, password: authority.password)
         } catch { throw PoolError("job signature verification failed: \(error)") }
     }
 }

@@ -1,6 +1,7 @@
 internal import Glibc
 package import MillraceBase
 package import MillraceClient
+package import MillraceNet
 package import Settings
 
 /// What worker.properties says, checked key by key.
@@ -18,11 +19,13 @@ package struct WorkerSettings: Sendable {
     package var directory: String
     /// Contains a directory of secrets for each job.
     package var secretsDirectory: String
-    /// How this worker speaks to the brokers, and whom it trusts.
-    package var own: Files
+    /// How this worker connects to the brokers.
+    package var security: ClientSecurity
+    /// The CAs that verify brokers and job signatures.
+    package var trustStore: TrustStore?
     /// What jobs are given to speak to the brokers.
     package var ofJobs: Files
-    package var hasTLS: Bool
+    package var hasTLS: Bool { security.tls != nil }
     package var allowsUnsigned: Bool
     /// Whose rights jobs have; nil: nobody was named.
     package var user: String?
@@ -48,7 +51,7 @@ package struct WorkerSettings: Sendable {
         environment: [String: String] = [:]
     ) throws(ConfigError) {
         var warnings: [String] = []
-        let values = try Self.values(file, overrides, &warnings)
+        let (values, properties) = try Self.values(file, overrides, &warnings)
         func text(_ key: String) -> String? {
             let text = values[key]?.text ?? WorkerKeys.table[key]?.defaultValue
             return text == "" ? nil : text
@@ -60,24 +63,18 @@ package struct WorkerSettings: Sendable {
                 "millrace.worker.name: '\(name)' is not valid: a worker's name has 1 to 200 "
                     + "letters, digits, '.', '_' or '-', and does not start with '.', '-' or '__'")
         }
-        let servers = try BootstrapServers(
-            text("bootstrap.servers") ?? "", key: "bootstrap.servers")
+        let servers: BootstrapServers
+        do throws(BootstrapServers.UnknownScheme) {
+            servers = try BootstrapServers(text("bootstrap.servers") ?? "")
+        } catch { throw ConfigError("bootstrap.servers: \(error)") }
         bootstrap = servers.addresses
         directory = text("millrace.worker.dir") ?? ""
         secretsDirectory = text("millrace.worker.secrets.dir") ?? ""
-        own = Files(
-            authority: text("millrace.ssl.ca.file"),
-            certificate: text("millrace.ssl.certificate.file"), key: text("millrace.ssl.key.file"))
+        (security, trustStore) = try Self.security(properties, servers)
         ofJobs = Files(
-            authority: text("millrace.worker.job.ca.file") ?? own.authority,
+            authority: text("millrace.worker.job.ca.file") ?? text("millrace.ssl.ca.file"),
             certificate: text("millrace.worker.job.certificate.file"),
             key: text("millrace.worker.job.key.file"))
-        if servers.requiresTLS, values["security.protocol"]?.text == "PLAINTEXT" {
-            throw ConfigError(
-                "bootstrap.servers has an SSL:// address, but security.protocol is PLAINTEXT: set "
-                    + "security.protocol=SSL")
-        }
-        hasTLS = servers.requiresTLS || text("security.protocol") == "SSL"
         allowsUnsigned = text("millrace.worker.allow.unsigned") == "true"
         user = text("millrace.worker.user")
         memoryMax = number("millrace.worker.memory.max.bytes")
@@ -87,7 +84,7 @@ package struct WorkerSettings: Sendable {
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         logFormat = ["text": .text, "json": .json][text("millrace.log.format") ?? ""]
         self.warnings = warnings
-        try checkSecurity()
+        try checkSecurity(hasJobAuthority: ofJobs.authority != text("millrace.ssl.ca.file"))
         for key in values.keys.sorted() where key.hasSuffix(".file") || key.hasSuffix(".dir") {
             if let warning = try PathSyntax.check(text(key) ?? "", key: key) {
                 self.warnings.append(warning)
@@ -96,22 +93,44 @@ package struct WorkerSettings: Sendable {
         try check(environment, against: text)
     }
 
-    /// Rejects security settings that are incomplete or would have no effect.
-    private func checkSecurity() throws(ConfigError) {
-        for (files, prefix) in [(own, "millrace.ssl"), (ofJobs, "millrace.worker.job")] {
-            if (files.certificate == nil) != (files.key == nil) {
-                throw ConfigError(
-                    "\(prefix).certificate.file and \(prefix).key.file must be set together")
+    /// Applies the rules of `client.properties`, except that the protocol is never inferred: a
+    /// worker without TLS still needs its CAs for job signatures.
+    private static func security(
+        _ values: [String: String], _ servers: BootstrapServers
+    ) throws(ConfigError) -> (ClientSecurity, TrustStore?) {
+        var properties = ClientProperties(values)
+        let scheme =
+            (servers.requiresSASL ? "SASL_" : "") + (servers.requiresTLS ? "SSL" : "PLAINTEXT")
+        let name = properties["security.protocol"]?.uppercased() ?? scheme
+        if servers.requiresTLS && !name.hasSuffix("SSL") || servers.requiresSASL && !name.hasPrefix("SASL") {
+            throw ConfigError(
+                "bootstrap.servers has an address with \(scheme)://, but security.protocol is "
+                    + "\(name): set security.protocol=\(scheme)")
+        }
+        properties.values["security.protocol"] = name
+        do throws(ClientError) {
+            let trustStore = try properties.trustStore().map {
+                TrustStore($0, password: properties["ssl.truststore.password"])
             }
-            let kind = files.certificate != nil ? "certificate" : "ca"
-            guard !hasTLS, files.certificate != nil || files.authority != own.authority else {
-                continue
-            }
+            if !name.hasSuffix("SSL") { properties.remove(ClientProperties.trustKeys) }
+            let security = try ClientSecurity(properties: properties.values)
+            return (security, security.tls?.trustStore ?? trustStore)
+        } catch { throw ConfigError(error.description) }
+    }
+
+    /// Rejects settings for jobs that are incomplete or would have no effect.
+    private func checkSecurity(hasJobAuthority: Bool) throws(ConfigError) {
+        let prefix = "millrace.worker.job"
+        if (ofJobs.certificate == nil) != (ofJobs.key == nil) {
+            throw ConfigError("\(prefix).certificate.file and \(prefix).key.file must be set together")
+        }
+        if !hasTLS, ofJobs.certificate != nil || hasJobAuthority {
+            let kind = ofJobs.certificate != nil ? "certificate" : "ca"
             throw ConfigError(
                 "\(prefix).\(kind).file cannot be enforced without TLS: set "
                     + "security.protocol=SSL, or remove the setting")
         }
-        if !allowsUnsigned, own.authority == nil {
+        if !allowsUnsigned, trustStore == nil {
             throw ConfigError(
                 "millrace.ssl.ca.file is required to verify job signatures: set it, or set "
                     + "millrace.worker.allow.unsigned=true to run jobs from any submitter")
@@ -129,13 +148,14 @@ package struct WorkerSettings: Sendable {
                 guard let given = environment[variable] else { continue }
                 let value = (try? key.parse(given))?.text ?? given
                 let isProtocol = key.name == "security.protocol"
-                let inForce = isProtocol && hasTLS ? "SSL" : text(key.name) ?? ""
+                let inForce = isProtocol ? security.protocolName : text(key.name) ?? ""
                 if value == inForce { continue }
                 let message =
                     "environment variable \(variable) is not applied, because a worker does not "
                     + "read settings from the environment: set \(key.name) in worker.properties"
                 let asksForSecurity =
                     isProtocol && value != "PLAINTEXT" || key.name.hasSuffix(".file")
+                    || !isProtocol && ClientProperties.concernsSecurity(key.name)
                     || key.name == "millrace.worker.user"
                     || key.name == "millrace.worker.allow.unsigned" && value == "false"
                 if asksForSecurity, !value.isEmpty { throw ConfigError(message) }
@@ -147,25 +167,29 @@ package struct WorkerSettings: Sendable {
     /// How this worker speaks to the brokers.
     package func client() throws(ClientError) -> ClientSettings {
         var client = try ClientSettings(bootstrap: bootstrap)
-        if hasTLS {
-            client.useTLS(authority: own.authority, certificate: own.certificate, key: own.key)
-        }
+        client.apply(security)
         return client
     }
 
     private static func values(
         _ file: (name: String, text: String)?, _ overrides: [String], _ warnings: inout [String]
-    ) throws(ConfigError) -> [String: ConfigValue] {
+    ) throws(ConfigError) -> (all: [String: ConfigValue], security: [String: String]) {
         var given = try GivenSetting.all(in: file, warnings: &warnings)
         given += try GivenSetting.all(overrides: overrides)
         var values: [String: ConfigValue] = [:]
+        var security: [String: String] = [:]
         for setting in given {
-            guard let row = WorkerKeys.table[setting.key] else {
-                throw setting.unknown(in: WorkerKeys.table)
+            let concernsSecurity = ClientProperties.concernsSecurity(setting.key)
+            if concernsSecurity { security[setting.key] = setting.value }
+            if let row = WorkerKeys.table[setting.key] {
+                values[setting.key] = try setting.parsed(as: row, warnings: &warnings)
+                continue
             }
-            values[setting.key] = try setting.parsed(as: row, warnings: &warnings)
+            // `ClientSecurity` takes or refuses the remaining names of Kafka and librdkafka.
+            let isKnown = ClientProperties.knows(setting.key) || ConfigTable.broker[setting.key] != nil
+            guard concernsSecurity, isKnown else { throw setting.unknown(in: WorkerKeys.table) }
         }
-        return values
+        return (values, security)
     }
 
     private static func address(
@@ -194,16 +218,38 @@ package enum WorkerKeys {
     private static let rows = #"""
         bootstrap.servers|string|localhost:9092|read-only|non-empty string|high
           Brokers for the initial connection, as a comma-separated list of `host:port`. The prefix
-          `SSL://` enables TLS.
-        security.protocol|string|PLAINTEXT|read-only|[PLAINTEXT, SSL]|high
+          `SSL://`, `SASL_SSL://` or `SASL_PLAINTEXT://` sets the protocol.
+        security.protocol|string|PLAINTEXT|read-only|[PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL]|high
           Protocol that the worker and its jobs use to connect to brokers.
         millrace.ssl.ca.file|string||read-only|-|high
-          PEM file with the CA certificates that verify brokers and job signatures.
+          File with the CA certificates that verify brokers and job signatures.
         millrace.ssl.certificate.file|string||read-only|-|high
-          PEM file with the worker's certificate chain, for brokers that require a client
-          certificate.
+          File with the worker's certificate chain, for brokers that require a client certificate.
         millrace.ssl.key.file|string||read-only|-|high
-          PEM file with the private key for `millrace.ssl.certificate.file`.
+          File with the private key for `millrace.ssl.certificate.file`.
+        millrace.ssl.key.password.file|string||read-only|-|medium
+          File with the password of an encrypted private key or key store.
+        ssl.key.password|password||read-only|-|medium
+          Password of an encrypted private key.
+        ssl.keystore.location|string||read-only|-|medium
+          PKCS#12 or PEM file with the worker's key and certificate chain. Use it instead of
+          `millrace.ssl.certificate.file` and `millrace.ssl.key.file`.
+        ssl.keystore.password|password||read-only|-|medium
+          Password of a PKCS#12 key store.
+        ssl.truststore.location|string||read-only|-|medium
+          Kafka's name for `millrace.ssl.ca.file`.
+        ssl.truststore.password|password||read-only|-|medium
+          Password of a PKCS#12 trust store.
+        sasl.mechanism|string||read-only|-|medium
+          `SCRAM-SHA-512` (the default), `SCRAM-SHA-256`, `PLAIN` or `OAUTHBEARER`.
+        sasl.username|string||read-only|-|medium
+          User name for the SASL login.
+        millrace.sasl.password.file|string||read-only|-|medium
+          File with the password of `sasl.username`. It is read for each login.
+        millrace.sasl.token.file|string||read-only|-|medium
+          File with an OAUTHBEARER token. It is read for each login.
+        sasl.jaas.config|password||read-only|-|medium
+          User name and password in Kafka's syntax, for `PlainLoginModule` or `ScramLoginModule`.
         millrace.worker.name|string||read-only|-|medium
           Name of the worker. The default is the host name.
         millrace.worker.dir|string|/var/lib/millrace-worker|read-only|non-empty string|medium

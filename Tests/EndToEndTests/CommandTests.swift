@@ -256,6 +256,6 @@ struct CommandTests {
         }
         let none = try await millrace("cert", "show", "\(path)/ca.key")
         #expect(none.status == 1 && none.output.isEmpty)
-        #expect(none.errors == "millrace: \(path)/ca.key contains no PEM certificate\n")
+        #expect(none.errors.hasPrefix("millrace: \(path)/ca.key contains no certificate in PEM"))
     }
 }

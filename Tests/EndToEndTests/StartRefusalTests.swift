@@ -118,7 +118,7 @@ struct StartRefusalTests {
             ("\(ground.root)/old.crt", "old", ["CN=old", "expired at"]),
             ("\(ground.root)/good.crt", "other", ["other.key", "does not match", "CN=good"]),
             ("\(ground.root)/none.crt", "good", ["none.crt", "No such file"]),
-            (noise, "good", ["noise.crt", "contains no PEM certificate"]),
+            (noise, "good", ["noise.crt", "contains no certificate"]),
         ] {
             try await refuses(
                 ground,

@@ -123,9 +123,9 @@ import Testing
                 .contains("none.crt: No such file"))
         let rubbish = try fixture.directory.write(Array("hello".utf8), "rubbish")
         #expect(
-            refusal { $0.certificateChain = .file(rubbish) }.contains("contains no PEM certificate")
+            refusal { $0.certificateChain = .file(rubbish) }.contains("contains no certificate")
         )
-        #expect(refusal { $0.key = .file(rubbish) }.contains("contains no PEM private key"))
+        #expect(refusal { $0.key = .file(rubbish) }.contains("contains no private key"))
         let cut = try fixture.directory.write(
             Array(
                 "-----BEGIN CERTIFICATE-----\nMIIBszCC\n-----END CERTIFICATE-----\n".utf8), "cut")

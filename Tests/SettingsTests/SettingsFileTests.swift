@@ -1,3 +1,4 @@
+import MillraceBase
 import Settings
 import Testing
 
@@ -69,11 +70,11 @@ struct SettingsFileTests {
     }
 
     @Test func aSchemeBeforeABootstrapAddressIsAccepted() throws {
-        let servers = try BootstrapServers("ssl://a:1, TLS://[::1]:2,c:3", key: "k")
+        let servers = try BootstrapServers("ssl://a:1, TLS://[::1]:2,c:3")
         #expect(servers.addresses == "a:1,[::1]:2,c:3" && servers.requiresTLS)
-        #expect(try !BootstrapServers("PLAINTEXT://a:1", key: "k").requiresTLS)
-        for scheme in ["SASL_SSL", "SLL", "https"] {
-            #expect(throws: ConfigError.self) { try BootstrapServers("\(scheme)://a:1", key: "k") }
+        #expect(try !BootstrapServers("PLAINTEXT://a:1").requiresTLS)
+        for scheme in ["SASL", "SLL", "https"] {
+            #expect(throws: BootstrapServers.UnknownScheme.self) { try BootstrapServers("\(scheme)://a:1") }
         }
     }
 

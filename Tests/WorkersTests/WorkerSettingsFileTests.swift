@@ -24,7 +24,8 @@ struct WorkerSettingsFileTests {
     @Test(arguments: [
         "millrace.ssl.certificate.file=/c\nmillrace.ssl.key.file=/k",
         "millrace.worker.job.certificate.file=/c\nmillrace.worker.job.key.file=/k",
-        "millrace.worker.job.ca.file=/c", "bootstrap.servers=SASL_SSL://a:1",
+        "millrace.worker.job.ca.file=/c", "bootstrap.servers=SASL://a:1",
+        "sasl.username=a\nsasl.password=hunter2", "ssl.engine.factory.class=a.B",
         "bootstrap.servers=SSL://a:1\nsecurity.protocol=PLAINTEXT", "millrace.worker.dir=~/work",
         "millrace.ssl.ca.file=-----BEGIN PRIVATE KEY----- hunter2",
     ])
@@ -52,17 +53,19 @@ struct WorkerSettingsFileTests {
             let base = ["ssl", "worker.job"].map {
                 "millrace.\($0).certificate.file=/c\nmillrace.\($0).key.file=/k\n"
             }
-            let text =
-                line.hasPrefix("security.")
-                ? line : base.joined() + "security.protocol=SSL\n\(line)"
+            let text = base.joined() + "security.protocol=SSL\n\(line)"
             guard let settings = try? settings(text) else { return [:] }
             let children = Mirror(reflecting: settings).children.map {
                 ($0.label ?? "", "\($0.value)")
             }
             return Dictionary(uniqueKeysWithValues: children.filter { $0.0 != "warnings" })
         }
-        let unread = WorkerKeys.table.keys.map(\.name).filter { key in
-            let before = fields(key == "security.protocol" ? "\(key)=PLAINTEXT" : "")
+        // ClientSecurityTests covers the security settings, whose values no description shows.
+        let keys = WorkerKeys.table.keys.map(\.name).filter {
+            !$0.contains("ssl.") && !$0.contains("sasl.") && $0 != "security.protocol"
+        }
+        let unread = keys.filter { key in
+            let before = fields("")
             return !["1500", "true", "SSL", "debug", "json", "a:1"].contains { value in
                 fields("\(key)=\(value)").contains {
                     before[$0.key] != $0.value && source.contains("settings.\($0.key)")

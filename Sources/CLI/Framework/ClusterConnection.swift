@@ -45,44 +45,43 @@ extension Invocation {
         let variable = environment["MILLRACE_BOOTSTRAP_SERVER"]
         // A profile that a flag names is over the environment, one of the environment is not.
         let second = has("profile") ? profile["bootstrap.server"] ?? variable : variable
-        let bootstrap =
-            text("bootstrap-server") ?? second ?? profile["bootstrap.server"] ?? "localhost:9092"
-        let servers: BootstrapServers
-        do throws(ConfigError) {
-            servers = try BootstrapServers(bootstrap, key: "bootstrap server")
-        } catch {
-            throw .usage(error.description)
+        var flags = ConnectionFlags(requiresTLS: has("tls") || profile["tls"] == "true")
+        var variables: [String: String] = [:]
+        var stored: [String: String] = [:]
+        for name in ConnectionFlags.names {
+            flags.values[name] = text(name)
+            variables[name] = environment[ConnectionFlags.variable(for: name)]
+            stored[name] = profile[String(name.map { $0 == "-" ? "." : $0 })]
         }
-        var settings: ClientSettings
         do throws(ClientError) {
-            settings = try ClientSettings(bootstrap: servers.addresses)
+            // A file that a flag names replaces the environment's cluster, as a profile does.
+            var properties = try flags.properties()
+            let named = text("bootstrap-server") ?? properties["bootstrap.servers"]
+            // The variables belong together: another cluster must not get their credentials.
+            let isByVariable = named == nil && second != nil && second == variable
+            if isByVariable, !has("command-config") { flags.fill(from: variables) }
+            if !has("command-config") || has("profile") { flags.fill(from: stored) }
+            if !has("command-config") { properties = try flags.properties() }
+            try Self.refuseKeyMaterial(in: flags)
+            let servers = named ?? second ?? profile["bootstrap.server"]
+            var settings = try ClientSettings(
+                servers: servers ?? properties["bootstrap.servers"] ?? "localhost:9092",
+                properties: properties, flags: flags)
+            settings.requestTimeout = timeout
+            // A person waits, and a node that hangs is one of several.
+            settings.connectTimeout = min(.seconds(5), timeout)
+            return settings
         } catch {
             throw CLIError(error)
         }
-        settings.requestTimeout = timeout
-        // A person waits, and a node that hangs is one of several.
-        settings.connectTimeout = min(.seconds(5), timeout)
-        // The variables belong together: a cluster that is named otherwise has another authority.
-        let isByVariable = !has("bootstrap-server") && second != nil && second == variable
-        let ca = text("ca") ?? (isByVariable ? environment["MILLRACE_CA"] : nil) ?? profile["ca"]
-        let own = isByVariable && !has("cert") && !has("key")
-        let certificate =
-            text("cert") ?? (own ? environment["MILLRACE_CERT"] : nil) ?? profile["cert"]
-        let key = text("key") ?? (own ? environment["MILLRACE_KEY"] : nil) ?? profile["key"]
-        guard (certificate == nil) == (key == nil) else {
-            throw .usage("--cert and --key must be given together")
+    }
+
+    private static func refuseKeyMaterial(in flags: ConnectionFlags) throws(ClientError) {
+        for name in ConnectionFlags.names where flags.values[name].map(SecretText.isKeyMaterial) == true {
+            throw .settings(
+                "--\(name) or \(ConnectionFlags.variable(for: name)) contains a key or "
+                    + "certificate (not shown): save it in a file and give the file's path")
         }
-        for (flag, path) in [("ca", ca), ("cert", certificate), ("key", key)]
-        where path.map(SecretText.isKeyMaterial) == true {
-            throw .usage(
-                "--\(flag) or MILLRACE_\(flag.uppercased()) contains a key or certificate (not "
-                    + "shown): save it in a file and give the file's path")
-        }
-        let asksForTLS = has("tls") || profile["tls"] == "true" || servers.requiresTLS
-        if ca != nil || certificate != nil || asksForTLS {
-            settings.useTLS(authority: ca, certificate: certificate, key: key)
-        }
-        return settings
     }
 }
 

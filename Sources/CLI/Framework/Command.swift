@@ -105,7 +105,7 @@ enum ExitCode: Int32, Sendable {
             .unreachable,
             "the cluster is unreachable or a request timed out"
         ),
-        (.denied, "authorization failed"),
+        (.denied, "authentication or authorization failed"),
         (
             .usage,
             "invalid command line"
@@ -182,19 +182,42 @@ enum SharedFlags {
                 + "localhost:9092)"),
         Flag(
             "profile", .text("NAME"),
-            "Read NAME.bootstrap.server, NAME.ca, NAME.cert, NAME.key and NAME.tls from "
-                + "~/.config/millrace/profiles.properties (default: MILLRACE_PROFILE)"),
+            "Read the defaults of these flags, such as NAME.bootstrap.server and NAME.sasl.user, "
+                + "from ~/.config/millrace/profiles.properties (default: MILLRACE_PROFILE)"),
+        Flag(
+            "command-config", .file,
+            "Read bootstrap.servers and security settings from this Kafka client.properties file; "
+                + "other flags override it (default: MILLRACE_COMMAND_CONFIG, then the profile)"),
         Flag(
             "ca", .file,
-            "Use TLS and trust these PEM CA certificates (default: MILLRACE_CA if "
-                + "MILLRACE_BOOTSTRAP_SERVER is in use, then the profile)"),
+            "Use TLS and trust these CA certificates (default: MILLRACE_CA, then the profile); "
+                + "security variables apply only if MILLRACE_BOOTSTRAP_SERVER is in use"),
         Flag(
             "cert", .file,
-            "Use TLS and present this PEM client certificate chain (default: MILLRACE_CERT if "
-                + "MILLRACE_BOOTSTRAP_SERVER is in use, then the profile)"),
+            "Use TLS and present this client certificate chain or PKCS#12 key store (default: "
+                + "MILLRACE_CERT, then the profile)"),
         Flag(
             "key", .file,
-            "Use this PEM private key for --cert (default: MILLRACE_KEY, then the profile)"),
+            "Use this private key for --cert (default: MILLRACE_KEY, then the profile)"),
+        Flag(
+            "key-password-file", .file,
+            "Decrypt the key and PKCS#12 stores with the password in this file (default: "
+                + "MILLRACE_KEY_PASSWORD_FILE, then the profile)"),
+        Flag(
+            "sasl-user", .text("NAME"),
+            "Log in as this SASL user (default: MILLRACE_SASL_USER, then the profile)"),
+        Flag(
+            "sasl-password-file", .file,
+            "Read the password of --sasl-user from this file (default: "
+                + "MILLRACE_SASL_PASSWORD_FILE, then the profile)"),
+        Flag(
+            "sasl-mechanism", .text("NAME"),
+            "Log in with SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER (default: "
+                + "MILLRACE_SASL_MECHANISM, then the profile, then SCRAM-SHA-512)"),
+        Flag(
+            "sasl-token-file", .file,
+            "Log in with the OAUTHBEARER token in this file (default: MILLRACE_SASL_TOKEN_FILE, "
+                + "then the profile)"),
         Flag("tls", "Use TLS and trust the system's CA certificates"),
         Flag("timeout", .duration, "Wait this long for the cluster (default: 30s)"),
     ]

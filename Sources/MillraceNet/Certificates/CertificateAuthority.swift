@@ -58,28 +58,16 @@ package final class CertificateAuthority {
         certificate = Self.pem(certificate: own)
     }
 
-    /// Reads one that was made before: `ca.crt` and `ca.key` of a directory.
-    package init(directory: String) throws(NetError) {
-        let path = "\(directory)/\(Self.certificateFile)"
-        let keyPath = "\(directory)/\(Self.keyFile)"
-        let pem = try PEM.read(.file(path), "the CA certificate")
-        let found = try PEM.certificates(pem, path)
-        for extra in found.dropFirst() { X509_free(extra) }
-        guard let own = found.first else { throw .tls("\(path) contains no PEM certificate") }
-        let key: OpaquePointer
-        do {
-            let text = try PEM.read(.file(keyPath), "the CA key")
-            key = try PEM.key(text, password: nil, keyPath)
-        } catch {
-            X509_free(own)
-            throw error
-        }
-        (self.own, self.key) = (own, key)
+    /// Reads `ca.crt` and `ca.key` of a directory, in any supported format.
+    package init(directory: String, password: String? = nil) throws(NetError) {
+        let identity = try Identity(
+            certificate: .file("\(directory)/\(Self.certificateFile)"),
+            key: .file("\(directory)/\(Self.keyFile)"), passwords: [password])
+        defer { withExtendedLifetime(identity) {} }
+        X509_up_ref(identity.leaf)
+        EVP_PKEY_up_ref(identity.key)
+        (own, key) = (identity.leaf, identity.key)
         certificate = Self.pem(certificate: own)
-        guard X509_check_private_key(own, key) == 1 else {
-            ERR_clear_error()
-            throw .tls("the private key in \(keyPath) does not match the certificate in \(path)")
-        }
     }
 
     deinit {
@@ -218,7 +206,7 @@ package final class CertificateAuthority {
                 millrace_x509_add_extension(
                     certificate, issuer ?? certificate, identifier, value) == 1
         }
-        guard isDone, X509_sign(certificate, signer, EVP_sha256()) > 0 else {
+        guard isDone, X509_sign(certificate, signer, millrace_signing_digest(signer)) > 0 else {
             X509_free(certificate)
             throw .tls(
                 "cannot create a certificate for \(SecretText.redacted(subject)): "

@@ -24,9 +24,13 @@ package struct CertificateDescription: Sendable, Equatable {
         return found.map { CertificateDescription($0) }
     }
 
-    /// Reads the certificates of a PEM file.
-    package static func read(path: String) throws(NetError) -> [CertificateDescription] {
-        try read(pem: PEM.read(.file(path), "the certificate file"))
+    /// Reads the certificates of a file in any supported format.
+    package static func read(
+        path: String, password: String? = nil
+    ) throws(NetError) -> [CertificateDescription] {
+        let material = try KeyMaterial(.file(path), as: .certificate, passwords: [password])
+        defer { withExtendedLifetime(material) {} }
+        return material.certificates.map { CertificateDescription($0) }
     }
 
     /// The times of validity as RFC 3339 writes them.

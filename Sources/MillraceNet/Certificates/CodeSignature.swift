@@ -11,49 +11,49 @@ package struct CodeSignature: Sendable, Equatable {
         (self.certificates, self.signature) = (certificates, signature)
     }
 
-    /// Signs a text.
-    /// - Parameters:
-    ///   - certificate: a PEM file with the signer's chain.
-    ///   - key: a PEM file with its private key.
-    /// - Throws: why nobody would take the signature.
+    /// Signs a text with the certificate and key in these files.
+    /// - Throws: why no worker would accept the signature.
     package init(of text: [UInt8], certificate: String, key: String) throws(NetError) {
-        let pem = try PEM.read(.file(certificate), "the certificate file")
-        let chain = try PEM.certificates(pem, certificate)
-        defer { for certificate in chain { X509_free(certificate) } }
-        guard let leaf = chain.first else {
-            throw .tls("\(certificate) contains no PEM certificate")
-        }
-        try Self.checkUsage(leaf)
-        let secret = try PEM.key(try PEM.read(.file(key), "the key file"), password: nil, key)
-        defer { EVP_PKEY_free(secret) }
-        guard X509_check_private_key(leaf, secret) == 1 else {
-            ERR_clear_error()
-            throw .tls("the private key in \(key) does not match the certificate in \(certificate)")
-        }
-        var made = [UInt8](repeating: 0, count: 1024)
+        try self.init(
+            of: text, by: try Identity(certificate: .file(certificate), key: .file(key), passwords: []))
+    }
+
+    /// Signs a text with a client's certificate; nil if it has none that is valid for signing.
+    package init?(of text: [UInt8], ifCertified settings: TLSSettings) throws(NetError) {
+        guard let identity = try Identity.of(settings), millrace_x509_signs_code(identity.leaf) == 1
+        else { return nil }
+        try self.init(of: text, by: identity)
+    }
+
+    private init(of text: [UInt8], by identity: Identity) throws(NetError) {
+        defer { withExtendedLifetime(identity) {} }
+        try Self.checkUsage(identity.leaf)
+        var made = [UInt8](repeating: 0, count: Int(max(1, EVP_PKEY_get_size(identity.key))))
         var count = made.count
-        guard millrace_sign(secret, text, text.count, &made, &count) == 1 else {
-            throw .tls("cannot sign with the key in \(key): \(TLSErrors.take())")
+        guard millrace_sign(identity.key, text, text.count, &made, &count) == 1 else {
+            throw .tls("cannot sign with the key of \(identity.name): \(TLSErrors.take())")
         }
         // Signatures are published, and the certificate file may also contain the private key.
-        certificates = chain.flatMap { CertificateAuthority.pem(certificate: $0) }
+        certificates = (identity.path + identity.alternatives).flatMap { CertificateAuthority.pem(certificate: $0) }
         signature = Array(made[..<count])
     }
 
     /// Checks that the text was signed, and by whom.
-    /// - Parameter authority: whose certificates are trusted.
+    /// - Parameters:
+    ///   - text: what was signed.
+    ///   - authority: the trusted CAs.
+    ///   - password: of `authority`, if that is a PKCS#12 store.
     /// - Returns: the signer's certificate.
     /// - Throws: why it is not taken.
     package func check(
-        _ text: [UInt8], authority: PEMSource
+        _ text: [UInt8], authority: PEMSource, password: String? = nil
     ) throws(NetError) -> CertificateDescription {
         let chain = try PEM.certificates(PEM.normalized(certificates), "the signature")
         defer { for certificate in chain { X509_free(certificate) } }
         guard let leaf = chain.first else { throw .tls("the signature includes no certificate") }
-        let what = PEM.describe(authority)
-        let trusted = try PEM.certificates(try PEM.read(authority, "the trust store"), what)
-        defer { for certificate in trusted { X509_free(certificate) } }
-        let (links, anchors) = (chain.map(Optional.some), trusted.map(Optional.some))
+        let trusted = try TrustStore(authority, password: password).load()
+        defer { withExtendedLifetime(trusted) {} }
+        let (links, anchors) = (chain.map(Optional.some), trusted.certificates.map(Optional.some))
         let distrust = millrace_x509_distrust(
             links, Int32(clamping: links.count), anchors, Int32(clamping: anchors.count))
         let signer = CertificateDescription(leaf)
@@ -72,10 +72,9 @@ package struct CodeSignature: Sendable, Equatable {
 
     /// Whether workers would take the signature of a certificate's holder.
     package static func isCertified(_ certificate: String) throws(NetError) -> Bool {
-        let chain = try PEM.certificates(
-            try PEM.read(.file(certificate), "the certificate file"), certificate)
-        defer { for certificate in chain { X509_free(certificate) } }
-        return chain.first.map { millrace_x509_signs_code($0) == 1 } ?? false
+        let chain = try KeyMaterial(.file(certificate), as: .certificate)
+        defer { withExtendedLifetime(chain) {} }
+        return chain.certificates.contains { X509_check_ca($0) == 0 && millrace_x509_signs_code($0) == 1 }
     }
 
     private static func checkUsage(_ certificate: OpaquePointer) throws(NetError) {

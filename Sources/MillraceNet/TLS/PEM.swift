@@ -1,5 +1,6 @@
 internal import CMillraceTLS
 internal import Glibc
+internal import MillraceBase
 
 /// PEM texts: where they come from, and what OpenSSL's reader does not take but Kafka does (base64
 /// in one line, or broken at spaces, as it stands in a properties file).
@@ -7,11 +8,20 @@ enum PEM {
     /// More than any chain or trust store.
     static let bytesMax = 4 * 1024 * 1024
 
-    static func read(_ source: PEMSource, _ what: String) throws(NetError) -> [UInt8] {
+    /// One `-----BEGIN` block.
+    struct Block {
+        var label: String
+        /// The whole block as it stands in the text.
+        var text: [UInt8]
+        /// The decoded body; empty if it is not valid base64.
+        var der: [UInt8]
+    }
+
+    static func bytes(of source: PEMSource, _ what: String) throws(NetError) -> [UInt8] {
         switch source {
-        case .inline(let text): return normalized(Array(text.utf8))
+        case .inline(let text): return Array(text.utf8)
         case .file(let path):
-            do { return normalized(try readFile(path)) } catch {
+            do { return try readFile(path) } catch {
                 guard case .system(_, let code) = error else { throw error }
                 guard PEMSource.printable(path) == path else { throw notAPath(what) }
                 throw .tls("cannot read \(what) \(path): \(NetError.text(of: code))")
@@ -47,7 +57,7 @@ enum PEM {
             if count == 0 { return bytes }
             bytes.append(contentsOf: piece[..<count])
         }
-        throw .tls("\(path) is too large for a PEM file: the limit is \(bytesMax) bytes")
+        throw .tls("\(path) is too large for a certificate or key file: the limit is \(bytesMax) bytes")
     }
 
     /// Breaks the base64 of each block at 64 columns. Blocks with headers stay as they are.
@@ -118,30 +128,24 @@ enum PEM {
         return found
     }
 
-    /// The private key of a text; the caller frees it.
-    static func key(
-        _ pem: [UInt8], password: String?, _ what: String
-    ) throws(NetError) -> OpaquePointer {
-        // OpenSSL's decoders would only say "unsupported".
-        guard find(Array("PRIVATE KEY-----".utf8), in: pem, from: 0) != nil else {
-            throw .tls("\(what) contains no PEM private key")
+    static func hasKey(_ bytes: [UInt8]) -> Bool {
+        find(Array("PRIVATE KEY-----".utf8), in: bytes, from: 0) != nil
+    }
+
+    /// The blocks of a normalized text.
+    static func blocks(_ pem: [UInt8]) -> [Block] {
+        var blocks: [Block] = []
+        var lines: [ArraySlice<UInt8>] = []
+        for line in pem.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
+            if line.starts(with: "-----BEGIN ".utf8) { lines = [] }
+            lines.append(line)
+            guard line.starts(with: "-----END ".utf8), let first = lines.first else { continue }
+            blocks.append(
+                Block(
+                    label: String(decoding: first.dropFirst(11).dropLast(5), as: UTF8.self),
+                    text: lines.flatMap { $0 + [UInt8(ascii: "\n")] },
+                    der: Base64.decode(Array(lines.dropFirst().dropLast().joined())) ?? []))
         }
-        ERR_clear_error()
-        let key = pem.withUnsafeBytes { bytes in
-            let count = Int32(clamping: bytes.count)
-            guard let password else { return millrace_pem_read_key(bytes.baseAddress, count, nil) }
-            return millrace_pem_read_key(bytes.baseAddress, count, password)
-        }
-        if let key { return key }
-        let encrypted = find(Array("ENCRYPTED".utf8), in: pem, from: 0) != nil
-        let reason = TLSErrors.take()
-        if encrypted, password == nil {
-            throw .tls("the private key in \(what) is encrypted: set ssl.key.password")
-        }
-        if encrypted {
-            throw .tls(
-                "cannot decrypt the private key in \(what) (\(reason)): check ssl.key.password")
-        }
-        throw .tls("cannot parse the private key in \(what): \(reason)")
+        return blocks
     }
 }

@@ -50,13 +50,17 @@ extension TLSSettings: CustomStringConvertible {
             + "trust store: \(trusted?.description ?? "default"), client auth: \(clientAuth))"
     }
 
-    /// Rejects a path that is really the key password, before an error can quote it.
+    /// Rejects a path that is really a password, before an error can quote it.
     func checkPathsAreNotThePassword() throws(NetError) {
-        guard let keyPassword, access(keyPassword, F_OK) != 0,
-            [certificateChain, key, trusted].contains(.file(keyPassword))
-        else { return }
-        throw .tls(
-            "a certificate, key or trust store path has the same value as ssl.key.password, and "
-                + "no such file exists: set it to the path of a PEM file")
+        let passwords = [
+            ("ssl.key.password", keyPassword), ("ssl.keystore.password", keyStorePassword),
+            ("ssl.truststore.password", trustStorePassword),
+        ]
+        for case (let name, let password?) in passwords
+        where access(password, F_OK) != 0 && [certificateChain, key, trusted].contains(.file(password)) {
+            throw .tls(
+                "a certificate, key or trust store path has the same value as \(name), and "
+                    + "no such file exists: set it to the path of a file")
+        }
     }
 }

@@ -1,5 +1,4 @@
 internal import CMillraceTLS
-internal import Glibc
 
 /// Certificates, keys and rules of TLS, ready for connections. Immutable and shared by all loops.
 ///
@@ -15,6 +14,8 @@ package final class TLSContext: @unchecked Sendable {
     let verifiesHostname: Bool
     /// What our own certificate says; nil for a client without one.
     package let certificate: CertificateDescription?
+    /// The verification of our own chain; nil for a client without one.
+    package let chain: ChainCheck?
 
     /// Reads certificates and keys and checks that they fit, are valid now, and can be used.
     package init(_ settings: TLSSettings, role: Role) throws(NetError) {
@@ -26,8 +27,16 @@ package final class TLSContext: @unchecked Sendable {
         do {
             millrace_tls_context_defaults(pointer)
             try Self.setProtocols(pointer, settings)
-            certificate = try Self.setIdentity(pointer, settings, role)
-            try Self.setTrust(pointer, settings, role)
+            let identity = try Self.identity(settings, role)
+            let trusted = try settings.trustStore?.load()
+            defer { withExtendedLifetime((identity, trusted)) {} }
+            chain = try identity.map { identity throws(NetError) in
+                try ChainCheck(identity, trusted: trusted?.certificates ?? [], role: role)
+            }
+            certificate = try identity.map { identity throws(NetError) in
+                try Self.setIdentity(pointer, identity, names: settings.ownNames)
+            }
+            try Self.setTrust(pointer, trusted, settings, role)
         } catch {
             SSL_CTX_free(pointer)
             throw error
@@ -91,48 +100,33 @@ package final class TLSContext: @unchecked Sendable {
 
     // MARK: our certificate
 
-    private static func setIdentity(
-        _ pointer: OpaquePointer, _ settings: TLSSettings, _ role: Role
-    ) throws(NetError) -> CertificateDescription? {
-        guard let chainSource = settings.certificateChain else {
-            guard role == .client, settings.key == nil else {
-                throw .tls(
-                    "TLS requires a certificate: set ssl.keystore.location and "
-                        + "ssl.keystore.type=PEM")
-            }
-            return nil
-        }
-        guard let keySource = settings.key else {
+    private static func identity(_ settings: TLSSettings, _ role: Role) throws(NetError) -> Identity? {
+        if let identity = try Identity.of(settings) { return identity }
+        guard settings.certificateChain == nil else {
             throw .tls(
                 "a TLS certificate is configured without its private key: configure the key too")
         }
-        let what = "the certificate file \(PEM.describe(chainSource))"
-        let chain = try PEM.certificates(try PEM.read(chainSource, "the certificate file"), what)
-        defer { for certificate in chain { X509_free(certificate) } }
-        guard let leaf = chain.first else { throw .tls("\(what) contains no PEM certificate") }
-        let key = try PEM.key(
-            try PEM.read(keySource, "the key file"), password: settings.keyPassword,
-            PEM.describe(keySource))
-        defer { EVP_PKEY_free(key) }
-        let description = CertificateDescription(leaf)
-        guard X509_check_private_key(leaf, key) == 1 else {
-            ERR_clear_error()
-            throw .tls(
-                "the private key in \(PEM.describe(keySource)) does not match the certificate "
-                    + "\(description.subject) in \(PEM.describe(chainSource)): check the key, "
-                    + "and that the leaf certificate comes first in the chain")
+        guard role == .client, settings.key == nil else {
+            throw .tls("TLS requires a certificate: set ssl.keystore.location")
         }
-        try checkValidity(description, PEM.describe(chainSource))
-        if let name = description.namesNotCovered(of: settings.ownNames).first {
+        return nil
+    }
+
+    private static func setIdentity(
+        _ pointer: OpaquePointer, _ identity: Identity, names: [String]
+    ) throws(NetError) -> CertificateDescription {
+        let description = CertificateDescription(identity.leaf)
+        if let name = description.namesNotCovered(of: names).first {
             throw .tls(
-                "the certificate \(description.subject) in \(PEM.describe(chainSource)) does not "
+                "the certificate \(description.subject) in \(identity.name) does not "
                     + "include \(name), which other nodes use to reach this node: issue a "
                     + "certificate that includes it, or change advertised.listeners")
         }
-        guard SSL_CTX_use_certificate(pointer, leaf) == 1,
-            SSL_CTX_use_PrivateKey(pointer, key) == 1
+        let what = "the certificate file \(identity.name)"
+        guard SSL_CTX_use_certificate(pointer, identity.leaf) == 1,
+            SSL_CTX_use_PrivateKey(pointer, identity.key) == 1
         else { throw .tls("cannot use \(what): \(TLSErrors.take())") }
-        for certificate in chain.dropFirst() {
+        for certificate in identity.path.dropFirst() + identity.alternatives {
             guard millrace_tls_add_chain_certificate(pointer, certificate) == 1 else {
                 throw .tls("cannot use the chain in \(what): \(TLSErrors.take())")
             }
@@ -140,28 +134,10 @@ package final class TLSContext: @unchecked Sendable {
         return description
     }
 
-    private static func checkValidity(
-        _ certificate: CertificateDescription, _ what: String
-    ) throws(NetError) {
-        let now = Int64(time(nil))
-        if certificate.notAfter < now {
-            let expired = UTCText.of(seconds: certificate.notAfter)
-            throw .tls(
-                "the certificate \(certificate.subject) in \(what) expired at \(expired): renew "
-                    + "it")
-        }
-        if certificate.notBefore > now {
-            let begins = UTCText.of(seconds: certificate.notBefore)
-            throw .tls(
-                "the certificate \(certificate.subject) in \(what) is not valid before "
-                    + "\(begins): check the system clock")
-        }
-    }
-
     // MARK: whom we trust
 
     private static func setTrust(
-        _ pointer: OpaquePointer, _ settings: TLSSettings, _ role: Role
+        _ pointer: OpaquePointer, _ trusted: KeyMaterial?, _ settings: TLSSettings, _ role: Role
     ) throws(NetError) {
         var mode = SSL_VERIFY_NONE
         switch role {
@@ -180,7 +156,7 @@ package final class TLSContext: @unchecked Sendable {
         // Sessions of one listener are not resumed at another with other rules.
         var sessionContext: [UInt8] = Array("millrace".utf8)
         _ = SSL_CTX_set_session_id_context(pointer, &sessionContext, 8)
-        guard let source = settings.trusted else {
+        guard let trusted else {
             guard role == .client || mode == SSL_VERIFY_NONE else {
                 throw .tls(
                     "ssl.client.auth=\(settings.clientAuth.rawValue) requires a trust store: set "
@@ -189,14 +165,11 @@ package final class TLSContext: @unchecked Sendable {
             if role == .client { SSL_CTX_set_default_verify_paths(pointer) }
             return
         }
-        let what = "the trust store \(PEM.describe(source))"
-        let trusted = try PEM.certificates(try PEM.read(source, "the trust store"), what)
-        defer { for certificate in trusted { X509_free(certificate) } }
-        guard !trusted.isEmpty else { throw .tls("\(what) contains no PEM certificate") }
+        let what = "the trust store \(trusted.name)"
         let store = SSL_CTX_get_cert_store(pointer)
         // As in Java, each certificate of the store is trusted, not only roots.
         X509_STORE_set_flags(store, UInt(X509_V_FLAG_PARTIAL_CHAIN))
-        for certificate in trusted {
+        for certificate in trusted.certificates {
             guard X509_STORE_add_cert(store, certificate) == 1 else {
                 throw .tls("cannot use \(what): \(TLSErrors.take())")
             }

@@ -64,7 +64,7 @@ package final class TLSContextHolder: Sendable {
         (settings.ownNames, settings.isForServers) = (old.ownNames, old.isForServers)
         guard settings != old else { return false }
         let stamps = Self.stamps(of: settings)
-        let context = try TLSContext(settings, role: role)
+        let context = try successor(settings)
         state.withLock { state in
             (state.settings, state.context) = (settings, context)
             (state.loaded, state.seen, state.failed) = (stamps, stamps, nil)
@@ -78,8 +78,8 @@ package final class TLSContextHolder: Sendable {
     /// How often new files were taken up.
     package var reloads: Int { state.withLock { $0.reloads } }
 
-    /// The end of validity of the current certificate, in seconds since 1970, for metrics.
-    package var certificateExpiry: Int64? { current.certificate?.notAfter }
+    /// The earliest expiry in the current certificate chain, in seconds since 1970, for metrics.
+    package var certificateExpiry: Int64? { current.chain?.expiry }
 
     /// Whether a second has gone since the last look, by any loop; if so, the caller looks.
     func isLookDue(atNanoseconds now: Int64) -> Bool {
@@ -104,7 +104,7 @@ package final class TLSContextHolder: Sendable {
         }
         guard isDue else { return .unchanged }
         do {
-            let context = try TLSContext(settings, role: role)
+            let context = try successor(settings)
             state.withLock { state in
                 // Meanwhile others may have been set.
                 guard state.settings == settings else { return }
@@ -119,6 +119,13 @@ package final class TLSContextHolder: Sendable {
             state.withLock { $0.failed = failure }
             return isTold ? .unchanged : .failed(error)
         }
+    }
+
+    /// A context that can replace the current one.
+    private func successor(_ settings: TLSSettings) throws(NetError) -> TLSContext {
+        let context = try TLSContext(settings, role: role)
+        if let previous = current.chain { try context.chain?.requireIntermediate(of: previous) }
+        return context
     }
 
     private static func stamps(of settings: TLSSettings) -> [Stamp?] {

@@ -16,11 +16,15 @@ package struct TLSSettings: Sendable, Hashable {
         case tls13 = "TLSv1.3"
     }
 
-    /// The certificate chain, leaf first. With `ssl.keystore.location` the same file as `key`.
+    /// The certificate chain, in any order. With `ssl.keystore.location` the same file as `key`.
     package var certificateChain: PEMSource?
     package var key: PEMSource?
     /// `ssl.key.password`.
     package var keyPassword: String?
+    /// `ssl.keystore.password`.
+    package var keyStorePassword: String?
+    /// `ssl.truststore.password`.
+    package var trustStorePassword: String?
     /// Certificates to trust: of clients for a server, of servers for a client (nil: the system's).
     package var trusted: PEMSource?
     package var clientAuth: ClientAuth = .none
