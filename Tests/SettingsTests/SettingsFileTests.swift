@@ -74,7 +74,9 @@ struct SettingsFileTests {
         #expect(servers.addresses == "a:1,[::1]:2,c:3" && servers.requiresTLS)
         #expect(try !BootstrapServers("PLAINTEXT://a:1").requiresTLS)
         for scheme in ["SASL", "SLL", "https"] {
-            #expect(throws: BootstrapServers.UnknownScheme.self) { try BootstrapServers("\(scheme)://a:1") }
+            #expect(throws: BootstrapServers.UnknownScheme.self) {
+                try BootstrapServers("\(scheme)://a:1")
+            }
         }
     }
 

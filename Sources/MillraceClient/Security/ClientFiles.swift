@@ -18,8 +18,12 @@ package enum ClientFiles {
                 "\(path):\(error.line): invalid \\u escape: use four hexadecimal digits, or write "
                     + "a literal backslash as \\\\")
         }
-        guard entries.isEmpty || entries.contains(where: { $0.key.contains(".") && !$0.value.isEmpty })
-        else { throw .settings("\(path) is not a properties file: write each setting as key=value") }
+        guard
+            entries.isEmpty
+                || entries.contains(where: { $0.key.contains(".") && !$0.value.isEmpty })
+        else {
+            throw .settings("\(path) is not a properties file: write each setting as key=value")
+        }
         return Dictionary(entries.map { ($0.key, $0.value) }, uniquingKeysWith: { $1 })
     }
 

@@ -51,7 +51,9 @@ extension ClientProperties {
     }
 
     /// - Parameter origin: the setting or flag, for the error.
-    static func mechanism(named name: String, in origin: String) throws(ClientError) -> SASLMechanism {
+    static func mechanism(named name: String, in origin: String) throws(ClientError)
+        -> SASLMechanism
+    {
         if let mechanism = SASLMechanism(rawValue: name.uppercased()) { return mechanism }
         let shown = name.utf8.count <= 20 ? "'\(name)'" : "this mechanism"
         throw .settings(

@@ -55,7 +55,10 @@ package struct ClientProperties: Sendable {
 
     /// Whether a setting concerns authentication or encryption. Others can be ignored.
     package static func concernsSecurity(_ key: String) -> Bool {
-        let prefixes = ["ssl.", "sasl.", "security.", "enable.ssl.", "enable.sasl.", "millrace.ssl.", "millrace.sasl."]
+        let prefixes = [
+            "ssl.", "sasl.", "security.", "enable.ssl.", "enable.sasl.", "millrace.ssl.",
+            "millrace.sasl.",
+        ]
         return prefixes.contains { key.lowercased().hasPrefix($0) }
     }
 
@@ -82,7 +85,8 @@ package struct ClientProperties: Sendable {
     func checkSupported() throws(ClientError) {
         for key in values.keys.sorted() where Self.concernsSecurity(key) {
             // Without its separator, a password becomes part of the key.
-            if let known = Self.keys.first(where: { $0.hasSuffix("password") && key.hasPrefix($0) }),
+            if let known = Self.keys.first(where: { $0.hasSuffix("password") && key.hasPrefix($0) }
+            ),
                 !Self.keys.contains(key)
             {
                 throw .settings("a setting starts with \(known): write it as \(known)=VALUE")

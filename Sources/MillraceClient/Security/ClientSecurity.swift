@@ -12,7 +12,9 @@ package struct ClientSecurity: Sendable {
     package var sasl: SASLCredentials?
 
     /// The value of `security.protocol` that is in effect.
-    package var protocolName: String { (sasl == nil ? "" : "SASL_") + (tls == nil ? "PLAINTEXT" : "SSL") }
+    package var protocolName: String {
+        (sasl == nil ? "" : "SASL_") + (tls == nil ? "PLAINTEXT" : "SSL")
+    }
 
     /// Without `security.protocol`, certificates enable TLS and credentials enable SASL.
     /// - Throws: `.settings`, which names the setting and never quotes a secret.
@@ -23,12 +25,15 @@ package struct ClientSecurity: Sendable {
         try properties.checkSupported()
         let stated = try properties.securityProtocol()
         try flags.override(&properties)
-        let tlsKey = properties.firstSet(of: ClientProperties.identityKeys + ClientProperties.trustKeys)
-        let saslKey = properties.firstSet(of: ClientProperties.loginKeys + ClientProperties.mechanismKeys)
+        let tlsKey = properties.firstSet(
+            of: ClientProperties.identityKeys + ClientProperties.trustKeys)
+        let saslKey = properties.firstSet(
+            of: ClientProperties.loginKeys + ClientProperties.mechanismKeys)
         let usesTLS = flags.asksForTLS || stated?.tls ?? (tlsKey != nil)
         let usesSASL = flags.asksForSASL || stated?.sasl ?? (saslKey != nil)
         if let key = (usesTLS ? nil : tlsKey) ?? (usesSASL ? nil : saslKey) {
-            let needed = usesSASL || saslKey != nil
+            let needed =
+                usesSASL || saslKey != nil
                 ? (usesTLS || tlsKey != nil ? "SASL_SSL" : "SASL_PLAINTEXT") : "SSL"
             throw .settings(
                 "\(key) cannot be enforced with this security.protocol: set "

@@ -44,7 +44,9 @@ package struct ConnectionFlags: Sendable {
         for (owners, members) in groups {
             let isReplaced = owners.contains { values[$0] != nil && values[$0] != defaults[$0] }
             // A source that names no owner only completes the others.
-            let hasOwner = (owners + members).contains { !$0.hasSuffix("password-file") && defaults[$0] != nil }
+            let hasOwner = (owners + members).contains {
+                !$0.hasSuffix("password-file") && defaults[$0] != nil
+            }
             if isReplaced, hasOwner { for member in members { defaults[member] = nil } }
         }
         values.merge(defaults) { own, _ in own }
@@ -78,7 +80,9 @@ package struct ConnectionFlags: Sendable {
             (values["sasl-token-file"], "millrace.sasl.token.file", login + mechanisms),
             (values["sasl-mechanism"], "sasl.mechanism", mechanisms),
         ]
-        for override in overrides where override.value != nil { properties.remove(override.replaces) }
+        for override in overrides where override.value != nil {
+            properties.remove(override.replaces)
+        }
         for override in overrides where override.value != nil {
             properties.values[override.key] = override.value
         }

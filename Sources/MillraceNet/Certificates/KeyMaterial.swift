@@ -62,7 +62,8 @@ package final class KeyMaterial {
     }
 
     private static func isJavaStore(_ bytes: [UInt8]) -> Bool {
-        bytes.starts(with: [0xFE, 0xED, 0xFE, 0xED]) || bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE])
+        bytes.starts(with: [0xFE, 0xED, 0xFE, 0xED])
+            || bytes.starts(with: [0xCE, 0xCE, 0xCE, 0xCE])
     }
 
     /// Calls one of OpenSSL's `d2i` functions. The caller frees the result.
@@ -125,7 +126,8 @@ package final class KeyMaterial {
         der.withUnsafeBufferPointer { buffer in
             guard let start = buffer.baseAddress else { return }
             var cursor: UnsafePointer<UInt8>? = start
-            while let next = cursor, let found = d2i_X509(nil, &cursor, der.count - (next - start)) {
+            while let next = cursor, let found = d2i_X509(nil, &cursor, der.count - (next - start))
+            {
                 certificates.append(found)
             }
         }

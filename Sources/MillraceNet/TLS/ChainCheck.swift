@@ -24,9 +24,12 @@ package struct ChainCheck: Sendable {
         try Self.requireValid(leaf, "the certificate", in: identity.name)
         (name, issuer, hasIssuer) = (identity.name, leaf.issuer, path.count > 1)
         hasIntermediate = hasIssuer && !Identity.did(path[1], issue: path[1])
-        issuerKeyID = X509_get0_authority_key_id(identity.leaf).map {
-            Array(UnsafeBufferPointer(start: ASN1_STRING_get0_data($0), count: Int(ASN1_STRING_length($0))))
-        } ?? []
+        issuerKeyID =
+            X509_get0_authority_key_id(identity.leaf).map {
+                Array(
+                    UnsafeBufferPointer(
+                        start: ASN1_STRING_get0_data($0), count: Int(ASN1_STRING_length($0))))
+            } ?? []
         let valid = Array(path.prefix(while: Identity.isValidNow))
         expiry = valid.map(Self.notAfter).min() ?? leaf.notAfter
         let sent = path + identity.alternatives
@@ -34,7 +37,8 @@ package struct ChainCheck: Sendable {
         if case .accepted(let end) = verdict { expiry = min(expiry, end) }
         if let invalid = path.dropFirst(valid.count).first {
             do throws(NetError) {
-                try Self.requireValid(CertificateDescription(invalid), "the CA certificate", in: name)
+                try Self.requireValid(
+                    CertificateDescription(invalid), "the CA certificate", in: name)
             } catch {
                 // A peer that has a valid copy of that CA ignores the one in the chain.
                 guard case .accepted = verdict else { throw error }
@@ -42,7 +46,9 @@ package struct ChainCheck: Sendable {
             }
         }
         guard case .rejected(let distrust) = verdict else { return }
-        if case .rejected(let cause) = Self.verify(sent, against: path.suffix(1), andSystem: false, role) {
+        if case .rejected(let cause) = Self.verify(
+            sent, against: path.suffix(1), andSystem: false, role)
+        {
             throw .tls(
                 "no peer can accept the certificate chain of \(leaf.subject) in \(name) "
                     + "(\(cause)): issue a new certificate")
@@ -77,7 +83,8 @@ package struct ChainCheck: Sendable {
             throw .tls("\(what) expired at \(certificate.validUntil): renew it")
         }
         if certificate.notBefore > now {
-            throw .tls("\(what) is not valid before \(certificate.validFrom): check the system clock")
+            throw .tls(
+                "\(what) is not valid before \(certificate.validFrom): check the system clock")
         }
     }
 
@@ -91,7 +98,9 @@ package struct ChainCheck: Sendable {
         _ chain: [OpaquePointer], against anchors: [OpaquePointer], andSystem: Bool,
         _ role: TLSContext.Role
     ) -> Verdict {
-        let (store, context, others) = (X509_STORE_new(), X509_STORE_CTX_new(), OPENSSL_sk_new_null())
+        let (store, context, others) = (
+            X509_STORE_new(), X509_STORE_CTX_new(), OPENSSL_sk_new_null()
+        )
         defer {
             X509_STORE_CTX_free(context)
             X509_STORE_free(store)

@@ -57,7 +57,9 @@ extension TLSSettings: CustomStringConvertible {
             ("ssl.truststore.password", trustStorePassword),
         ]
         for case (let name, let password?) in passwords
-        where access(password, F_OK) != 0 && [certificateChain, key, trusted].contains(.file(password)) {
+        where access(password, F_OK) != 0
+            && [certificateChain, key, trusted].contains(.file(password))
+        {
             throw .tls(
                 "a certificate, key or trust store path has the same value as \(name), and "
                     + "no such file exists: set it to the path of a file")
