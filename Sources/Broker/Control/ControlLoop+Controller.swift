@@ -1,5 +1,6 @@
 internal import BrokerProtocol
 internal import Metadata
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Raft
@@ -14,14 +15,15 @@ struct ControllerAskers {
         case peer(ReplyToken)
         /// The same for a client of another node's: the answer goes back as that client is to have
         /// it.
-        case envelope(ReplyToken, header: RequestHeader, api: ApiKey)
+        case envelope(ReplyToken, correlationID: Int32)
     }
 
     struct Waiting {
         var asker: Asker
-        var message: any Message
-        /// Of the API as the one who waits speaks it.
-        var version: Int16
+        /// The part of the request that the caller is authorized for.
+        var request: ControllerRequest
+        /// Adds the denied resources to the response.
+        var merge: (any Message) -> any Message
     }
 
     var waiting: [ControllerTicket: Waiting] = [:]
@@ -47,6 +49,7 @@ extension ControlLoop {
             random: SeededGenerator(seed: random.next()), at: now)
         (questions.leaderHeard, questions.lastLed) = (nil, quorum.epoch)
         askers.serving = Set(replay.image.brokers.filter { !$1.isFenced }.map(\.key))
+        security.update(replay.image, isCaughtUp: true)
         stepController(.started)
         stepController(.committed(to: quorum.highWatermark))
     }
@@ -87,7 +90,7 @@ extension ControlLoop {
                 guard let call = calls.local.removeValue(forKey: number) else { continue }
                 put(back: call)
             } else {
-                answer(waiting, ControllerAPI.refusal(of: waiting.message, .notController))
+                answer(waiting, waiting.request.refusal(.notController))
             }
         }
         end()
@@ -154,7 +157,7 @@ extension ControlLoop {
 
     /// Kafka lets who debugs ask followers too, as replica −2.
     private func askLogEnds(of partitions: [TopicPartition], _ node: NodeID, _ round: UInt64) {
-        let image = controller?.staged ?? replay.image
+        let image = newestImage
         var request = ListOffsetsRequest()
         request.replicaId = ListOffsetsHandler.debuggingReplica
         for (id, group) in Dictionary(grouping: partitions, by: \.topic).sorted(by: {
@@ -192,7 +195,7 @@ extension ControlLoop {
         }
         var ends: [TopicPartition: LogEnd] = [:]
         do throws(CodecError) {
-            let image = controller?.staged ?? replay.image
+            let image = newestImage
             let answer = try frame.map { frame throws(CodecError) in
                 try PeerCall.read(
                     ListOffsetsResponse.self, from: frame, api: .listOffsets,
@@ -220,39 +223,47 @@ extension ControlLoop {
         stepController(.dialed(node, epoch: epoch, isRefused: isRefused))
     }
 
-    /// Has the controller in this process decide a request.
+    /// Includes uncommitted changes on the active controller.
+    var newestImage: ClusterImage { controller?.staged ?? replay.image }
+
+    /// Authorizes a request as its caller, and has the controller in this process decide it.
     /// - Parameter connection: that brought it; nil if this very process asks.
     func decide(
-        _ message: any Message, version: Int16, for asker: ControllerAskers.Asker,
-        connection: ConnectionKey?
+        _ request: ControllerRequest, for asker: ControllerAskers.Asker, connection: ConnectionKey?
     ) {
-        let waiting = ControllerAskers.Waiting(asker: asker, message: message, version: version)
-        if decideVoters(waiting) { return }
-        guard controller != nil, let request = ControlRequest(message, version: version) else {
-            return answer(waiting, ControllerAPI.refusal(of: message, .notController))
+        var waiting = ControllerAskers.Waiting(asker: asker, request: request, merge: { $0 })
+        switch security.authorize(request, image: newestImage) {
+        case .answer(let response): return send(response, to: waiting)
+        case .forward(let rest, let merge): (waiting.request.message, waiting.merge) = (rest, merge)
         }
+        if decideVoters(waiting) { return }
+        guard controller != nil,
+            let decision = request.descriptor.decision(
+                waiting.request.message, request.version, request.caller)
+        else { return send(waiting.request.refusal(.notController), to: waiting) }
         let ticket = ControllerTicket(newNumber())
         askers.waiting[ticket] = waiting
-        controller?.voters = quorum.voters.voters.map(\.key.id)
-        stepController(.request(request, ticket, connection: connection?.number))
+        stepController(.request(decision, ticket, connection: connection?.number))
     }
 
+    /// Audits and sends the result of a request.
     func answer(_ waiting: ControllerAskers.Waiting, _ message: any Message) {
+        security.auditChanges(of: waiting.request, message)
+        send(message, to: waiting)
+    }
+
+    private func send(_ decided: any Message, to waiting: ControllerAskers.Waiting) {
         switch waiting.asker {
-        case .own(let number): answered(own: number, message)
-        case .peer(let token): reply(token, message)
-        case .envelope(let token, let header, let api):
-            var response = EnvelopeResponse()
-            var writer = ByteWriter(capacity: 256)
-            do throws(CodecError) {
-                try writer.writeResponse(
-                    message, api: api, version: waiting.version,
-                    correlationID: header.correlationId)
-                response.responseData = Array(writer.array().dropFirst(4))
-            } catch {
-                response.errorCode = ErrorCode.unknownServerError.rawValue
+        case .own(let number): answered(own: number, waiting.merge(decided))
+        case .peer(let token): reply(token, waiting.merge(decided))
+        case .envelope(let token, let correlationID):
+            // The broker retries. A denied resource must not hide the code from it.
+            guard waiting.request.descriptor.errorCode(decided) != .notController else {
+                return reply(token, EnvelopeResponse(error: .notController))
             }
-            response.metadataEnd = replay.end.rawValue
+            let response = EnvelopeResponse(
+                waiting.merge(decided), to: waiting.request, correlationID: correlationID,
+                metadataEnd: replay.end)
             reply(token, response)
         }
     }
@@ -261,49 +272,4 @@ extension ControlLoop {
 extension ConnectionKey {
     /// Slot and generation in one.
     var number: UInt64 { UInt64(generation) << 32 | UInt64(slot) }
-}
-
-extension ControlRequest {
-    /// The request that a message is; nil if the controller does not decide it.
-    init?(_ message: any Message, version: Int16) {
-        switch message {
-        case let request as CreateTopicsRequest: self = .createTopics(request)
-        case let request as DeleteTopicsRequest: self = .deleteTopics(request, version: version)
-        case let request as CreatePartitionsRequest: self = .createPartitions(request)
-        case let request as AlterConfigsRequest: self = .alterConfigs(request)
-        case let request as IncrementalAlterConfigsRequest: self = .incrementalAlterConfigs(request)
-        case let request as ElectLeadersRequest: self = .electLeaders(request)
-        case let request as UpdateFeaturesRequest: self = .updateFeatures(request)
-        case let request as UnregisterBrokerRequest: self = .unregisterBroker(request)
-        case let request as BrokerRegistrationRequest: self = .registerBroker(request)
-        case let request as BrokerHeartbeatRequest: self = .heartbeat(request)
-        case let request as ControllerRegistrationRequest: self = .registerController(request)
-        case let request as AlterPartitionRequest: self = .alterPartition(request)
-        case let request as AllocateProducerIdsRequest: self = .allocateProducerIDs(request)
-        default: return nil
-        }
-    }
-}
-
-extension ControlReply {
-    /// The answer as a message; nil if nobody is to be answered.
-    var message: (any Message)? {
-        switch self {
-        case .createTopics(let response): response
-        case .deleteTopics(let response): response
-        case .createPartitions(let response): response
-        case .alterConfigs(let response): response
-        case .incrementalAlterConfigs(let response): response
-        case .electLeaders(let response): response
-        case .updateFeatures(let response): response
-        case .unregisterBroker(let response): response
-        case .registerBroker(let response): response
-        case .heartbeat(let response): response
-        case .registerController(let response): response
-        case .alterPartition(let response): response
-        case .allocateProducerIDs(let response): response
-        case .admin(let reply): reply.response
-        case .none: nil
-        }
-    }
 }

@@ -1,91 +1,10 @@
 internal import BrokerProtocol
 internal import Metadata
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Raft
 internal import Settings
-
-/// Connections to a listener for controllers: nodes of the cluster, and tools that ask them.
-struct PeerConnections {
-    private var connections: [ShardConnection?] = []
-    /// Who last asked for the metadata log on a connection.
-    private struct Fetcher {
-        var replica: ReplicaKey
-        var process: String
-        var askedAt: Instant
-    }
-    /// By the connection's slot.
-    private var fetchers: [UInt32: Fetcher] = [:]
-
-    mutating func open(_ key: ConnectionKey, _ info: ConnectionInfo) {
-        while connections.count <= Int(key.slot) { connections.append(nil) }
-        connections[Int(key.slot)] = ShardConnection(key: key, info: info)
-    }
-
-    /// - Returns: whether it was open.
-    mutating func close(_ key: ConnectionKey) -> Bool {
-        guard isOpen(key) else { return false }
-        connections[Int(key.slot)] = nil
-        fetchers[key.slot] = nil
-        return true
-    }
-
-    /// Takes note of a process that asks for the metadata log.
-    ///
-    /// - Returns: false if another one, which is still connected, asked as the same replica within
-    ///   `window`: they have copies of one directory, and would be counted as one voter.
-    mutating func admit(
-        _ replica: ReplicaKey, of process: String, on key: ConnectionKey, at now: Instant,
-        within window: Duration
-    ) -> Bool {
-        let isTaken = fetchers.contains { slot, other in
-            // A fetch that waits here is answered within the window.
-            let isWaiting = (connections[Int(slot)]?.outstanding ?? 0) > 0
-            return other.replica == replica && other.process != process
-                && (isWaiting || now - other.askedAt < window)
-        }
-        guard !isTaken else { return false }
-        fetchers[key.slot] = Fetcher(replica: replica, process: process, askedAt: now)
-        return true
-    }
-
-    func isOpen(_ key: ConnectionKey) -> Bool {
-        Int(key.slot) < connections.count && connections[Int(key.slot)]?.key == key
-    }
-
-    func info(_ key: ConnectionKey) -> ConnectionInfo? {
-        isOpen(key) ? connections[Int(key.slot)]?.info : nil
-    }
-
-    mutating func begin(_ key: ConnectionKey, bytes: Int) -> UInt64? {
-        guard isOpen(key) else { return nil }
-        return connections[Int(key.slot)]?.begin(bytes: bytes)
-    }
-
-    func outstanding(_ key: ConnectionKey) -> Int {
-        isOpen(key) ? connections[Int(key.slot)]?.outstanding ?? 0 : 0
-    }
-
-    /// Answers leave in the order of the requests.
-    mutating func finish(_ token: ReplyToken, with reply: Reply, send: (Reply) -> Void) {
-        guard isOpen(token.connection) else { return }
-        connections[Int(token.connection.slot)]?.finish(
-            token.sequence, bytes: token.bytes, with: reply, send: send)
-    }
-
-    /// What is served there. The quorum's own APIs are answered by every controller, the others by
-    /// the active one.
-    static let served: [ApiKey] = [
-        .fetch, .apiVersions, .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetchSnapshot,
-        .describeQuorum, .addRaftVoter, .removeRaftVoter, .updateRaftVoter, .envelope,
-        .brokerRegistration, .brokerHeartbeat, .controllerRegistration, .alterPartition,
-        .allocateProducerIds, .unregisterBroker, .createTopics, .deleteTopics, .createPartitions,
-        .alterConfigs, .incrementalAlterConfigs, .electLeaders, .updateFeatures,
-    ]
-
-    /// Requests of one connection that may wait for answers; a node has a few, one a purpose.
-    static let outstandingMax = 1_000
-}
 
 // Requests of other nodes.
 extension ControlLoop {
@@ -122,10 +41,10 @@ extension ControlLoop {
         var reader = ByteReader(UnsafeRawBufferPointer(frame))
         reader.memoryLeft = identity.settings.decodedBytesMax
         let header = try RequestHeader.read(from: &reader)
-        guard let api = ApiKey(rawValue: header.requestApiKey), PeerConnections.served.contains(api)
+        guard let api = ApiKey(rawValue: header.requestApiKey), let versions = PeerConnections.served[api]
         else { return close(key, "API \(header.requestApiKey) is not supported by controllers") }
         var version = header.requestApiVersion
-        let isServed = api.requestSchema.versions.contains(version)
+        let isServed = versions.contains(version)
         guard isServed || api == .apiVersions else {
             return close(key, "\(api.name) \(version) is not supported by controllers")
         }
@@ -143,61 +62,56 @@ extension ControlLoop {
     private func take(
         _ api: ApiKey, _ token: ReplyToken, of client: String, _ reader: inout ByteReader
     ) throws(CodecError) {
+        guard let caller = peers.info(token.connection)?.caller else { return }
+        if let descriptor = ControllerAPI.find(key: api.rawValue) {
+            let message = try descriptor.decodeRequest(&reader, token.version)
+            let request = ControllerRequest(
+                message, version: token.version, by: caller, clientID: client)
+            return decide(request, for: .peer(token), connection: token.connection)
+        }
         switch api {
         case .apiVersions:
             _ = try ApiVersionsRequest(from: &reader, version: token.version)
             reply(token, Self.apiVersions())
-        case .vote, .beginQuorumEpoch, .endQuorumEpoch, .fetch, .fetchSnapshot:
-            try askQuorum(api, token, of: client, &reader)
         case .envelope:
-            let envelope = try EnvelopeRequest(from: &reader, version: token.version)
-            try open(envelope, token)
+            guard security.requireClusterAction(caller, api: api) else {
+                return reply(token, EnvelopeResponse(error: .clusterAuthorizationFailed))
+            }
+            try open(EnvelopeRequest(from: &reader, version: token.version), token, from: caller)
         default:
-            guard
-                let request = try ControllerAPI.request(api, version: token.version, from: &reader)
-            else { return close(token.connection, "\(api.name) is not supported by controllers") }
-            decide(
-                request, version: token.version, for: .peer(token), connection: token.connection)
+            guard security.requireClusterAction(caller, api: api) else {
+                return reply(token, QuorumWire.refusal(of: api, code: .clusterAuthorizationFailed))
+            }
+            try askQuorum(api, token, of: client, &reader)
         }
     }
 
-    /// A client's request that another broker passes on (KIP-590).
-    private func open(_ envelope: EnvelopeRequest, _ token: ReplyToken) throws(CodecError) {
-        let decoded = envelope.requestData.withUnsafeBytes {
-            bytes -> Result<(RequestHeader, ApiKey, any Message)?, CodecError> in
-            do throws(CodecError) {
-                var reader = ByteReader(bytes)
-                reader.memoryLeft = identity.settings.decodedBytesMax
-                let header = try RequestHeader.read(from: &reader)
-                guard let api = ApiKey(rawValue: header.requestApiKey),
-                    api.requestSchema.versions.contains(header.requestApiVersion),
-                    let request = try ControllerAPI.request(
-                        api, version: header.requestApiVersion, from: &reader)
-                else { return .success(nil) }
-                return .success((header, api, request))
-            } catch {
-                return .failure(error)
-            }
+    /// Decides a client's request that a broker has forwarded.
+    private func open(
+        _ envelope: EnvelopeRequest, _ token: ReplyToken, from sender: Caller
+    ) throws(CodecError) {
+        guard controller != nil else {
+            return reply(token, EnvelopeResponse(error: .notController))
         }
-        guard let (header, api, request) = try decoded.get(), controller != nil else {
-            var response = EnvelopeResponse()
-            response.errorCode = ErrorCode.notController.rawValue
-            return reply(token, response)
+        switch try envelope.open(
+            from: sender, isTrusted: security.authorizer.isUnrestricted(sender),
+            memoryMax: identity.settings.decodedBytesMax)
+        {
+        case .failure(let code): reply(token, EnvelopeResponse(error: code))
+        case .success(let (header, request)):
+            decide(
+                request, for: .envelope(token, correlationID: header.correlationId), connection: nil)
         }
-        decide(
-            request, version: header.requestApiVersion,
-            for: .envelope(token, header: header, api: api), connection: nil)
     }
 
     private static func apiVersions() -> ApiVersionsResponse {
         var response = ApiVersionsResponse()
-        response.apiKeys = PeerConnections.served.sorted { $0.rawValue < $1.rawValue }.map { api in
+        response.apiKeys = PeerConnections.served.map { api, versions in
             var key = ApiVersionsResponse.ApiKey()
             key.apiKey = api.rawValue
-            key.minVersion = api.requestSchema.versions.lowerBound
-            key.maxVersion = api.requestSchema.versions.upperBound
+            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
             return key
-        }
+        }.sorted { $0.apiKey < $1.apiKey }
         return response
     }
 

@@ -132,6 +132,7 @@ extension ControlLoop {
         writing { () throws(MetadataStoreError) in
             let snapshot = try store.install(id, now: now)
             replay.install(snapshot.image)
+            security.update(replay.image, isCaughtUp: false)
             log.info("loaded metadata from a snapshot", ["end": LogValue(id.end.rawValue)])
             stepQuorum(.snapshotInstalled(id, snapshot.voters))
             stepLife(.replayed(end: id.end))
@@ -283,7 +284,7 @@ extension ControlLoop {
         let seat = quorum.voters.voter(own.id)?.key.directory
         // Who does not vote cannot lead.
         if seat != own.directory, seat != .zero {
-            noteDuplicate()
+            refusals.noteDuplicate()
         } else {
             lookForTwin(answer.epoch)
         }
@@ -336,17 +337,12 @@ extension ControlLoop {
         tellOwnAddress()
     }
 
-    private var isTellingAddress: Bool {
-        calls.waiting.contains { $0.purpose.isVoterEntry }
-            || calls.remote.values.contains { $0.purpose.isVoterEntry }
-    }
-
     /// A voter that is reached elsewhere now has its entry changed (KIP-853).
     func tellOwnAddress() {
         let own = identity.quorum.me
         guard quorum.kraftVersion > 0, let entry = quorum.voters.voter(own.key.id),
             entry.key == own.key, entry.endpoints != own.endpoints, !own.endpoints.isEmpty,
-            !isTellingAddress
+            !calls.isUpdatingVoter
         else { return }
         ask(
             .voterEntry,
@@ -521,7 +517,7 @@ extension ControlLoop {
     func decideVoters(_ waiting: ControllerAskers.Waiting) -> Bool {
         let change: VoterChange
         do throws(ErrorCode) {
-            switch waiting.message {
+            switch waiting.request.message {
             case let request as DescribeQuorumRequest:
                 answer(waiting, QuorumWire.response(to: request, quorum.description(at: now)))
                 return true
@@ -536,7 +532,7 @@ extension ControlLoop {
             default: return false
             }
         } catch {
-            answer(waiting, ControllerAPI.refusal(of: waiting.message, error))
+            answer(waiting, waiting.request.refusal(error))
             return true
         }
         let ticket = Ticket(newNumber())
@@ -560,6 +556,6 @@ extension ControlLoop {
 
     private func changed(_ ticket: Ticket, _ outcome: VoterChangeOutcome) {
         guard let waiting = askers.voterChanges.removeValue(forKey: ticket) else { return }
-        answer(waiting, ControllerAPI.refusal(of: waiting.message, QuorumWire.code(for: outcome)))
+        answer(waiting, waiting.request.refusal(QuorumWire.code(for: outcome)))
     }
 }

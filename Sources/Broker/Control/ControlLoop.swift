@@ -41,6 +41,8 @@ package final class ControlLoop {
     var askers = ControllerAskers()
     var calls = ControllerCalls()
     var peers = PeerConnections()
+    var security: ControlSecurity
+    var refusals: RegistrationRefusals
 
     /// The controller that is asked, and its epoch.
     private var knownController = NodeID.none
@@ -65,6 +67,8 @@ package final class ControlLoop {
     ) {
         (self.identity, self.store, self.log, self.now) = (identity, store, log, now)
         (self.random, self.problemOfTLS) = (random, problemOfTLS)
+        security = ControlSecurity(policy: identity.settings.security.authorization, log: log)
+        refusals = RegistrationRefusals(clusterID: identity.clusterID, log: log)
         var ownRandom = random
         process = "-\(String(ownRandom.next(), radix: 36))"
         quorum = QuorumNode(
@@ -145,6 +149,9 @@ package final class ControlLoop {
 
     /// What follows from what the machines have said, until nothing does.
     private func settle() {
+        if security.awaitsAcls, quorum.knownUntil(at: now.instant) != nil {
+            security.update(replay.image, isCaughtUp: replay.end >= quorum.highWatermark)
+        }
         lookForController()
         publish()
         tellKnown()
@@ -160,7 +167,7 @@ package final class ControlLoop {
         guard known != knownController || quorum.epoch != knownEpoch else { return }
         (knownController, knownEpoch) = (known, quorum.epoch)
         guard known != .none else { return }
-        calls.askAt = now.instant
+        calls.retryAll(at: now.instant)
         stepLife(.controllerFound)
         registerAsController()
         // Another leader is told once it has served this node as the voter that it is.
@@ -179,6 +186,7 @@ package final class ControlLoop {
             return fail("cannot replay the metadata log: \(error)")
         }
         guard let end = entries.last?.end else { return }
+        security.update(replay.image, isCaughtUp: false)
         noteSeat()
         // Whoever is answered finds the change in this node's metadata.
         publish()

@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Settings
@@ -65,7 +66,7 @@ enum FindCoordinatorHandler {
         }
         let topics = shard.topics
         guard let index = topics.index(name: topic), let entry = topics[index] else {
-            shard.control(.createTopics(names: [topic]))
+            shard.control(.createTopics(names: [topic], caller: .node))
             return .failure(.coordinatorNotAvailable)
         }
         let partition = Hashes.coordinatorPartition(key, count: Int32(entry.partitions.count))

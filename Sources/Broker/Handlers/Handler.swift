@@ -54,15 +54,7 @@ package struct Handler: Sendable {
     ) -> Handler {
         Handler(api, versions) { shard, context, reader throws(CodecError) in
             let request = try decode(&reader, context.version)
-            shard.control(.request(request, context.token, context.connection))
-        }
-    }
-
-    static func forwarded<Q: Message>(
-        _ api: ApiKey, _ versions: ClosedRange<Int16>, as type: Q.Type
-    ) -> Handler {
-        forwarded(api, versions) { reader, version throws(CodecError) in
-            try Q(from: &reader, version: version)
+            shard.control(.request(request, context.token, context.connection, clientID: context.clientID))
         }
     }
 }

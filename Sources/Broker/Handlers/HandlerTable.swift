@@ -7,13 +7,12 @@ package enum HandlerTable {
     package static let all: [Handler] = [
         .produce, .fetch, .listOffsets, .offsetForLeaderEpoch, .deleteRecords, .initProducerID,
         .apiVersions, .describeLogDirs, .metadata, .describeCluster, .describeTopicPartitions,
-        .createTopics, .deleteTopics, .createPartitions, .describeConfigs, .alterConfigs,
-        .incrementalAlterConfigs, .findCoordinator, .joinGroup, .syncGroup, .heartbeat, .leaveGroup,
+        .describeConfigs,
+        .findCoordinator, .joinGroup, .syncGroup, .heartbeat, .leaveGroup,
         .offsetCommit, .offsetFetch, .offsetDelete, .listGroups, .describeGroups, .deleteGroups,
-        .electLeaders, .updateFeatures, .unregisterBroker, .describeQuorum, .addRaftVoter,
-        .removeRaftVoter, .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .writeTxnMarkers,
+        .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .writeTxnMarkers,
         .describeProducers, .describeTransactions, .listTransactions, .txnOffsetCommit,
-    ]
+    ] + Handler.controllerAPIs
 
     /// By API key.
     static let byKey: [Handler?] = {

@@ -1,4 +1,5 @@
 internal import BrokerProtocol
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Settings
@@ -40,7 +41,7 @@ final class MetadataRequests {
             createsTopics: shard.identity.settings.createsTopics,
             lately: shard.lostBrokers.named(at: shard.now.instant))
         shard.note(token, answer.response.topics.lazy.map(\.errorCode))
-        if !answer.created.isEmpty { shard.control(.createTopics(names: answer.created)) }
+        if !answer.created.isEmpty { shard.control(.createTopics(names: answer.created, caller: .node)) }
         shard.reply(token, answer.response)
     }
 }

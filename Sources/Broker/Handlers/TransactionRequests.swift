@@ -1,4 +1,5 @@
 internal import Coordinators
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
@@ -130,7 +131,7 @@ final class TransactionRequests {
         guard let index = shard.topics.index(name: InternalTopic.consumerOffsets),
             let entry = shard.topics[index]
         else {
-            shard.control(.createTopics(names: [InternalTopic.consumerOffsets]))
+            shard.control(.createTopics(names: [InternalTopic.consumerOffsets], caller: .node))
             return answer(shard, .coordinatorNotAvailable)
         }
         let partition = NamedPartition(

@@ -1,5 +1,6 @@
 package import BrokerProtocol
 package import Coordinators
+package import MillraceAuth
 package import MillraceBase
 package import MillraceProtocol
 internal import Storage
@@ -53,9 +54,10 @@ package enum ShardMessage: Sendable {
 /// What shards say to the control loop.
 package enum ControlMessage: Sendable {
     /// A request that the active controller decides, answered with `ShardMessage.reply`.
-    case request(any Message, ReplyToken, ConnectionInfo)
+    case request(any Message, ReplyToken, ConnectionInfo, clientID: String? = nil)
     /// Topics that a client asked for and that do not exist; nobody waits for an answer.
-    case createTopics(names: [String])
+    /// `caller` is that client, or `.node` for the coordinators' internal topics.
+    case createTopics(names: [String], caller: Caller)
     /// Answered with `ShardMessage.producerIDs`.
     case allocateProducerIDs(shard: Int)
     /// Other replicas are in sync with partitions that this node leads. What comes of it the
@@ -68,7 +70,7 @@ package enum ControlMessage: Sendable {
 
     /// Bytes of a received request, kept until it is answered.
     package var requestBytes: Int {
-        if case .request(_, let token, _) = self { token.bytes } else { 0 }
+        if case .request(_, let token, _, _) = self { token.bytes } else { 0 }
     }
 }
 

@@ -1,6 +1,7 @@
 import Broker
 import BrokerProtocol
 import Metadata
+import MillraceAuth
 import MillraceBase
 import MillraceProtocol
 import Raft
@@ -280,7 +281,7 @@ private struct Driven {
         node.start()
         let names = (0..<2_500).map { "t\($0)" }
         for count in [1_000, 2_000, 2_500, 2_500] {
-            node.step(.message(.createTopics(names: names)))
+            node.step(.message(.createTopics(names: names, caller: .node)))
             node.persist()
             let seen = try #require(node.metadata.last?.view).seen(through: "PLAINTEXT")
             #expect(seen.topicNames().count == count)
@@ -311,7 +312,7 @@ private struct Driven {
         node.start()
         node.posts = []
         for _ in 0..<2 {
-            node.step(.message(.createTopics(names: ["__consumer_offsets", "new"])))
+            node.step(.message(.createTopics(names: ["__consumer_offsets", "new"], caller: .node)))
         }
         node.persist()
         let seen = try #require(node.metadata.last?.view).seen(through: "PLAINTEXT")

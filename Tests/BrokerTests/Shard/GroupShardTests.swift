@@ -68,7 +68,7 @@ import Testing
         let code = try #require(answer.body.coordinators.first?.errorCode)
         #expect(code == ErrorCode.coordinatorNotAvailable.rawValue)
         let made = harness.control.contains { message in
-            if case .createTopics(let names) = message {
+            if case .createTopics(let names, _) = message {
                 names == ["__consumer_offsets"]
             } else {
                 false

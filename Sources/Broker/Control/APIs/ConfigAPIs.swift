@@ -1,0 +1,105 @@
+internal import BrokerProtocol
+internal import Metadata
+internal import MillraceAuth
+internal import MillraceProtocol
+internal import Settings
+
+// The APIs that change settings.
+extension ControllerAPI {
+    static let alterConfigs = ControllerAPI(
+        .alterConfigs, 0...2, servedTo: .clients,
+        rule: ControllerRule<AlterConfigsRequest, AlterConfigsResponse>.custom { request, access in
+            Screening(request, \.resources, \.responses) {
+                denial(of: $0, access).map(result(for: $0))
+            }
+        },
+        prepare: { request, preparation in
+            var outcomes = preparation.outcomes(of: request)[...]
+            return Screening(request, \.resources, \.responses) {
+                outcomes.removeFirst().map(result(for: $0))
+            }
+        },
+        decision: { request, _, _ in .alterConfigs(request) },
+        errorCode: { $0.responses.firstError(\.errorCode) },
+        changes: { $0.validateOnly ? [] : $1.responses.map(change) })
+
+    static let incrementalAlterConfigs = ControllerAPI(
+        .incrementalAlterConfigs, 0...1, servedTo: .clients,
+        rule: ControllerRule<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse>
+            .custom { request, access in
+                Screening(request, \.resources, \.responses) {
+                    denial(of: $0, access).map(result(for: $0))
+                }
+            },
+        prepare: { request, preparation in
+            var outcomes = preparation.outcomes(of: request)[...]
+            return Screening(request, \.resources, \.responses) {
+                outcomes.removeFirst().map(result(for: $0))
+            }
+        },
+        decision: { request, _, _ in .incrementalAlterConfigs(request) },
+        errorCode: { $0.responses.firstError(\.errorCode) },
+        changes: { $0.validateOnly ? [] : $1.responses.map(change) })
+
+    /// Needs AlterConfigs on the topic or group, or on the cluster for all other resources.
+    private static func denial(
+        of item: some ConfigItem, _ access: ControllerAccess
+    ) -> ConfigChangePreparation.Outcome? {
+        let (resource, code, text): (Resource, ErrorCode, String)
+        switch ConfigResourceType(rawValue: item.resourceType) {
+        case .topic:
+            (resource, code, text) = (.topic(item.resourceName), .topicAuthorizationFailed, "Topic")
+        case .group:
+            (resource, code, text) = (.group(item.resourceName), .groupAuthorizationFailed, "Group")
+        case .broker, .brokerLogger, .clientMetrics:
+            (resource, code, text) = (.cluster, .clusterAuthorizationFailed, "Cluster")
+        case nil:
+            if access.isUnrestricted { return nil }
+            return .init(.invalidRequest, "Unknown resource type \(item.resourceType)")
+        }
+        if access.require(.alterConfigs, on: resource) { return nil }
+        return .init(code, "\(text) authorization failed.")
+    }
+
+    private static func result<Result: ConfigResult>(
+        for item: some ConfigItem
+    ) -> (ConfigChangePreparation.Outcome) -> Result {
+        { outcome in
+            var result = Result()
+            (result.resourceType, result.resourceName) = (item.resourceType, item.resourceName)
+            (result.errorCode, result.errorMessage) = (outcome.code.rawValue, outcome.text)
+            return result
+        }
+    }
+
+    private static func change(_ result: some ConfigResult) -> Change {
+        let type =
+            switch ConfigResourceType(rawValue: result.resourceType) {
+            case .topic: "Topic"
+            case .group: "Group"
+            case .broker: "Broker"
+            case .brokerLogger: "BrokerLogger"
+            case .clientMetrics: "ClientMetrics"
+            case nil: "Unknown"
+            }
+        let name = result.resourceName.isEmpty ? "<default>" : result.resourceName
+        return Change("\(type):\(name)", result.errorCode)
+    }
+}
+
+/// A resource in a request or response of either config API.
+private protocol ConfigItem: VersionedStruct {
+    var resourceType: Int8 { get set }
+    var resourceName: String { get set }
+}
+
+/// A result of either config API.
+private protocol ConfigResult: ConfigItem {
+    var errorCode: Int16 { get set }
+    var errorMessage: String? { get set }
+}
+
+extension AlterConfigsRequest.Resource: ConfigItem {}
+extension IncrementalAlterConfigsRequest.Resource: ConfigItem {}
+extension AlterConfigsResponse.Response: ConfigResult {}
+extension IncrementalAlterConfigsResponse.Response: ConfigResult {}

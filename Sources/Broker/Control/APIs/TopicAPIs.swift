@@ -1,0 +1,143 @@
+internal import BrokerProtocol
+internal import Metadata
+internal import MillraceAuth
+internal import MillraceBase
+internal import MillraceProtocol
+
+// The APIs that create, extend and delete topics.
+extension ControllerAPI {
+    static let createTopics = ControllerAPI(
+        .createTopics, 2...7, servedTo: .clients,
+        rule: .custom(TopicRules.create),
+        isLate: { $0.timeoutMs <= 0 },
+        decision: { request, _, _ in .createTopics(request) },
+        errorCode: { $0.topics.firstError(\.errorCode) },
+        changes: { request, response in
+            request.validateOnly
+                ? [] : response.topics.map { Change("Topic:\($0.name)", $0.errorCode) }
+        })
+
+    static let deleteTopics = ControllerAPI(
+        .deleteTopics, 1...6, servedTo: .clients,
+        rule: .custom(TopicRules.delete),
+        isLate: { $0.timeoutMs <= 0 },
+        decision: { request, version, _ in .deleteTopics(request, version: version) },
+        errorCode: { $0.responses.firstError(\.errorCode) },
+        changes: { _, response in
+            response.responses.map {
+                Change("Topic:\($0.name ?? $0.topicId.description)", $0.errorCode)
+            }
+        })
+
+    static let createPartitions = ControllerAPI(
+        .createPartitions, 0...3, servedTo: .clients,
+        rule: .custom(TopicRules.addPartitions),
+        isLate: { $0.timeoutMs <= 0 },
+        decision: { request, _, _ in .createPartitions(request) },
+        errorCode: { $0.results.firstError(\.errorCode) },
+        changes: { request, response in
+            request.validateOnly
+                ? [] : response.results.map { Change("Topic:\($0.name)", $0.errorCode) }
+        })
+}
+
+/// The authorization rules of the topic APIs.
+private enum TopicRules {
+    private static let denied = ErrorCode.topicAuthorizationFailed.rawValue
+
+    /// Needs Create on the cluster or the topic. The returned settings need DescribeConfigs.
+    static func create(
+        _ request: CreateTopicsRequest, _ access: ControllerAccess
+    ) -> Screening<CreateTopicsRequest, CreateTopicsResponse> {
+        if access.isUnrestricted { return .forward(request) }
+        let createsAny = access.allows(.create, on: .cluster)
+        return Screening(request, \.topics, \.topics) { topic in
+            if createsAny || access.require(.create, on: .topic(topic.name)) { return nil }
+            var result = CreateTopicsResponse.Topic()
+            (result.name, result.errorCode) = (topic.name, denied)
+            result.errorMessage = "Authorization failed."
+            return result
+        }.then { rest in
+            let names = rest.topics.map(\.name)
+            let hidden = Set(names.filter { !access.allows(.describeConfigs, on: .topic($0)) })
+            return .forward(rest, merge: { hidingSettings(of: hidden, in: $0) })
+        }
+    }
+
+    private static func hidingSettings(
+        of names: Set<String>, in response: CreateTopicsResponse
+    ) -> CreateTopicsResponse {
+        var response = response
+        response.topics = response.topics.map { topic in
+            guard topic.errorCode == 0, names.contains(topic.name) else { return topic }
+            var topic = topic
+            (topic.topicConfigErrorCode, topic.configs) = (denied, [])
+            (topic.numPartitions, topic.replicationFactor) = (-1, -1)
+            return topic
+        }
+        return response
+    }
+
+    /// Needs Alter on the topic.
+    static func addPartitions(
+        _ request: CreatePartitionsRequest, _ access: ControllerAccess
+    ) -> Screening<CreatePartitionsRequest, CreatePartitionsResponse> {
+        Screening(request, \.topics, \.results) { topic in
+            if access.require(.alter, on: .topic(topic.name)) { return nil }
+            var result = CreatePartitionsResponse.Result()
+            (result.name, result.errorCode, result.errorMessage) = (topic.name, denied, nil)
+            return result
+        }
+    }
+
+    /// Needs Delete on the cluster or the topic. Only a caller with Describe learns whether a
+    /// name exists, or which name an id has.
+    static func delete(
+        _ request: DeleteTopicsRequest, _ access: ControllerAccess
+    ) -> Screening<DeleteTopicsRequest, DeleteTopicsResponse> {
+        if access.allows(.delete, on: .cluster) { return .forward(request) }
+        guard access.version >= 6 else {
+            return Screening(request, \.topicNames, \.responses) { refusal(name: $0, access) }
+        }
+        return Screening(request, \.topics, \.responses) { topic in
+            // The controller rejects an entry with both a name and an id, or with neither.
+            if let name = topic.name { return refusal(name: name, access) }
+            return topic.topicId == .zero ? nil : refusal(id: topic.topicId, access)
+        }
+    }
+
+    private static func refusal(
+        name: String, _ access: ControllerAccess
+    ) -> DeleteTopicsResponse.Response? {
+        let isDescribable = access.allows(.describe, on: .topic(name))
+        if isDescribable, access.allows(.delete, on: .topic(name)) { return nil }
+        var result = DeleteTopicsResponse.Response()
+        result.name = name
+        if isDescribable, access.image.topicIDs[name] == nil {
+            result.errorCode = ErrorCode.unknownTopicOrPartition.rawValue
+            result.errorMessage = "This server does not host this topic-partition."
+            return result
+        }
+        // Records the permission that is missing.
+        _ = access.require(.delete, on: .topic(name)) && access.require(.describe, on: .topic(name))
+        (result.errorCode, result.errorMessage) = (denied, "Topic authorization failed.")
+        return result
+    }
+
+    private static func refusal(
+        id: Uuid, _ access: ControllerAccess
+    ) -> DeleteTopicsResponse.Response? {
+        var result = DeleteTopicsResponse.Response()
+        (result.name, result.topicId) = (nil, id)
+        // An id that cannot be authorized here is not forwarded: an older controller would delete.
+        guard let name = access.image.topics[TopicID(id)]?.name else {
+            result.errorCode = ErrorCode.unknownTopicId.rawValue
+            result.errorMessage = "This server does not host this topic ID."
+            return result
+        }
+        if access.require(.delete, on: .topic(name)) { return nil }
+        if access.allows(.describe, on: .topic(name)) { result.name = name }
+        (result.errorCode, result.errorMessage) = (denied, "Topic authorization failed.")
+        return result
+    }
+}

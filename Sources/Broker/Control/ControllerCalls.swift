@@ -1,0 +1,143 @@
+internal import MillraceAuth
+internal import MillraceBase
+internal import MillraceProtocol
+
+/// A request together with the identity as which it is authorized.
+struct ControllerRequest {
+    let descriptor: ControllerAPI
+    var message: any Message
+    let version: Int16
+    let caller: Caller
+    let clientID: String?
+
+    init(_ message: any Message, version: Int16, by caller: Caller, clientID: String? = nil) {
+        (descriptor, self.message) = (.of(message), message)
+        (self.version, self.caller, self.clientID) = (version, caller, clientID)
+    }
+
+    var api: ApiKey { descriptor.api }
+
+    /// The response that fails the whole request.
+    func refusal(_ code: ErrorCode) -> any Message { descriptor.refusal(message, version, code) }
+}
+
+/// The requests that this node sends to the active controller, for itself and for its clients.
+struct ControllerCalls {
+    enum Purpose {
+        /// - Parameter merge: adds the resources that this broker denied or answered itself.
+        case client(ReplyToken, merge: (any Message) -> any Message)
+        case producerIDs(shard: Int)
+        case missingTopics
+        case isr
+        case registration
+        case heartbeat
+        case controllerRegistration
+        /// Updates this voter's endpoints.
+        case voterEntry
+
+        /// Whether the call is retried until its deadline.
+        var isRepeated: Bool {
+            switch self {
+            case .client, .producerIDs, .missingTopics, .controllerRegistration, .voterEntry: true
+            // The senders of these retry by themselves.
+            case .isr, .registration, .heartbeat: false
+            }
+        }
+
+        var channel: PeerChannel {
+            switch self {
+            case .registration, .heartbeat: .life
+            default: .requests
+            }
+        }
+
+        /// Whether the call travels in an Envelope.
+        var isForwarded: Bool {
+            switch self {
+            case .client, .missingTopics: true
+            default: false
+            }
+        }
+
+        var isHeartbeat: Bool {
+            if case .heartbeat = self { true } else { false }
+        }
+
+        var isVoterEntry: Bool {
+            if case .voterEntry = self { true } else { false }
+        }
+    }
+
+    struct Call {
+        var purpose: Purpose
+        var request: ControllerRequest
+        /// After it the call fails with NOT_CONTROLLER.
+        var deadline: Instant
+    }
+
+    /// A response that is held until this node's metadata contains the change.
+    struct HeldResponse {
+        var call: Call
+        var message: any Message
+        /// The end of the controller's metadata log when it responded.
+        var end: Offset
+    }
+
+    /// Sent to the controller in this process.
+    var local: [UInt64: Call] = [:]
+    /// Sent to another node.
+    var remote: [PeerTicket: Call] = [:]
+    /// Waiting for a controller to be known, or for a retry.
+    private var waiting = Deque<Call>()
+    private var retryAt = Instant.distantFuture
+    private var held: [HeldResponse] = []
+
+    private static let countMax = 10_000
+    private static let retryDelay = Duration.milliseconds(20)
+
+    /// Whether further calls are refused.
+    var isFull: Bool { local.count + remote.count + waiting.count + held.count >= Self.countMax }
+
+    var deadline: Instant {
+        held.reduce(waiting.isEmpty ? .distantFuture : retryAt) { min($0, $1.call.deadline) }
+    }
+
+    var isUpdatingVoter: Bool {
+        waiting.contains { $0.purpose.isVoterEntry }
+            || remote.values.contains { $0.purpose.isVoterEntry }
+    }
+
+    mutating func retry(_ call: Call, after now: Instant) {
+        waiting.append(call)
+        retryAt = min(retryAt, now + Self.retryDelay)
+    }
+
+    /// A controller has become known, so waiting calls are due.
+    mutating func retryAll(at now: Instant) { retryAt = now }
+
+    /// Removes the calls whose retry is due.
+    mutating func takeDue(at now: Instant) -> [Call] {
+        guard !waiting.isEmpty, retryAt <= now else { return [] }
+        defer { (waiting, retryAt) = (Deque(), .distantFuture) }
+        return Array(waiting)
+    }
+
+    /// Removes the calls that no other node will answer.
+    mutating func takeUnsent() -> [Call] {
+        defer { (local, waiting) = ([:], Deque()) }
+        return local.sorted { $0.key < $1.key }.map(\.value) + Array(waiting)
+    }
+
+    mutating func hold(_ response: HeldResponse) { held.append(response) }
+
+    /// Removes the responses whose change has been replayed, or whose deadline has passed: the
+    /// change is committed either way.
+    mutating func release(replayed end: Offset, at now: Instant) -> [HeldResponse] {
+        guard !held.isEmpty else { return [] }
+        func isDue(_ response: HeldResponse) -> Bool {
+            response.end <= end || response.call.deadline <= now
+        }
+        defer { held.removeAll(where: isDue) }
+        return held.filter(isDue)
+    }
+}

@@ -1,0 +1,54 @@
+internal import MillraceBase
+internal import MillraceProtocol
+
+/// Logs why the controller rejects this broker's registration, once for each cause.
+struct RegistrationRefusals {
+    private let log: Log
+    private let clusterID: String
+    private var last = ErrorCode.none
+    /// Since when another process has been registered with this node's id.
+    private var duplicateSince: Instant?
+
+    init(clusterID: String, log: Log) { (self.clusterID, self.log) = (clusterID, log) }
+
+    func noteDuplicate() {
+        log.warn(
+            "another live broker is registered with this node.id; retrying until its session "
+                + "expires; if both brokers should run, give each a unique node.id",
+            code: "broker.duplicate", about: "")
+    }
+
+    /// Logs the result of a registration if it differs from the last one.
+    mutating func note(_ code: ErrorCode, at now: Instant) {
+        // It is asked many times a second until something changes.
+        guard code != last else { return }
+        if code == .duplicateBrokerRegistration {
+            // Its own last process may count as alive for a moment.
+            let since = duplicateSince ?? now
+            duplicateSince = since
+            guard now - since >= .seconds(1) else { return }
+        }
+        duplicateSince = nil
+        if code != .notController { last = code }
+        switch code {
+        case .none, .notController: break
+        case .duplicateBrokerRegistration: noteDuplicate()
+        case .unsupportedVersion:
+            log.error(
+                "the cluster uses feature levels that this version of Millrace does not support: "
+                    + "install the version that the other nodes run", code: "broker.refused",
+                about: "")
+        case .inconsistentClusterId:
+            log.error(
+                "cluster id mismatch: this node's data belongs to a different cluster than the "
+                    + "controller; correct the controller.quorum.* settings, or start with an "
+                    + "empty data directory", code: "broker.refused",
+                about: "", ["cluster_id": .text(clusterID)])
+        default:
+            log.error(
+                "the controller rejected this broker's registration", code: "broker.refused",
+                about: "",
+                ["error": .text("\(code)")])
+        }
+    }
+}
