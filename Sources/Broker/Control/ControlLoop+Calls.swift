@@ -62,7 +62,9 @@ extension ControlLoop {
         }
     }
 
-    private func respond(to token: ReplyToken, _ request: ControllerRequest, with answer: any Message) {
+    private func respond(
+        to token: ReplyToken, _ request: ControllerRequest, with answer: any Message
+    ) {
         var reply = Reply(answer, to: token)
         reply.errorCode = request.descriptor.errorCode(answer).rawValue
         effects.append(.post(shard: token.shard, .reply(token, reply)))
@@ -95,11 +97,14 @@ extension ControlLoop {
     }
 
     /// Sends a request that this node has built.
-    func ask(_ purpose: ControllerCalls.Purpose, _ message: any Message, as caller: Caller = .node) {
+    func ask(
+        _ purpose: ControllerCalls.Purpose, _ message: any Message, as caller: Caller = .node
+    ) {
         let timeout = purpose.isRepeated ? identity.settings.requestTimeout : .seconds(2)
         let request = ControllerRequest(
             message, version: type(of: message).schema.versions.upperBound, by: caller)
-        start(ControllerCalls.Call(purpose: purpose, request: request, deadline: now.instant + timeout))
+        let deadline = now.instant + timeout
+        start(ControllerCalls.Call(purpose: purpose, request: request, deadline: deadline))
     }
 
     private func start(_ call: ControllerCalls.Call) {

@@ -41,7 +41,8 @@ extension ControlLoop {
         var reader = ByteReader(UnsafeRawBufferPointer(frame))
         reader.memoryLeft = identity.settings.decodedBytesMax
         let header = try RequestHeader.read(from: &reader)
-        guard let api = ApiKey(rawValue: header.requestApiKey), let versions = PeerConnections.served[api]
+        guard let api = ApiKey(rawValue: header.requestApiKey),
+            let versions = PeerConnections.served[api]
         else { return close(key, "API \(header.requestApiKey) is not supported by controllers") }
         var version = header.requestApiVersion
         let isServed = versions.contains(version)
@@ -99,8 +100,8 @@ extension ControlLoop {
         {
         case .failure(let code): reply(token, EnvelopeResponse(error: code))
         case .success(let (header, request)):
-            decide(
-                request, for: .envelope(token, correlationID: header.correlationId), connection: nil)
+            let asker = ControllerAskers.Asker.envelope(token, correlationID: header.correlationId)
+            decide(request, for: asker, connection: nil)
         }
     }
 

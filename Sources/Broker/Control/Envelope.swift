@@ -23,7 +23,7 @@ extension EnvelopeRequest {
         (principal.type, principal.name) = (caller.principal.type, caller.principal.name)
         principal.tokenAuthenticated = caller.usesToken
         writer.reset()
-        writer.writeInt16(Self.principalVersion)
+        writer.writeInteger(Self.principalVersion)
         try principal.encode(into: &writer, version: Self.principalVersion)
         requestPrincipal = writer.array()
         clientHostAddress = IPAddress.bytes(of: caller.host) ?? []

@@ -54,7 +54,8 @@ package struct Handler: Sendable {
     ) -> Handler {
         Handler(api, versions) { shard, context, reader throws(CodecError) in
             let request = try decode(&reader, context.version)
-            shard.control(.request(request, context.token, context.connection, clientID: context.clientID))
+            shard.control(
+                .request(request, context.token, context.connection, clientID: context.clientID))
         }
     }
 }

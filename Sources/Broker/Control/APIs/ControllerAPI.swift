@@ -1,6 +1,6 @@
 internal import Metadata
 internal import MillraceAuth
-package import MillraceBase
+internal import MillraceBase
 package import MillraceProtocol
 
 /// Describes one API that the active controller serves. The shards' handlers, ApiVersions,
@@ -31,7 +31,8 @@ package struct ControllerAPI: Sendable {
         }
     }
 
-    typealias Decoder = @Sendable (inout ByteReader, _ version: Int16) throws(CodecError) ->
+    typealias Decoder =
+        @Sendable (inout ByteReader, _ version: Int16) throws(CodecError) ->
         any Message
     package typealias Outcome = Screening<any Message, any Message>
 

@@ -7,21 +7,24 @@ internal import MillraceProtocol
 extension ControllerAPI {
     static let brokerRegistration = ControllerAPI(
         .brokerRegistration, BrokerRegistrationRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<BrokerRegistrationRequest, BrokerRegistrationResponse>.cluster(.clusterAction),
+        rule: ControllerRule<BrokerRegistrationRequest, BrokerRegistrationResponse>.cluster(
+            .clusterAction),
         decision: { request, _, _ in .registerBroker(request) },
         errorCode: \.errorCode,
         changes: { _, _ in [] })
 
     static let brokerHeartbeat = ControllerAPI(
         .brokerHeartbeat, BrokerHeartbeatRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<BrokerHeartbeatRequest, BrokerHeartbeatResponse>.cluster(.clusterAction),
+        rule: ControllerRule<BrokerHeartbeatRequest, BrokerHeartbeatResponse>.cluster(
+            .clusterAction),
         decision: { request, _, _ in .heartbeat(request) },
         errorCode: \.errorCode,
         changes: { _, _ in [] })
 
     static let controllerRegistration = ControllerAPI(
         .controllerRegistration, ControllerRegistrationRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<ControllerRegistrationRequest, ControllerRegistrationResponse>.cluster(.clusterAction),
+        rule: ControllerRule<ControllerRegistrationRequest, ControllerRegistrationResponse>.cluster(
+            .clusterAction),
         decision: { request, _, _ in .registerController(request) },
         errorCode: \.errorCode,
         changes: { _, _ in [] })
@@ -35,14 +38,16 @@ extension ControllerAPI {
 
     static let allocateProducerIDs = ControllerAPI(
         .allocateProducerIds, AllocateProducerIdsRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<AllocateProducerIdsRequest, AllocateProducerIdsResponse>.cluster(.clusterAction),
+        rule: ControllerRule<AllocateProducerIdsRequest, AllocateProducerIdsResponse>.cluster(
+            .clusterAction),
         decision: { request, _, _ in .allocateProducerIDs(request) },
         errorCode: \.errorCode,
         changes: { _, _ in [] })
 
     static let updateRaftVoter = ControllerAPI(
         .updateRaftVoter, UpdateRaftVoterRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<UpdateRaftVoterRequest, UpdateRaftVoterResponse>.cluster(.clusterAction),
+        rule: ControllerRule<UpdateRaftVoterRequest, UpdateRaftVoterResponse>.cluster(
+            .clusterAction),
         decision: nil,
         refusal: { _, _, code in
             var response = UpdateRaftVoterResponse()

@@ -1,4 +1,4 @@
-package import MillraceProtocol
+internal import MillraceProtocol
 
 /// The result of a step that may answer a request, or some of its resources, before the
 /// controller decides it.
