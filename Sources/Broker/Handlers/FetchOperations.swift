@@ -107,6 +107,7 @@ struct FetchTargetKey: Hashable {
 /// A Fetch request that is being carried out, on the shard of its connection.
 struct FetchOperation {
     let token: ReplyToken
+    let connection: ConnectionInfo
     let bytesMin: Int
     let bytesMax: Int
     var deadline: Instant

@@ -34,15 +34,15 @@ final class FetchRequests {
         var sessionID: Int32 = 0
         var targets = wanted
         if isFull {
-            if request.sessionId != 0 { sessions[request.sessionId] = nil }
+            if let old = sessions[request.sessionId, of: context] { sessions[old.id] = nil }
             if request.sessionEpoch == 0, context.version >= 7 {
                 let session = sessions.make(
                     wanted, usesTopicIDs: context.version >= 13, follower: follower,
-                    now: shard.now.instant)
+                    owner: context.connection, now: shard.now.instant)
                 sessionID = session?.id ?? 0
             }
         } else {
-            switch update(request, wanted, version: context.version, now: shard.now.instant) {
+            switch update(request, wanted, context) {
             case .failure(let code): return refuse(code, context, shard)
             case .success(let session):
                 // With its last partition a session ends; the answer's id says so.
@@ -56,7 +56,8 @@ final class FetchRequests {
         let wait = Duration.milliseconds(max(0, request.maxWaitMs))
         let limit = min(Int(request.maxBytes), shard.identity.settings.fetchBytesMax)
         let operation = FetchOperation(
-            token: context.token, bytesMin: min(Int(request.minBytes), limit), bytesMax: limit,
+            token: context.token, connection: context.connection,
+            bytesMin: min(Int(request.minBytes), limit), bytesMax: limit,
             deadline: shard.now.instant + (replica == nil || isFollowing ? wait : .zero),
             sessionID: sessionID,
             isCommittedOnly: request.isolationLevel == 1, isIncremental: !isFull,
@@ -69,7 +70,7 @@ final class FetchRequests {
         start(operation, id: shard.newOperation(), shard)
     }
 
-    private static func replica(_ request: FetchRequest, version: Int16) -> ISRMember? {
+    static func replica(_ request: FetchRequest, version: Int16) -> ISRMember? {
         let state = request.replicaState
         let id = version >= 15 ? state.replicaId : request.replicaId
         guard id >= 0 else { return nil }
@@ -132,19 +133,19 @@ final class FetchRequests {
     }
 
     private func update(
-        _ request: FetchRequest, _ wanted: [FetchTarget], version: Int16, now: Instant
+        _ request: FetchRequest, _ wanted: [FetchTarget], _ context: RequestContext
     ) -> Result<FetchSession, ErrorCode> {
-        guard let session = sessions[request.sessionId] else {
+        guard let session = sessions[request.sessionId, of: context] else {
             return .failure(.fetchSessionIdNotFound)
         }
         guard session.epoch == request.sessionEpoch else {
             return .failure(.invalidFetchSessionEpoch)
         }
-        guard session.usesTopicIDs == (version >= 13) else {
+        guard session.usesTopicIDs == (context.version >= 13) else {
             return .failure(.fetchSessionTopicIdError)
         }
         session.epoch = session.epoch == .max ? 1 : session.epoch + 1
-        session.lastUsed = now
+        session.lastUsed = context.now.instant
         for target in wanted { session.put(target) }
         var forgotten: Set<FetchTargetKey> = []
         for topic in request.forgottenTopicsData {
@@ -172,9 +173,13 @@ final class FetchRequests {
         var remote: [Int: [FetchItem]] = [:]
         var remaining = operation.bytesMax
         var isFirst = true
+        var access = FetchAccess(operation, shard)
         for index in operation.targets.indices {
             let target = operation.targets[index]
-            switch resolve(target, version: operation.token.version, in: shard.topics) {
+            switch access?.denies(target, shard) == true
+                ? .failure(.topicAuthorizationFailed)
+                : resolve(target, version: operation.token.version, in: shard.topics)
+            {
             case .failure(let code):
                 operation.outcomes[index] = FetchOutcome(errorCode: code.rawValue)
             case .success(let entry):
@@ -585,6 +590,7 @@ final class FetchRequests {
         // Kafka has no list for read_uncommitted, but an empty one where it found no partition.
         let isUnknown = [
             ErrorCode.unknownTopicId.rawValue, ErrorCode.unknownTopicOrPartition.rawValue,
+            ErrorCode.topicAuthorizationFailed.rawValue,
         ].contains(outcome.errorCode)
         partition.abortedTransactions =
             isCommittedOnly || isUnknown

@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
@@ -9,6 +10,8 @@ final class FetchSession {
     let id: Int32
     let usesTopicIDs: Bool
     let isFollowers: Bool
+    /// The principal that created the session.
+    let owner: Principal
     /// The epoch that the next request must have.
     var epoch: Int32 = 1
     /// In the order in which they are read; those that gave data go to the end.
@@ -23,7 +26,8 @@ final class FetchSession {
     /// So often all partitions are due: of a log's start, which may move, nobody tells.
     private static let allDueInterval = Duration.seconds(10)
 
-    init(id: Int32, usesTopicIDs: Bool, isFollowers: Bool, now: Instant) {
+    init(id: Int32, usesTopicIDs: Bool, isFollowers: Bool, owner: Principal, now: Instant) {
+        self.owner = owner
         (self.id, self.usesTopicIDs, self.isFollowers) = (id, usesTopicIDs, isFollowers)
         (lastUsed, allDueAt) = (now, now + Self.allDueInterval)
     }
@@ -100,10 +104,19 @@ struct FetchSessions {
         set { byID[id] = newValue }
     }
 
+    /// The session that a request names. Ids are predictable, so only its owner finds a session.
+    subscript(id: Int32, of context: RequestContext) -> FetchSession? {
+        guard id != 0, let session = byID[id], session.owner == context.caller.principal else {
+            return nil
+        }
+        return session
+    }
+
     /// A new session, or nil if there are too many.
     /// - Parameter follower: the connection, if it is a follower's.
     mutating func make(
-        _ targets: [FetchTarget], usesTopicIDs: Bool, follower: ConnectionKey?, now: Instant
+        _ targets: [FetchTarget], usesTopicIDs: Bool, follower: ConnectionKey?,
+        owner: ConnectionInfo, now: Instant
     ) -> FetchSession? {
         if let follower {
             end(of: follower)
@@ -114,7 +127,8 @@ struct FetchSessions {
             counter = counter == Int32.max / Int32(shards) - 1 ? 1 : counter + 1
         } while byID[id(counter)] != nil
         let session = FetchSession(
-            id: id(counter), usesTopicIDs: usesTopicIDs, isFollowers: follower != nil, now: now)
+            id: id(counter), usesTopicIDs: usesTopicIDs, isFollowers: follower != nil,
+            owner: owner.caller.principal, now: now)
         for target in targets { session.put(target) }
         byID[session.id] = session
         if let follower { followers[follower] = session.id }

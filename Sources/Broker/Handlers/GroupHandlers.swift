@@ -1,12 +1,13 @@
 internal import BrokerProtocol
 internal import Coordinators
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
 // What members of a classic group ask. Each goes to the group's coordinator and is answered when
 // that answers.
 extension Handler {
-    static let joinGroup = Handler.deferring(.joinGroup, 0...9, access: .checkedByHandler) {
+    static let joinGroup = Handler.deferring(.joinGroup, 0...9, access: .joinGroup) {
         (shard, context, request: JoinGroupRequest) in
         let asked = GroupRequest.join(request, version: context.version)
         if request.protocolType == jobProtocolType, !request.memberId.isEmpty {
@@ -29,7 +30,7 @@ extension Handler {
         }
     }
 
-    static let syncGroup = Handler.deferring(.syncGroup, 0...5, access: .checkedByHandler) {
+    static let syncGroup = Handler.deferring(.syncGroup, 0...5, access: .syncGroup) {
         (shard, context, request: SyncGroupRequest) in
         shard.groups.ask([(request.groupId, .sync(request))], context, shard) { shard, answers in
             var response = SyncGroupResponse()
@@ -42,7 +43,7 @@ extension Handler {
         }
     }
 
-    static let heartbeat = Handler.deferring(.heartbeat, 0...4, access: .checkedByHandler) {
+    static let heartbeat = Handler.deferring(.heartbeat, 0...4, access: .heartbeat) {
         (shard, context, request: HeartbeatRequest) in
         // A member goes on so with another coordinator, which it has not joined on this connection.
         let member = JobMember(group: request.groupId, member: request.memberId)
@@ -58,7 +59,7 @@ extension Handler {
         }
     }
 
-    static let leaveGroup = Handler.deferring(.leaveGroup, 0...5, access: .checkedByHandler) {
+    static let leaveGroup = Handler.deferring(.leaveGroup, 0...5, access: .leaveGroup) {
         (shard, context, request: LeaveGroupRequest) in
         let asked = GroupRequest.leave(request, version: context.version)
         shard.groups.ask([(request.groupId, asked)], context, shard) { shard, answers in
@@ -76,7 +77,7 @@ extension Handler {
 
 // What administrators ask of groups.
 extension Handler {
-    static let listGroups = Handler.deferring(.listGroups, 0...5, access: .checkedByHandler) {
+    static let listGroups = Handler.deferring(.listGroups, 0...5, access: .listGroups) {
         (shard, context, request: ListGroupsRequest) in
         shard.groups.askAll(.list(request), context, shard) { shard, answers in
             var response = ListGroupsResponse()
@@ -92,7 +93,7 @@ extension Handler {
         }
     }
 
-    static let describeGroups = Handler.deferring(.describeGroups, 0...6, access: .checkedByHandler) {
+    static let describeGroups = Handler.deferring(.describeGroups, 0...6, access: .describeGroups) {
         (shard, context, request: DescribeGroupsRequest) in
         let asked = request.groups.map { group in
             (group: group, GroupRequest.describe(group: group, version: context.version))
@@ -108,7 +109,8 @@ extension Handler {
                 default: group.errorCode = ErrorCode.unknownServerError.rawValue
                 }
                 if request.includeAuthorizedOperations, group.errorCode == 0 {
-                    group.authorizedOperations = GroupRequests.allowedOperations
+                    group.authorizedOperations = shard.permissions(context).operations(
+                        on: .group(id))
                 }
                 return group
             }
@@ -117,7 +119,7 @@ extension Handler {
         }
     }
 
-    static let deleteGroups = Handler.deferring(.deleteGroups, 0...2, access: .checkedByHandler) {
+    static let deleteGroups = Handler.deferring(.deleteGroups, 0...2, access: .deleteGroups) {
         (shard, context, request: DeleteGroupsRequest) in
         var seen: Set<String> = []
         let groups = request.groupsNames.filter { seen.insert($0).inserted }
@@ -141,22 +143,24 @@ extension Handler {
 
 // Committed offsets of groups.
 extension Handler {
-    static let offsetCommit = Handler.deferring(.offsetCommit, 2...10, access: .checkedByHandler) {
+    static let offsetCommit = Handler.deferring(.offsetCommit, 2...10, access: .offsetCommit) {
         (shard, context, request: OffsetCommitRequest) in
         OffsetHandlers.commit(request, context, shard)
     }
 
-    static let txnOffsetCommit = Handler.deferring(.txnOffsetCommit, 0...5, access: .checkedByHandler) {
+    static let txnOffsetCommit = Handler.deferring(
+        .txnOffsetCommit, 0...5, access: .txnOffsetCommit
+    ) {
         (shard, context, request: TxnOffsetCommitRequest) in
         TransactionOffsets.handle(request, context, shard)
     }
 
-    static let offsetFetch = Handler.deferring(.offsetFetch, 1...10, access: .checkedByHandler) {
+    static let offsetFetch = Handler.deferring(.offsetFetch, 1...10, access: .offsetFetch) {
         (shard, context, request: OffsetFetchRequest) in
         OffsetHandlers.fetch(request, context, shard)
     }
 
-    static let offsetDelete = Handler.deferring(.offsetDelete, 0...0, access: .checkedByHandler) {
+    static let offsetDelete = Handler.deferring(.offsetDelete, 0...0, access: .offsetDelete) {
         (shard, context, request: OffsetDeleteRequest) in
         OffsetHandlers.delete(request, context, shard)
     }

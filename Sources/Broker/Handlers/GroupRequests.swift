@@ -8,10 +8,6 @@ internal import Settings
 typealias GroupRequests = CoordinatorRequests<GroupCoordinator>
 
 extension CoordinatorRequests<GroupCoordinator> {
-    /// What everybody may do with a group where no authorizer forbids it: Read, Delete, Describe,
-    /// DescribeConfigs, AlterConfigs, as bits.
-    static var allowedOperations: Int32 { 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11 }
-
     /// Asks the coordinators of groups.
     func ask(
         _ requests: [(group: String, GroupRequest)], _ context: RequestContext, _ shard: Shard,

@@ -31,32 +31,36 @@ package enum HandlerTable {
 extension Handler {
     /// Versions below 3 are told, since librdkafka before 2.10 takes their absence for a broker
     /// that cannot decompress, and are not served.
-    static let produce = Handler.deferring(.produce, 3...13, advertised: 0...13, access: .checkedByHandler) {
+    static let produce = Handler.deferring(
+        .produce, 3...13, advertised: 0...13, access: .checkedByHandler
+    ) {
         (shard, context, request: ProduceRequest) in
         shard.produces.handle(request, context, shard)
     }
 
-    static let fetch = Handler.deferring(.fetch, 4...18, access: .checkedByHandler) {
+    static let fetch = Handler.deferring(.fetch, 4...18, access: .fetch) {
         (shard, context, request: FetchRequest) in
         shard.fetches.handle(request, context, shard)
     }
 
-    static let listOffsets = Handler.deferring(.listOffsets, 1...11, access: .checkedByHandler) {
+    static let listOffsets = Handler.deferring(.listOffsets, 1...11, access: .listOffsets) {
         (shard, context, request: ListOffsetsRequest) in
         ListOffsetsHandler.handle(request, context, shard)
     }
 
-    static let offsetForLeaderEpoch = Handler.deferring(.offsetForLeaderEpoch, 2...4, access: .checkedByHandler) {
+    static let offsetForLeaderEpoch = Handler.deferring(
+        .offsetForLeaderEpoch, 2...4, access: .offsetForLeaderEpoch
+    ) {
         (shard, context, request: OffsetForLeaderEpochRequest) in
         OffsetForLeaderEpochHandler.handle(request, context, shard)
     }
 
-    static let deleteRecords = Handler.deferring(.deleteRecords, 0...2, access: .checkedByHandler) {
+    static let deleteRecords = Handler.deferring(.deleteRecords, 0...2, access: .deleteRecords) {
         (shard, context, request: DeleteRecordsRequest) in
         DeleteRecordsHandler.handle(request, context, shard)
     }
 
-    static let initProducerID = Handler.deferring(.initProducerId, 0...5, access: .checkedByHandler) {
+    static let initProducerID = Handler.deferring(.initProducerId, 0...5, access: .initProducerID) {
         (shard, context, request: InitProducerIdRequest) in
         shard.producerIDs.handle(request, context, shard)
     }
@@ -67,7 +71,9 @@ extension Handler {
     }
 
     /// Of other brokers' transaction coordinators, and of who ends a hanging transaction (KIP-664).
-    static let writeTxnMarkers = Handler.deferring(.writeTxnMarkers, 1...2, access: .checkedByHandler) {
+    static let writeTxnMarkers = Handler.deferring(
+        .writeTxnMarkers, 1...2, access: .writeTxnMarkers
+    ) {
         (shard, context, request: WriteTxnMarkersRequest) in
         shard.markers.write(request, shard) { shard, response in
             let partitions = response.markers.lazy.flatMap(\.topics).flatMap(\.partitions)
@@ -76,18 +82,24 @@ extension Handler {
         }
     }
 
-    static let describeProducers = Handler.deferring(.describeProducers, 0...0, access: .checkedByHandler) {
+    static let describeProducers = Handler.deferring(
+        .describeProducers, 0...0, access: .describeProducers
+    ) {
         (shard, context, request: DescribeProducersRequest) in
         DescribeProducersHandler.handle(request, context, shard)
     }
 
-    static let describeLogDirs = Handler.deferring(.describeLogDirs, 1...5, access: .checkedByHandler) {
+    static let describeLogDirs = Handler.deferring(
+        .describeLogDirs, 1...5, access: .describeLogDirs
+    ) {
         (shard, context, request: DescribeLogDirsRequest) in
         DescribeLogDirsHandler.handle(request, context, shard)
     }
 
     /// Of groups, transactional ids, and share partitions.
-    static let findCoordinator = Handler.answering(.findCoordinator, 0...6, access: .checkedByHandler) {
+    static let findCoordinator = Handler.answering(
+        .findCoordinator, 0...6, access: .findCoordinator
+    ) {
         (shard, context, request: FindCoordinatorRequest) in
         FindCoordinatorHandler.answer(request, context, shard)
     }
@@ -95,27 +107,35 @@ extension Handler {
 
 // What producers and administrators ask of transactions.
 extension Handler {
-    static let addPartitionsToTxn = Handler.deferring(.addPartitionsToTxn, 0...5, access: .checkedByHandler) {
+    static let addPartitionsToTxn = Handler.deferring(
+        .addPartitionsToTxn, 0...5, access: .addPartitionsToTxn
+    ) {
         (shard, context, request: AddPartitionsToTxnRequest) in
         shard.transactions.addPartitions(request, context, shard)
     }
 
-    static let addOffsetsToTxn = Handler.deferring(.addOffsetsToTxn, 0...4, access: .checkedByHandler) {
+    static let addOffsetsToTxn = Handler.deferring(
+        .addOffsetsToTxn, 0...4, access: .addOffsetsToTxn
+    ) {
         (shard, context, request: AddOffsetsToTxnRequest) in
         shard.transactions.addOffsets(request, context, shard)
     }
 
-    static let endTxn = Handler.deferring(.endTxn, 0...5, access: .checkedByHandler) {
+    static let endTxn = Handler.deferring(.endTxn, 0...5, access: .endTxn) {
         (shard, context, request: EndTxnRequest) in
         shard.transactions.end(request, context, shard)
     }
 
-    static let describeTransactions = Handler.deferring(.describeTransactions, 0...0, access: .checkedByHandler) {
+    static let describeTransactions = Handler.deferring(
+        .describeTransactions, 0...0, access: .describeTransactions
+    ) {
         (shard, context, request: DescribeTransactionsRequest) in
         shard.transactions.describe(request, context, shard)
     }
 
-    static let listTransactions = Handler.deferring(.listTransactions, 0...2, access: .checkedByHandler) {
+    static let listTransactions = Handler.deferring(
+        .listTransactions, 0...2, access: .listTransactions
+    ) {
         (shard, context, request: ListTransactionsRequest) in
         shard.transactions.list(request, context, shard)
     }

@@ -1,4 +1,5 @@
 package import BrokerProtocol
+internal import MillraceAuth
 package import MillraceBase
 package import MillraceProtocol
 internal import Metadata
@@ -60,14 +61,6 @@ package protocol ClusterSeen {
     func topicNames() -> [String]
 }
 
-/// Bits of the operations that everybody may do while there is no authorizer.
-enum AuthorizedOperations {
-    static let topic: Int32 = 3576
-    static let cluster: Int32 = 8096
-    /// Not asked for.
-    static let unknown = Int32.min
-}
-
 /// Answers Metadata: the cluster and its topics, by name or by id.
 package struct MetadataAnswer {
     package var response = MetadataResponse()
@@ -78,8 +71,8 @@ package struct MetadataAnswer {
     ///   - createsTopics: `auto.create.topics.enable`.
     ///   - lately: fenced, but to be named.
     package init(
-        _ request: MetadataRequest, version: Int16, cluster: some ClusterSeen, createsTopics: Bool,
-        lately: Set<NodeID> = []
+        _ request: MetadataRequest, version: Int16, cluster: some ClusterSeen,
+        permissions: Permissions, createsTopics: Bool, lately: Set<NodeID> = []
     ) {
         if let refusal = Self.refusal(of: request, version) {
             refuse(request, refusal)
@@ -95,17 +88,21 @@ package struct MetadataAnswer {
         response.clusterId = cluster.clusterID
         response.controllerId = cluster.controllerID.rawValue
         if request.includeClusterAuthorizedOperations, (8...10).contains(version) {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = permissions.clusterOperations
         }
-        let operations =
-            request.includeTopicAuthorizedOperations
-            ? AuthorizedOperations.topic : AuthorizedOperations.unknown
-        for name in names(request, version, cluster, operations) {
+        let creates = createsTopics && request.allowAutoTopicCreation
+        for name in names(request, version, cluster, permissions) {
+            let operations =
+                request.includeTopicAuthorizedOperations
+                ? permissions.operations(on: .topic(name)) : Int32.min
             if let topic = cluster.topic(named: name) {
                 response.topics.append(Self.topic(topic, alive, operations))
+            } else if creates, !permissions.allowsSilently(.create, .cluster),
+                !permissions.allows(.create, .topic(name))
+            {
+                append(.topicAuthorizationFailed, name: name)
             } else {
-                let mayCreate = createsTopics && request.allowAutoTopicCreation
-                appendMissing(name, mayCreate: mayCreate, operations)
+                appendMissing(name, mayCreate: creates, operations)
             }
         }
     }
@@ -131,32 +128,40 @@ package struct MetadataAnswer {
         }
     }
 
-    /// The names asked for, each once; what is asked for by an id that is unknown is answered here.
+    /// The requested topics that the caller may describe, each once. Adds the errors for denied
+    /// topics and unknown ids to the response.
     private mutating func names(
         _ request: MetadataRequest, _ version: Int16, _ cluster: some ClusterSeen,
-        _ operations: Int32
+        _ permissions: Permissions
     ) -> [String] {
         guard let topics = request.topics, !(topics.isEmpty && version == 0) else {
-            return cluster.topicNames()
+            return cluster.topicNames().filter { permissions.allowsSilently(.describe, .topic($0)) }
         }
         let ids = topics.map(\.topicId).filter { $0 != .zero }
-        var seen: Set<String> = []
-        if ids.isEmpty {
-            return topics.compactMap(\.name).filter { seen.insert($0).inserted }
-        }
-        var names: [String] = []
-        for id in ids {
-            if let name = cluster.topicName(of: TopicID(id)) {
-                if seen.insert(name).inserted { names.append(name) }
+        let requested: [(name: String?, id: Uuid)] =
+            ids.isEmpty
+            ? topics.compactMap(\.name).map { ($0, .zero) }
+            : ids.map { (cluster.topicName(of: TopicID($0)), $0) }
+        var (names, seen) = ([String](), Set<String>())
+        for (name, id) in requested {
+            guard let name else {
+                append(.unknownTopicId, name: nil, id: id)
                 continue
             }
-            var topic = MetadataResponse.Topic()
-            topic.errorCode = ErrorCode.unknownTopicId.rawValue
-            topic.name = nil
-            topic.topicId = id
-            response.topics.append(topic)
+            guard seen.insert(name).inserted else { continue }
+            if permissions.allows(.describe, .topic(name)) {
+                names.append(name)
+            } else {
+                // A denial reveals neither the name behind an id nor the id behind a name.
+                append(.topicAuthorizationFailed, name: ids.isEmpty ? name : nil, id: id)
+            }
         }
         return names
+    }
+
+    private mutating func append(_ code: ErrorCode, name: String?, id: Uuid = .zero) {
+        response.topics.append(
+            .with { ($0.errorCode, $0.name, $0.topicId) = (code.rawValue, name, id) })
     }
 
     private mutating func appendMissing(_ name: String, mayCreate: Bool, _ operations: Int32) {
@@ -209,7 +214,7 @@ package struct MetadataAnswer {
 /// Answers DescribeCluster.
 package enum ClusterAnswer {
     package static func response(
-        to request: DescribeClusterRequest, cluster: some ClusterSeen
+        to request: DescribeClusterRequest, cluster: some ClusterSeen, permissions: Permissions
     ) -> DescribeClusterResponse {
         var response = DescribeClusterResponse()
         switch request.endpointType {
@@ -228,7 +233,7 @@ package enum ClusterAnswer {
         response.clusterId = cluster.clusterID
         response.controllerId = cluster.controllerID.rawValue
         if request.includeClusterAuthorizedOperations {
-            response.clusterAuthorizedOperations = AuthorizedOperations.cluster
+            response.clusterAuthorizedOperations = permissions.clusterOperations
         }
         for broker in cluster.brokers() where !broker.isFenced || request.includeFencedBrokers {
             var shown = DescribeClusterResponse.Broker()
@@ -249,7 +254,8 @@ package struct TopicPartitionsAnswer {
 
     /// - Parameter limit: `max.request.partition.size.limit`.
     package init(
-        _ request: DescribeTopicPartitionsRequest, cluster: some ClusterSeen, limit: Int
+        _ request: DescribeTopicPartitionsRequest, cluster: some ClusterSeen,
+        permissions: Permissions, limit: Int
     ) {
         let isForAll = request.topics.isEmpty
         if let cursor = request.cursor {
@@ -263,24 +269,36 @@ package struct TopicPartitionsAnswer {
         let start = request.cursor
         var left = max(min(limit, Int(request.responsePartitionLimit)), 1)
         let alive = Set(cluster.brokers().filter { !$0.isFenced }.map(\.id))
-        for name in asked where start.map({ name >= $0.topicName }) ?? true {
+        let remaining = asked.filter { name in start.map { name >= $0.topicName } ?? true }
+        // Every page reports the denied topics. A cursor never names a topic that is hidden.
+        let named = isForAll ? remaining : remaining.filter { admit($0, permissions) }
+        for name in named where !isForAll || permissions.allowsSilently(.describe, .topic(name)) {
             if left == 0 {
                 setCursor(name, 0)
                 return
             }
+            let operations = permissions.operations(on: .topic(name))
             guard let topic = cluster.topic(named: name) else {
-                if !isForAll { appendMissing(name) }
+                if !isForAll { appendMissing(name, operations) }
                 continue
             }
             let first = start?.topicName == name ? Int(start?.partitionIndex ?? 0) : 0
             let end = min(topic.partitions.count, first + left)
-            append(topic, first < end ? topic.partitions[first..<end] : [], alive)
+            append(topic, first < end ? topic.partitions[first..<end] : [], alive, operations)
             if end < topic.partitions.count {
                 setCursor(name, Int32(end))
                 return
             }
             left -= max(end - first, 0)
         }
+    }
+
+    /// Whether the caller may describe a requested topic. Adds the error to the response if not.
+    private mutating func admit(_ name: String, _ permissions: Permissions) -> Bool {
+        if permissions.allows(.describe, .topic(name)) { return true }
+        let code = ErrorCode.topicAuthorizationFailed
+        response.topics.append(.with { ($0.name, $0.errorCode) = (name, code.rawValue) })
+        return false
     }
 
     private mutating func setCursor(_ name: String, _ partition: Int32) {
@@ -299,25 +317,26 @@ package struct TopicPartitionsAnswer {
         }
     }
 
-    private mutating func appendMissing(_ name: String) {
+    private mutating func appendMissing(_ name: String, _ operations: Int32) {
         var topic = DescribeTopicPartitionsResponse.Topic()
         let isValid = TopicName.refusal(of: name) == nil
         let code: ErrorCode = isValid ? .unknownTopicOrPartition : .invalidTopicException
         topic.errorCode = code.rawValue
         topic.name = name
         topic.isInternal = TopicName.isInternal(name)
-        topic.topicAuthorizedOperations = AuthorizedOperations.topic
+        topic.topicAuthorizedOperations = operations
         response.topics.append(topic)
     }
 
     private mutating func append(
-        _ topic: SeenTopic, _ partitions: ArraySlice<SeenPartition>, _ alive: Set<NodeID>
+        _ topic: SeenTopic, _ partitions: ArraySlice<SeenPartition>, _ alive: Set<NodeID>,
+        _ operations: Int32
     ) {
         var shown = DescribeTopicPartitionsResponse.Topic()
         shown.name = topic.name
         shown.topicId = topic.id.uuid
         shown.isInternal = TopicName.isInternal(topic.name)
-        shown.topicAuthorizedOperations = AuthorizedOperations.topic
+        shown.topicAuthorizedOperations = operations
         shown.partitions = partitions.map { partition in
             var part = DescribeTopicPartitionsResponse.Topic.Partition()
             let isLed = alive.contains(partition.leader)

@@ -8,15 +8,15 @@ internal import Settings
 /// connection has just ended: a client that is told of the old leader again may ask only after a
 /// second (librdkafka), and one that is told of none backs off.
 final class MetadataRequests {
-    private var waiting: [(request: MetadataRequest, token: ReplyToken, listener: String)] = []
+    private var waiting: [(request: MetadataRequest, context: RequestContext)] = []
     private var timer: TimerID?
 
     func ask(_ request: MetadataRequest, _ context: RequestContext, _ shard: Shard) {
         guard let end = shard.fetchers.doubtEnds(after: shard.now.instant) else {
-            return answer(request, context.token, context.connection.listener, shard)
+            return answer(request, context, shard)
         }
         timer = timer ?? shard.upkeep.timers.schedule(.metadata, at: end)
-        waiting.append((request, context.token, context.connection.listener))
+        waiting.append((request, context))
     }
 
     /// The metadata has changed: answers what waits if nothing is in doubt any more.
@@ -28,16 +28,16 @@ final class MetadataRequests {
 
     /// Nothing waits longer.
     func expire(_ shard: Shard) {
-        for asked in waiting { answer(asked.request, asked.token, asked.listener, shard) }
+        for asked in waiting { answer(asked.request, asked.context, shard) }
         (waiting, timer) = ([], nil)
     }
 
-    private func answer(
-        _ request: MetadataRequest, _ token: ReplyToken, _ listener: String, _ shard: Shard
-    ) {
+    private func answer(_ request: MetadataRequest, _ context: RequestContext, _ shard: Shard) {
+        let (token, listener) = (context.token, context.connection.listener)
         guard let view = shard.view else { return shard.reply(token, MetadataResponse()) }
         let answer = MetadataAnswer(
             request, version: token.version, cluster: view.seen(through: listener),
+            permissions: shard.permissions(context),
             createsTopics: shard.identity.settings.createsTopics,
             lately: shard.lostBrokers.named(at: shard.now.instant))
         shard.note(token, answer.response.topics.lazy.map(\.errorCode))
@@ -53,25 +53,33 @@ extension Handler {
     }
 
     /// DescribeCluster: the brokers.
-    static let describeCluster = Handler.answering(.describeCluster, 0...2, access: .checkedByHandler) {
+    static let describeCluster = Handler.answering(
+        .describeCluster, 0...2, access: .checkedByHandler
+    ) {
         shard, context, request -> DescribeClusterResponse in
         guard let view = shard.view else { return DescribeClusterResponse() }
         return ClusterAnswer.response(
-            to: request, cluster: view.seen(through: context.connection.listener))
+            to: request, cluster: view.seen(through: context.connection.listener),
+            permissions: shard.permissions(context))
     }
 
     /// DescribeTopicPartitions: partitions with their eligible leaders, in pages.
-    static let describeTopicPartitions = Handler.answering(.describeTopicPartitions, 0...0, access: .checkedByHandler) {
+    static let describeTopicPartitions = Handler.answering(
+        .describeTopicPartitions, 0...0, access: .checkedByHandler
+    ) {
         shard, context, request -> DescribeTopicPartitionsResponse in
         guard let view = shard.view else { return DescribeTopicPartitionsResponse() }
         return TopicPartitionsAnswer(
             request, cluster: view.seen(through: context.connection.listener),
+            permissions: shard.permissions(context),
             limit: shard.identity.settings.describedPartitionsMax
         ).response
     }
 
     /// DescribeConfigs, from the published image and this node's own settings.
-    static let describeConfigs = Handler.answering(.describeConfigs, 1...4, access: .checkedByHandler) {
+    static let describeConfigs = Handler.answering(
+        .describeConfigs, 1...4, access: .describeConfigs
+    ) {
         shard, context, request -> DescribeConfigsResponse in
         guard let view = shard.view else { return DescribeConfigsResponse() }
         let response = view.describer(loggers: shard.log.sink.levels).answer(request)

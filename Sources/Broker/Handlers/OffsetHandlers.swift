@@ -204,7 +204,7 @@ enum OffsetHandlers {
     }
 
     /// The answer before version 8, about one group.
-    private static func single(
+    static func single(
         _ group: OffsetFetchResponse.Group, _ request: OffsetFetchRequest,
         _ context: RequestContext
     ) -> OffsetFetchResponse {

@@ -20,13 +20,16 @@ final class ProduceRequests {
         // The operation is put where results find it before the first append may give one.
         let id = operations.insert(operation)
         var remote: [Int: [ProduceItem]] = [:]
-        let refusal = (-1...1).contains(request.acks) ? nil : ErrorCode.invalidRequiredAcks
+        let access = ProduceAccess(context, shard)
+        let refusal =
+            access?.denial(of: request, context, shard)
+            ?? ((-1...1).contains(request.acks) ? nil : .invalidRequiredAcks)
         let transaction = request.transactionalId.map {
             ProduceTransaction(id: $0, version: context.version)
         }
         var item = 0
         for topic in topics {
-            let found = resolve(topic, context, in: shard.topics)
+            let found = resolve(topic, context, access, shard)
             for partition in topic.partitionData {
                 defer { item += 1 }
                 if let refusal {
@@ -62,13 +65,15 @@ final class ProduceRequests {
 
     /// The topic that a request names, by id from version 13 on.
     private func resolve(
-        _ topic: ProduceRequest.TopicData, _ context: RequestContext, in topics: TopicTable
+        _ topic: ProduceRequest.TopicData, _ context: RequestContext, _ access: ProduceAccess?,
+        _ shard: Shard
     ) -> Result<Int, ErrorCode> {
-        let index: Int?
-        if context.version >= 13 {
-            index = topics.index(id: TopicID(topic.topicId))
-        } else {
-            index = topics.index(name: topic.name)
+        let topics = shard.topics
+        let index =
+            context.version >= 13
+            ? topics.index(id: TopicID(topic.topicId)) : topics.index(name: topic.name)
+        if access?.denies(topic: topic.name, at: index, context, shard) == true {
+            return .failure(.topicAuthorizationFailed)
         }
         guard let index else {
             return .failure(context.version >= 13 ? .unknownTopicId : .unknownTopicOrPartition)

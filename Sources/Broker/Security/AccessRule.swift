@@ -27,16 +27,14 @@ struct AccessRule<Request: Message>: Sendable {
         refusal: @escaping @Sendable (Request, ErrorCode, Int16) -> Response
     ) -> Self {
         Self { request, check in
-            let resource = resource(request)
-            if check.allows(operation, resource) { return .serve }
-            let code = resource.type.denial
+            guard let code = check.denial(operation, resource(request)) else { return .serve }
             return .refuse(refusal(request, code, check.context.version), code)
         }
     }
 
     /// Denied items are removed from the request, and the handler serves the rest.
     /// - Parameters:
-    ///   - resource: returns nil for an unknown topic id, which the handler reports.
+    ///   - resource: returns nil for an item that the handler rejects, such as an unknown topic id.
     ///   - refusal: adds one denied item to the handler's response.
     static func partial<Item, Response: Message>(
         _ operation: AclOperation, _ items: any WritableKeyPath<Request, [Item]> & Sendable,
@@ -44,15 +42,10 @@ struct AccessRule<Request: Message>: Sendable {
         refusal: @escaping @Sendable (inout Response, Item, ErrorCode) -> Void
     ) -> Self {
         Self { request, check in
-            var denied: [(item: Item, code: ErrorCode)] = []
-            request[keyPath: items].removeAll { item in
-                guard let resource = resource(item, check), !check.allows(operation, resource)
-                else { return false }
-                denied.append((item, resource.type.denial))
-                return true
+            let denied = check.removeDenied(from: &request[keyPath: items]) { item in
+                resource(item, check).flatMap { check.denial(operation, $0) }
             }
-            guard let first = denied.first else { return .serve }
-            check.shard.note(check.context.token, [first.code.rawValue])
+            guard !denied.isEmpty else { return .serve }
             return .amending { (response: inout Response) in
                 for (item, code) in denied { refusal(&response, item, code) }
             }
@@ -77,6 +70,14 @@ struct AccessRule<Request: Message>: Sendable {
             case (_, .serve): return first
             default: return second
             }
+        }
+    }
+
+    /// Skips this rule for callers that may perform the operation on the cluster.
+    func unlessCluster(allows operation: AclOperation) -> Self {
+        Self { request, check in
+            check.allowsSilently(operation, .cluster)
+                ? .serve : evaluate?(&request, check) ?? .serve
         }
     }
 
@@ -128,6 +129,25 @@ struct AccessCheck {
     func allowsSilently(_ operation: AclOperation, _ resource: Resource) -> Bool {
         shard.allowsSilently(context.caller, operation, resource)
     }
+
+    /// Returns the error if the operation is denied, and then writes `audit.denied`.
+    func denial(_ operation: AclOperation, _ resource: Resource) -> ErrorCode? {
+        allows(operation, resource) ? nil : resource.type.denial
+    }
+
+    /// Removes and returns the items for which `denial` returns an error, and counts the first.
+    func removeDenied<Item>(from items: inout [Item], _ denial: (Item) -> ErrorCode?)
+        -> [(Item, ErrorCode)]
+    {
+        var denied: [(Item, ErrorCode)] = []
+        items = items.filter { item in
+            guard let code = denial(item) else { return true }
+            denied.append((item, code))
+            return false
+        }
+        shard.note(context.token, denied.lazy.map(\.1.rawValue))
+        return denied
+    }
 }
 
 extension ResourceType {
@@ -140,5 +160,27 @@ extension ResourceType {
         case .delegationToken, .user: .delegationTokenAuthorizationFailed
         case .cluster, .any: .clusterAuthorizationFailed
         }
+    }
+}
+
+extension ErrorCode {
+    /// Kafka's text for an authorization error.
+    var denialText: String {
+        switch self {
+        case .topicAuthorizationFailed: "Topic authorization failed."
+        case .groupAuthorizationFailed: "Group authorization failed."
+        case .transactionalIdAuthorizationFailed: "Transactional Id authorization failed."
+        case .clusterAuthorizationFailed: "Cluster authorization failed."
+        default: "Authorization failed."
+        }
+    }
+}
+
+extension VersionedStruct {
+    /// A value with default fields, except those that `fill` sets.
+    static func with(_ fill: (inout Self) -> Void) -> Self {
+        var value = Self()
+        fill(&value)
+        return value
     }
 }

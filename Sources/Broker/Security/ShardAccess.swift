@@ -30,7 +30,11 @@ final class ShardAccess {
 
     /// Whether ACLs apply to the caller of a request.
     func restricts(_ context: RequestContext) -> Bool {
-        isEnabled && !cache(of: context.token.connection, context.connection).isUnrestricted
+        isEnabled && !cache(of: context).isUnrestricted
+    }
+
+    func cache(of context: RequestContext) -> DecisionCache {
+        cache(of: context.token.connection, context.connection)
     }
 
     /// The cached decisions of a connection. A login replaces `info` and thereby the cache.
@@ -51,7 +55,7 @@ final class ShardAccess {
 
 /// The decisions of one authorizer for one connection's caller.
 final class DecisionCache {
-    /// The cache stops growing at this many decisions, about 70 KiB.
+    /// The cache stops growing at this many decisions, about 72 KiB.
     private static let capacity = 4096
 
     let info: ConnectionInfo
@@ -64,6 +68,10 @@ final class DecisionCache {
     /// `TopicTable.removals` when the decisions were made: a removal frees an index for reuse.
     private var removals = 0
     private var writableTransactionalID: String?
+    private(set) lazy var allowsClusterAction = authorizer.allows(
+        info.caller, .clusterAction, on: .cluster)
+    private(set) lazy var allowsWriteToAnyTopic = authorizer.allowsAny(
+        info.caller, .write, of: .topic)
 
     init(_ info: ConnectionInfo, _ authorizer: Authorizer) {
         (self.info, self.authorizer) = (info, authorizer)
@@ -93,7 +101,7 @@ final class DecisionCache {
         if isUnrestricted || writableTransactionalID?.utf8.elementsEqual(id.utf8) == true {
             return true
         }
-        guard authorizer.allows(info.caller, .write, on: .transactionalID(id)) else { return false }
+        guard authorizer.admits(info.caller, .write, on: .transactionalID(id)) else { return false }
         writableTransactionalID = id
         return true
     }
@@ -116,6 +124,6 @@ extension Shard {
 
     /// The same without an audit line: for listings, and for the first of two alternatives.
     func allowsSilently(_ caller: Caller, _ operation: AclOperation, _ resource: Resource) -> Bool {
-        access.authorizer.allows(caller, operation, on: resource)
+        access.authorizer.admits(caller, operation, on: resource)
     }
 }

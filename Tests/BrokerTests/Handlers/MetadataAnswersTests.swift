@@ -1,5 +1,6 @@
 import Broker
 import BrokerProtocol
+import MillraceAuth
 import MillraceBase
 import MillraceProtocol
 import Testing
@@ -39,13 +40,15 @@ private struct FewBrokers: ClusterSeen {
 }
 
 @Suite struct MetadataAnswersTests {
+    private var everything: Permissions { Permissions(of: .node, by: Authorizer()) { _, _ in } }
+
     private func metadata(
         _ topics: [MetadataRequest.Topic]?, version: Int16 = 12, creates: Bool = true
     ) -> MetadataAnswer {
         var request = MetadataRequest()
         request.topics = topics
         return MetadataAnswer(
-            request, version: version, cluster: FewBrokers(), createsTopics: creates)
+            request, version: version, cluster: FewBrokers(), permissions: everything, createsTopics: creates)
     }
 
     private func topic(_ name: String?, _ id: Uuid = .zero) -> MetadataRequest.Topic {
@@ -65,7 +68,7 @@ private struct FewBrokers: ClusterSeen {
         // Whoever knows one address alone would lose the cluster with it.
         #expect(answer.brokers.map(\.nodeId) == [1, 2, 3])
         let two = MetadataAnswer(
-            MetadataRequest(), version: 12, cluster: FewBrokers(hasOther: true),
+            MetadataRequest(), version: 12, cluster: FewBrokers(hasOther: true), permissions: everything,
             createsTopics: false)
         #expect(two.response.brokers.map(\.nodeId) == [1, 3])
         #expect(answer.topics.first?.partitions.first?.errorCode == 5)
@@ -77,7 +80,7 @@ private struct FewBrokers: ClusterSeen {
         var request = MetadataRequest()
         request.topics = [topic("a")]
         let answer = MetadataAnswer(
-            request, version: 12, cluster: FewBrokers(hasOther: true), createsTopics: false,
+            request, version: 12, cluster: FewBrokers(hasOther: true), permissions: everything, createsTopics: false,
             lately: [NodeID(2)]
         ).response
         #expect(answer.brokers.map(\.nodeId) == [1, 2, 3])
@@ -117,7 +120,7 @@ private struct FewBrokers: ClusterSeen {
             (start.topicName, start.partitionIndex) = cursor
             request.cursor = start
         }
-        return TopicPartitionsAnswer(request, cluster: FewBrokers(), limit: 2000).response
+        return TopicPartitionsAnswer(request, cluster: FewBrokers(), permissions: everything, limit: 2000).response
     }
 
     @Test func partitionsComeInPagesThatTheCursorJoins() {
