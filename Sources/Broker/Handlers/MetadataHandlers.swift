@@ -41,7 +41,7 @@ final class MetadataRequests {
             createsTopics: shard.identity.settings.createsTopics,
             lately: shard.lostBrokers.named(at: shard.now.instant))
         shard.note(token, answer.response.topics.lazy.map(\.errorCode))
-        if !answer.created.isEmpty { shard.control(.createTopics(names: answer.created, caller: .node)) }
+        if !answer.created.isEmpty { shard.control(.createTopics(names: answer.created, caller: context.caller)) }
         shard.reply(token, answer.response)
     }
 }

@@ -37,7 +37,8 @@ struct ProduceAccess {
     func denies(topic name: String, at index: Int?, _ context: RequestContext, _ shard: Shard)
         -> Bool
     {
-        cache.denies(.write, topic: index, named: context.version >= 13 ? nil : name, .produce, shard)
+        cache.denies(
+            .write, topic: index, named: context.version >= 13 ? nil : name, .produce, shard)
     }
 }
 

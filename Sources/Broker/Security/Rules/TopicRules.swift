@@ -32,7 +32,9 @@ extension AccessRule<OffsetForLeaderEpochRequest> {
                 .with {
                     $0.topic = topic.topic
                     $0.partitions = topic.partitions.map { partition in
-                        .with { ($0.partition, $0.errorCode) = (partition.partition, code.rawValue) }
+                        .with {
+                            ($0.partition, $0.errorCode) = (partition.partition, code.rawValue)
+                        }
                     }
                 })
         }
