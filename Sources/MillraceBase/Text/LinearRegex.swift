@@ -10,6 +10,8 @@ package struct LinearRegex: Sendable {
         case scalar(ScalarSet, next: Int)
         case split(Int, Int)
         case check(Anchor, next: Int)
+        /// Records the position in a capture slot. Only `CapturingRegex` has these steps.
+        case save(Int, next: Int)
         case end
     }
 
@@ -60,6 +62,7 @@ package struct LinearRegex: Sendable {
             case .split(let a, let b): open += [b, a]
             case .check(let anchor, let next):
                 if anchor.holds(at: position, in: scalars) { open.append(next) }
+            case .save(_, let next): open.append(next)
             case .scalar, .end: states.append(state)
             }
         }
@@ -133,7 +136,9 @@ indirect enum RegexTree {
     case sequence([RegexTree])
     case choice([RegexTree])
     /// A nil maximum is none.
-    case repeated(RegexTree, least: Int, most: Int?)
+    case repeated(RegexTree, least: Int, most: Int?, isLazy: Bool)
+    /// A capture group with its number.
+    case group(RegexTree, Int)
 }
 
 /// Makes a program of an expression, from its end to its beginning.
@@ -175,18 +180,27 @@ struct RegexBuilder {
                 if start == nil { return nil }
             }
             return start ?? next
-        case .repeated(let part, let least, let most):
-            return addRepeated(part, least, most, before: next)
+        case .repeated(let part, let least, let most, let isLazy):
+            return addRepeated(part, least, most, isLazy: isLazy, before: next)
+        case .group(let part, let number):
+            guard let close = add(.save(2 * number + 1, next: next)),
+                let body = add(part, before: close)
+            else { return nil }
+            return add(.save(2 * number, next: body))
         }
     }
 
     private mutating func addRepeated(
-        _ part: RegexTree, _ least: Int, _ most: Int?, before next: Int
+        _ part: RegexTree, _ least: Int, _ most: Int?, isLazy: Bool, before next: Int
     ) -> Int? {
+        // The first branch of a split has priority.
+        func repeatOrLeave(_ place: Int) -> LinearRegex.Step {
+            isLazy ? .split(next, place) : .split(place, next)
+        }
         var start = next
         if let most {
             for _ in least..<max(least, most) {
-                guard let place = add(part, before: start), let split = add(.split(place, next))
+                guard let place = add(part, before: start), let split = add(repeatOrLeave(place))
                 else { return nil }
                 start = split
             }
@@ -194,7 +208,7 @@ struct RegexBuilder {
             guard let loop = add(.split(next, next)), let place = add(part, before: loop) else {
                 return nil
             }
-            program[loop] = .split(place, next)
+            program[loop] = repeatOrLeave(place)
             start = loop
         }
         for _ in 0..<least {

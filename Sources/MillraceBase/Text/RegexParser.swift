@@ -5,13 +5,19 @@ struct RegexParser {
     private var ignoresCase = false
     private var dotIsAll = false
     private var depth = 0
+    private let captures: Bool
+    /// The name of each capture group, from group 1; empty for a group without a name.
+    private(set) var groupNames: [String] = []
 
     /// Groups within groups, since each costs a call.
     private static let depthMax = 100
     /// As RE2 has it.
     private static let repetitionsMax = 1_000
 
-    init(_ text: String) { self.text = Array(text.unicodeScalars) }
+    /// - Parameter captures: whether the tree includes capture groups.
+    init(_ text: String, captures: Bool = false) {
+        (self.text, self.captures) = (Array(text.unicodeScalars), captures)
+    }
 
     private var next: Unicode.Scalar? { position < text.count ? text[position] : nil }
 
@@ -65,11 +71,11 @@ struct RegexParser {
         } else {
             return part
         }
-        _ = takes("?")  // how eager it is makes no difference to a whole match
+        let isLazy = takes("?")
         guard bounds.0 <= Self.repetitionsMax, (bounds.1 ?? 0) <= Self.repetitionsMax,
             bounds.0 <= bounds.1 ?? .max, next != "*", next != "+", next != "?"
         else { return nil }
-        return .repeated(part, least: bounds.0, most: bounds.1)
+        return .repeated(part, least: bounds.0, most: bounds.1, isLazy: isLazy)
     }
 
     /// `{n}`, `{n,}`, `{n,m}`; anything else stands for itself.
@@ -126,11 +132,14 @@ struct RegexParser {
     private mutating func group() -> RegexTree? {
         guard depth < Self.depthMax else { return nil }
         let flags = (ignoresCase, dotIsAll)
+        var name: String? = ""
         if takes("?P<") || takes("?<") {
             while let scalar = take(), scalar != ">" {
                 guard ScalarSet.word.contains(scalar) else { return nil }
+                name?.unicodeScalars.append(scalar)
             }
         } else if takes("?") {
+            name = nil
             var isOn = true
             reading: while let flag = take() {
                 switch flag {
@@ -148,8 +157,10 @@ struct RegexParser {
             depth -= 1
             (ignoresCase, dotIsAll) = flags
         }
+        if let name { groupNames.append(name) }
+        let number = groupNames.count
         guard let inner = choice(), takes(")") else { return nil }
-        return inner
+        return captures && name != nil ? .group(inner, number) : inner
     }
 
     /// What follows a backslash and stands for characters.

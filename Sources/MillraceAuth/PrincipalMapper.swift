@@ -1,0 +1,176 @@
+internal import MillraceBase
+
+/// An invalid entry of `ssl.principal.mapping.rules`.
+package struct MappingRuleError: Error, CustomStringConvertible {
+    package let description: String
+
+    fileprivate init(_ rule: Scalars, _ problem: String) {
+        description = "invalid principal mapping rule '\(String(rule))': \(problem)"
+    }
+}
+
+private typealias Scalars = ArraySlice<Unicode.Scalar>
+
+/// Maps a certificate's subject to a user name with Kafka's `ssl.principal.mapping.rules`.
+package struct PrincipalMapper: Sendable {
+    /// The limit for matching one subject against all rules; it takes a few milliseconds.
+    private static let stepsMax = 1_000_000
+
+    /// Nil stands for `DEFAULT`.
+    private var rules: [MappingRule?] = []
+
+    /// - Parameter text: `DEFAULT` or `RULE:pattern/replacement/[L|U]`, separated by commas.
+    package init(rules text: String) throws(MappingRuleError) {
+        var rest = Scalars(text.unicodeScalars)
+        while true {
+            rest = rest.drop { $0 == "," || $0.value <= 0x20 }
+            guard !rest.isEmpty else { return }
+            let entry = rest
+            var fields: [Scalars] = []
+            if rest.skip("RULE:") {
+                while fields.count < 2, let field = Self.field(&rest) { fields.append(field) }
+            }
+            let tail = rest.prefix { $0 != "," }
+            rest.removeFirst(tail.count)
+            let (source, option) = (entry[..<rest.startIndex], String(tail).trimmed)
+            if fields.count == 2, ["", "L", "U"].contains(option) {
+                rules.append(try MappingRule(source, fields[0], fields[1], option: option))
+            } else if String(source).trimmed == "DEFAULT" {
+                rules.append(nil)
+            } else {
+                throw MappingRuleError(source, "expected DEFAULT or RULE:pattern/replacement/[L|U]")
+            }
+        }
+    }
+
+    /// Removes the text up to the next unescaped slash, and the slash.
+    private static func field(_ rest: inout Scalars) -> Scalars? {
+        var index = rest.startIndex
+        while index < rest.endIndex, rest[index] != "/" { index += rest[index] == "\\" ? 2 : 1 }
+        guard index < rest.endIndex else { return nil }
+        defer { rest = rest[(index + 1)...] }
+        return rest[..<index]
+    }
+
+    /// Applies the first rule that matches the whole subject.
+    /// - Returns: nil if no rule matches, or if matching exceeds the limit of steps.
+    package func name(for distinguishedName: String) -> String? {
+        let subject = Array(distinguishedName.unicodeScalars)
+        var budget = Self.stepsMax
+        for rule in rules {
+            guard let rule else { return distinguishedName }
+            do {
+                if let name = try rule.apply(to: subject, budget: &budget) { return name }
+            } catch { return nil }
+        }
+        return nil
+    }
+}
+
+/// One `RULE:` entry.
+private struct MappingRule: Sendable {
+    private enum Piece {
+        case literal(Scalars)
+        case group(Int)
+    }
+
+    private let pattern: CapturingRegex
+    private var replacement: [Piece] = []
+    private let option: String
+
+    init(
+        _ source: Scalars, _ pattern: Scalars, _ template: Scalars, option: String
+    ) throws(MappingRuleError) {
+        guard !Self.nestsClasses(pattern), let regex = CapturingRegex(String(pattern)) else {
+            throw MappingRuleError(
+                source,
+                "the pattern is malformed or too large, or it uses lookaround, backreferences, "
+                    + #"possessive quantifiers, \p classes or nested classes, which are not supported"#
+            )
+        }
+        (self.pattern, self.option) = (regex, option)
+        var rest = template
+        while !rest.isEmpty {
+            guard let piece = Self.piece(&rest, groups: regex.groupNames) else {
+                throw MappingRuleError(
+                    source, #"'$' must refer to a group of the pattern; write \$ for a dollar sign"#
+                )
+            }
+            replacement.append(piece)
+        }
+    }
+
+    /// Whether a class contains `[` or `&&`, which mean something else in Java than in RE2.
+    private static func nestsClasses(_ pattern: Scalars) -> Bool {
+        var (rest, isInClass) = (pattern, false)
+        while let scalar = rest.popFirst() {
+            if isInClass, scalar == "[" || scalar == "&" && rest.first == "&" { return true }
+            if scalar == "\\" { rest = rest.dropFirst() }
+            if scalar == "[" || scalar == "]" { isInClass = scalar == "[" }
+        }
+        return false
+    }
+
+    /// Reads one piece of a replacement in Java's syntax.
+    private static func piece(_ rest: inout Scalars, groups: [String]) -> Piece? {
+        if rest.skip("${") {
+            let name = rest.prefix { $0 != "}" }
+            rest.removeFirst(name.count)
+            guard !name.isEmpty, rest.skip("}") else { return nil }
+            return groups.firstIndex(of: String(name)).map { .group($0 + 1) }
+        }
+        guard rest.skip("$") else {
+            _ = rest.skip("\\")
+            defer { rest = rest.dropFirst() }
+            return .literal(rest.prefix(1))
+        }
+        func digit() -> Int? { rest.first.flatMap { Int(String($0)) } }
+        guard var number = digit() else { return nil }
+        // Kafka keeps a reference to a missing group as text, unless the pattern has no group.
+        guard number <= groups.count else { return groups.isEmpty ? nil : .literal(["$"]) }
+        rest.removeFirst()
+        while let next = digit(), number * 10 + next <= groups.count {
+            number = number * 10 + next
+            rest.removeFirst()
+        }
+        return .group(number)
+    }
+
+    /// Returns nil unless the pattern matches the whole subject. Like Kafka, it then replaces every
+    /// match, so the empty match of an unanchored `.*` at the end repeats the replacement.
+    func apply(
+        to subject: [Unicode.Scalar], budget: inout Int
+    ) throws(CapturingRegex.BudgetSpent) -> String? {
+        guard try pattern.match(in: subject, whole: true, budget: &budget) != nil else {
+            return nil
+        }
+        var (result, copied, position) = (Scalars(), 0, 0)
+        while let match = try pattern.match(in: subject, from: position, budget: &budget),
+            let range = match[0]
+        {
+            result += subject[copied..<range.lowerBound]
+            for piece in replacement {
+                switch piece {
+                case .literal(let text): result += text
+                case .group(let number): result += subject[match[number] ?? 0..<0]
+                }
+            }
+            (copied, position) = (range.upperBound, range.upperBound + (range.isEmpty ? 1 : 0))
+        }
+        let name = String(result + subject[copied...])
+        return option == "L" ? name.lowercased() : option == "U" ? name.uppercased() : name
+    }
+}
+
+extension ArraySlice<Unicode.Scalar> {
+    /// Removes the prefix if it is present.
+    fileprivate mutating func skip(_ prefix: String) -> Bool {
+        guard starts(with: prefix.unicodeScalars) else { return false }
+        removeFirst(prefix.unicodeScalars.count)
+        return true
+    }
+}
+
+extension String {
+    fileprivate init(_ scalars: Scalars) { self.init(UnicodeScalarView(scalars)) }
+}
