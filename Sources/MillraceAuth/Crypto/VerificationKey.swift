@@ -31,7 +31,10 @@ final class VerificationKey: @unchecked Sendable {
     static func ellipticCurve(_ curve: String, x: [UInt8], y: [UInt8]) -> VerificationKey? {
         guard let size = curves[curve], x.count <= size, y.count <= size else { return nil }
         // Some providers omit leading zeros.
-        let point = [4] + [x, y].flatMap { [UInt8](repeating: 0, count: size - $0.count) + $0 }
+        func padded(_ bytes: [UInt8]) -> [UInt8] {
+            [UInt8](repeating: 0, count: size - bytes.count) + bytes
+        }
+        let point = [4] + padded(x) + padded(y)
         return curve.withCString { name in
             point.withUnsafeBytes { point in
                 load(type: "EC", curve: curve) {

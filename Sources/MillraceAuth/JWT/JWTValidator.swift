@@ -92,10 +92,8 @@ package struct JWTValidator: Sendable {
         }
         guard claims["aud"] != nil || !audiences.isEmpty else { return }
         let named = (claims["aud"].map { $0.elements ?? [$0] } ?? []).compactMap(\.text)
-        guard
-            named.contains(where: { name in audiences.contains { $0.utf8.elementsEqual(name.utf8) }
-                })
-        else {
+        let expected = audiences.map { Array($0.utf8) }
+        guard named.contains(where: { expected.contains(Array($0.utf8)) }) else {
             throw JWTError(
                 "the token's audience \(named.joined(separator: ",").quotedForLog) is not in "
                     + "sasl.oauthbearer.expected.audience")
