@@ -50,6 +50,8 @@ enum Millrace {
             name: "cluster",
             summary:
                 "Set up a cluster and check its health", commands: ClusterCommand.all),
+        Noun(name: "user", summary: "Manage users and passwords", commands: UserCommand.all),
+        Noun(name: "acl", summary: "Manage and explain permissions", commands: AclCommand.all),
         Noun(
             name: "quorum", summary: "Inspect and change the controller quorum",
             commands: QuorumCommand.all + QuorumVotersCommand.all),

@@ -47,7 +47,7 @@ struct Listing {
     }
 
     /// A cell stays on its line and leaves the terminal as it was.
-    private static func clean(_ text: String) -> String {
+    static func clean(_ text: String) -> String {
         let scalars = text.unicodeScalars.map {
             $0.value < 0x20 || (0x7F...0x9F).contains($0.value) ? "\u{FFFD}" : $0
         }

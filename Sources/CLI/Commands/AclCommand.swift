@@ -1,0 +1,199 @@
+internal import MillraceAuth
+internal import Operations
+internal import Workers
+
+/// `millrace acl`: manages and explains permissions.
+enum AclCommand {
+    private static let yes = Flag("yes", short: "y", "Do not ask for confirmation")
+
+    static let all: [Command] = [
+        Command(
+            path: ["acl", "create"], summary: "Allow or deny operations on a resource",
+            details: """
+                Allowing Read, Write, Delete or Alter also allows Describe. A denial overrides every
+                grant. The name * matches all resources of a type, and User:* all principals.
+
+                  millrace acl create --principal User:app --operation Write --topic orders
+                """,
+            flags: AclFlags.entry(required: true) + [TopicCommand.dryRun], isClient: true,
+            run: create),
+        Command(
+            path: ["acl", "delete"], summary: "Delete ACLs",
+            details: """
+                Deletes grants, or denials if --deny is given. A flag that is left out matches every
+                value, but --principal or a resource is required.
+                """,
+            flags: AclFlags.entry(required: false) + [yes, TopicCommand.dryRun], isClient: true,
+            run: delete),
+        Command(
+            path: ["acl", "list"], summary: "List ACLs",
+            details: "With a resource, also lists the wildcard and prefix ACLs that apply to it.",
+            flags: AclFlags.entry(required: false), isClient: true, run: list),
+        Command(
+            path: ["acl", "test"], summary: "Explain whether a principal may do something",
+            details: """
+                Exits with 0 if the operation is allowed, and with 4 if it is denied. You need
+                Describe and DescribeConfigs on the cluster.
+
+                  millrace acl test --as User:app --operation Read --group billing
+                """,
+            flags: [
+                Flag("as", .text("PRINCIPAL"), required: true, "Test this principal: User:NAME"),
+                Flag("operation", .text("OP"), required: true, "Test this operation"),
+            ] + AclFlags.resources + [
+                Flag("host", .text("IP"), "Include the ACLs for this client address")
+            ], isClient: true, run: test),
+        Command(
+            path: ["acl", "grant"], summary: "Create the ACLs of a job, a worker or a submitter",
+            details: """
+                A job runs as User:job-NAME and owns the topics that start with NAME and a dot.
+
+                  millrace acl grant --job word-count --input lines --output counts
+                """,
+            flags: [
+                Flag("job", .text("NAME"), "Let this job use its own topics and group"),
+                Flag("input", .text("TOPIC"), repeated: true, "Let the job read this topic"),
+                Flag("output", .text("TOPIC"), repeated: true, "Let the job write this topic"),
+                Flag("worker", .text("PRINCIPAL"), repeated: true, "Let this principal run jobs"),
+                Flag(
+                    "submitter", .text("PRINCIPAL"), repeated: true,
+                    "Let this principal submit and manage jobs"),
+                Flag(
+                    "format", short: "o", .choice(["text", "json"]),
+                    "Select the output format (default: text)"),
+                TopicCommand.dryRun,
+            ], isClient: true, hasOutput: false, run: grant),
+    ]
+
+    private static func create(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let flags = try AclFlags(invocation)
+        let resource = try flags.requiredResource()
+        try flags.checkOperations(on: resource)
+        let acls = flags.principals.flatMap { principal in
+            flags.operations.map {
+                Acl(
+                    invocation.has("deny") ? .deny : .allow, principal.description, $0,
+                    on: resource, pattern: invocation.has("prefix") ? .prefixed : .literal,
+                    host: flags.host ?? "*")
+            }
+        }
+        if resource.name.count > 1, resource.name.hasSuffix("*") {
+            Terminal.warning("* is a wildcard only as the whole name; use --prefix for a prefix")
+        }
+        return try create(acls, invocation, isJSON: invocation.output == .json)
+    }
+
+    private static func create(_ acls: [Acl], _ invocation: Invocation, isJSON: Bool)
+        throws(CLIError) -> ExitCode
+    {
+        let isDry = invocation.has("dry-run")
+        if !isDry {
+            let cluster = try invocation.operations()
+            try perform { () async throws(OperationError) in try await cluster.createAcls(acls) }
+        }
+        report(acls, isDry ? "would create" : "created", invocation, isJSON: isJSON)
+        return .done
+    }
+
+    private static func report(_ acls: [Acl], _ verb: String, _ call: Invocation, isJSON: Bool) {
+        guard !isJSON else { return call.write(.list(acls.map(\.json))) }
+        for acl in acls { Terminal.note("\(verb) ACL: \(Listing.clean(acl.summary))") }
+    }
+
+    private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let flags = try AclFlags(invocation)
+        guard !flags.principals.isEmpty || flags.resource != nil else {
+            throw .usage("acl delete requires --principal or a resource, such as --topic NAME")
+        }
+        let filters = flags.filters(
+            permission: invocation.has("deny") ? .deny : .allow,
+            pattern: invocation.has("prefix") ? .prefixed : flags.resource == nil ? .any : .literal)
+        let cluster = try invocation.operations()
+        let found = try perform { () async throws(OperationError) in
+            try await cluster.listAcls(filters)
+        }
+        let isJSON = invocation.output == .json
+        guard !invocation.has("dry-run") else {
+            report(found, "would delete", invocation, isJSON: isJSON)
+            return .done
+        }
+        guard !found.isEmpty else {
+            throw CLIError("no ACL matches; see millrace acl list, and check --prefix and --deny")
+        }
+        if !invocation.has("yes") { report(found, "will delete", invocation, isJSON: false) }
+        try invocation.confirm("Delete \(counted(found.count, "ACL"))?")
+        let deleted = try perform { () async throws(OperationError) in
+            try await cluster.deleteAcls(found)
+        }
+        report(deleted, "deleted", invocation, isJSON: isJSON)
+        return .done
+    }
+
+    private static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let filters = try AclFlags(invocation).filters(
+            permission: invocation.has("deny") ? .deny : .any,
+            pattern: invocation.has("prefix") ? .prefixed : .match)
+        let cluster = try invocation.operations()
+        let acls = try perform { () async throws(OperationError) in
+            try await cluster.listAcls(filters)
+        }
+        let titles = [
+            "PRINCIPAL", "PERMISSION", "OPERATION", "TYPE", "RESOURCE", "PATTERN", "HOST",
+        ]
+        let rows = acls.map {
+            [
+                $0.principal, "\($0.permission)", $0.operation.name, $0.resource.type.name,
+                $0.resource.name, "\($0.pattern)", $0.host,
+            ]
+        }
+        invocation.show(
+            Listing(columns: titles.map { Column($0) }, rows: rows, json: .list(acls.map(\.json))))
+        return .done
+    }
+
+    private static func test(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let flags = try AclFlags(invocation)
+        let resource = try flags.requiredResource()
+        try flags.checkOperations(on: resource)
+        guard flags.operations.count == 1, let operation = flags.operations.first, operation != .all
+        else { throw .usage("acl test takes one --operation other than All") }
+        let principal = try AclFlags.principal(invocation.text("as") ?? "", flag: "as")
+        let caller = Caller(principal, host: flags.host ?? "")
+        let cluster = try invocation.operations()
+        let result = try perform { () async throws(OperationError) in
+            try await cluster.explainAccess(caller, operation, on: resource)
+        }
+        if invocation.output == .json {
+            invocation.write(result.json)
+        } else {
+            let verdict = result.decision.isAllowed ? "allowed" : "denied"
+            Terminal.write("\(verdict): \(Listing.clean(result.reason))\n")
+        }
+        return result.decision.isAllowed ? .done : .denied
+    }
+
+    private static func grant(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        var acls: [Acl] = []
+        for text in invocation.all("worker") {
+            acls += Grants.worker(try AclFlags.principal(text, flag: "worker"))
+        }
+        for text in invocation.all("submitter") {
+            acls += Grants.submitter(try AclFlags.principal(text, flag: "submitter"))
+        }
+        let (inputs, outputs) = (invocation.all("input"), invocation.all("output"))
+        if let job = invocation.text("job") {
+            if let problem = JobRecord.problem(ofName: job) { throw .usage(problem) }
+            let cluster = try invocation.operations()
+            try perform { () async throws(OperationError) in
+                try await cluster.checkOwnership(ofJob: job, named: outputs)
+            }
+            acls += Grants.job(job, inputs: inputs, outputs: outputs)
+        } else if !inputs.isEmpty || !outputs.isEmpty {
+            throw .usage("--input and --output name topics of a job and require --job")
+        }
+        guard !acls.isEmpty else {
+            throw .usage("acl grant requires --job, --worker or --submitter")
+        }
+        return try create(acls, invocation, isJSON: invocation.text("format") == "json")
+    }
+}

@@ -1,0 +1,118 @@
+internal import MillraceAuth
+internal import MillraceClient
+internal import MillraceClientCore
+internal import Operations
+
+/// `millrace user`: manages the SCRAM credentials that the cluster stores.
+enum UserCommand {
+    private static let name = Argument("name", "User name; the principal is User:NAME")
+    private static let passwordFlags = [
+        Flag(
+            "password-file", .file, required: true,
+            "Read the password from the first line of this file"),
+        Flag("iterations", .integer(4096...16384), "Set the PBKDF2 iterations (default: 4096)"),
+    ]
+
+    static let all: [Command] = [
+        Command(
+            path: ["user", "create"], summary: "Create a user who logs in with a password",
+            details: """
+                The user can log in with SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN, and has no
+                permissions until you create ACLs.
+
+                  millrace user create app --password-file app.password
+                """, arguments: [name], flags: passwordFlags, isClient: true,
+            run: { invocation throws(CLIError) in try setPassword(invocation, isNew: true) }),
+        Command(
+            path: ["user", "set-password"], summary: "Change the password of a user",
+            details: "Open connections stay logged in until connections.max.reauth.ms passes.",
+            arguments: [name], flags: passwordFlags, isClient: true,
+            run: { invocation throws(CLIError) in try setPassword(invocation, isNew: false) }),
+        Command(
+            path: ["user", "delete"], summary: "Delete a user",
+            details: """
+                The user's ACLs remain, and open connections stay logged in. To revoke access at
+                once, also run: millrace acl delete --principal User:NAME
+                """, arguments: [name],
+            flags: [Flag("yes", short: "y", "Has no effect; the command does not ask")],
+            isClient: true, run: delete),
+        Command(path: ["user", "list"], summary: "List users", isClient: true, run: list),
+    ]
+
+    private static func find(_ invocation: Invocation, _ admin: Admin) throws(CLIError)
+        -> ScramUser?
+    {
+        let name = invocation.argument(0) ?? ""
+        return try blocking("user \(name)") { () async throws(ClientError) in
+            try await admin.listUsers(named: name).first
+        }
+    }
+
+    private static func missing(_ name: String) -> CLIError {
+        CLIError("user \(name) does not exist; see millrace user list")
+    }
+
+    private static func setPassword(_ invocation: Invocation, isNew: Bool) throws(CLIError)
+        -> ExitCode
+    {
+        let name = invocation.argument(0) ?? ""
+        guard !name.isEmpty, !name.hasPrefix("User:"), name != "*" else {
+            throw .usage("'\(name)' is not a valid user name; give the name without User:")
+        }
+        let password: String
+        do throws(ClientError) {
+            password = try ClientFiles.password(at: invocation.text("password-file") ?? "")
+        } catch {
+            throw CLIError(error.description)
+        }
+        let admin = try invocation.connect()
+        let exists = try find(invocation, admin) != nil
+        if isNew, exists {
+            throw CLIError("user \(name) already exists; use millrace user set-password")
+        }
+        if !isNew, !exists { throw missing(name) }
+        let iterations = Int32(invocation.integer("iterations") ?? 4096)
+        try blocking("user \(name)") { () async throws(ClientError) in
+            try await admin.setPassword(of: name, password, iterations: iterations)
+        }
+        invocation.report(
+            isNew ? "created user \(name)" : "changed the password of user \(name)",
+            json: json(name))
+        return .done
+    }
+
+    private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let admin = try invocation.connect()
+        guard let user = try find(invocation, admin) else {
+            throw missing(invocation.argument(0) ?? "")
+        }
+        try blocking("user \(user.name)") { () async throws(ClientError) in
+            try await admin.deleteUser(user)
+        }
+        invocation.report("deleted user \(user.name)", json: json(user.name))
+        return .done
+    }
+
+    private static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let admin = try invocation.connect()
+        let users = try blocking("users") { () async throws(ClientError) in
+            try await admin.listUsers()
+        }
+        let rows = users.sorted { $0.name < $1.name }.map { user in
+            (name: user.name, mechanisms: user.credentials.map(\.hash.mechanism.rawValue).sorted())
+        }
+        invocation.show(
+            Listing(
+                columns: [Column("USER"), Column("MECHANISMS")],
+                rows: rows.map { [$0.name, $0.mechanisms.joined(separator: ",")] },
+                json: .list(
+                    rows.map {
+                        json($0.name, [("mechanisms", .list($0.mechanisms.map(JSONValue.text)))])
+                    })))
+        return .done
+    }
+
+    private static func json(_ name: String, _ more: [(String, JSONValue)] = []) -> JSONValue {
+        .object([("name", .text(name)), ("principal", .text("User:\(name)"))] + more)
+    }
+}
