@@ -28,12 +28,14 @@ package enum InitialFiles {
         return files
     }
 
-    /// `bootstrap.checkpoint`: the features and users of a new cluster. The first leader
-    /// appends them to the log, where all nodes read them.
-    package static func bootstrap(at now: Timestamp, users: [InitialUser] = []) throws(MetadataError) -> File {
+    /// `bootstrap.checkpoint`: the features, users and ACLs of a new cluster. The first leader
+    /// appends them to the metadata log.
+    package static func bootstrap(
+        at now: Timestamp, security: [MetadataRecord] = []
+    ) throws(MetadataError) -> File {
         var writer = SnapshotWriter(
             epoch: LeaderEpoch(0), lastTimestamp: Timestamp(0), now: now)
-        for record in Bootstrap.records() + users.flatMap(\.records) { writer.append(try record.bytes()) }
+        for record in Bootstrap.records() + security { writer.append(try record.bytes()) }
         return (MetadataLogStore.bootstrapName, writer.finish())
     }
 }

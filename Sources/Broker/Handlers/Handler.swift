@@ -25,11 +25,13 @@ package struct Handler: Sendable {
     }
 
     /// A handler that responds at once.
+    /// - Parameter validate: an error closes the connection, as for an undecodable request.
     static func answering<Q: Message, R: Message>(
         _ api: ApiKey, _ versions: ClosedRange<Int16>, access: AccessRule<Q>,
+        validate: (@Sendable (Q) throws(CodecError) -> Void)? = nil,
         _ body: @escaping @Sendable (Shard, RequestContext, Q) -> R
     ) -> Handler {
-        deferring(api, versions, access: access) { shard, context, request in
+        deferring(api, versions, access: access, validate: validate) { shard, context, request in
             shard.reply(context.token, body(shard, context, request))
         }
     }
@@ -37,11 +39,13 @@ package struct Handler: Sendable {
     /// A handler that responds later. It must call `Shard.reply` on the shard that it was given.
     static func deferring<Q: Message>(
         _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
-        access: AccessRule<Q>, _ body: @escaping @Sendable (Shard, RequestContext, Q) -> Void
+        access: AccessRule<Q>, validate: (@Sendable (Q) throws(CodecError) -> Void)? = nil,
+        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> Void
     ) -> Handler {
         Handler(api, versions, advertised: advertised) {
             shard, context, reader throws(CodecError) in
             var request = try Q(from: &reader, version: context.version)
+            try validate?(request)
             guard access.admit(&request, context, shard) else { return }
             body(shard, context, request)
         }

@@ -1,3 +1,4 @@
+internal import Metadata
 internal import MillraceBase
 internal import MillraceRecords
 internal import Operations
@@ -134,7 +135,7 @@ enum LogCommand {
             for record in segment.batches.flatMap(\.records) {
                 Terminal.write(
                     "record \(record.offset.rawValue) \(record.timestamp.rfc3339)"
-                        + " key=\(shown(record.key)) value=\(shown(record.value))"
+                        + " key=\(shown(record.key)) value=\(shown(value(of: record)))"
                         + record.headers.map { " \($0.key)=\(shown($0.value))" }.joined() + "\n")
             }
             guard invocation.has("indexes") else { continue }
@@ -175,6 +176,14 @@ enum LogCommand {
             attributes.isControl ? "control" : nil,
             attributes.isLogAppendTime ? "log-append-time" : nil,
         ].compactMap { $0 }
+    }
+
+    /// Hides the keys of SCRAM credentials in the metadata log.
+    private static func value(of record: LogDump.Record) -> [UInt8]? {
+        guard record.key == nil, let text = record.value.flatMap(MetadataRecord.redacted) else {
+            return record.value
+        }
+        return Array("(hidden: \(text))".utf8)
     }
 
     private static func shown(_ bytes: [UInt8]?) -> String {
@@ -273,7 +282,7 @@ enum LogCommand {
         return .object([
             ("offset", JSONValue(record.offset.rawValue)),
             ("timestamp", .text(record.timestamp.rfc3339)), ("key", text(record.key)),
-            ("value", text(record.value)),
+            ("value", text(value(of: record))),
             ("headers", .object(record.headers.map { ($0.key, text($0.value)) })),
         ])
     }

@@ -62,7 +62,8 @@ extension Controller {
                 level >= feature.minSupportedVersion && level <= feature.maxSupportedVersion
             if !isSupported { return .unsupportedVersion }
         }
-        return AclFeature.admits(request.features.map(\.name), to: image) ? nil : .unsupportedVersion
+        let isAdmitted = AclFeature.admits(request.features.map(\.name), to: image)
+        return isAdmitted ? nil : .unsupportedVersion
     }
 
     private static func record(of request: BrokerRegistrationRequest) -> RegisterBrokerRecord {

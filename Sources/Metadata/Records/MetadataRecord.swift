@@ -74,6 +74,16 @@ package enum MetadataRecord: Equatable, Sendable {
         }
     }
 
+    /// Returns a description without the keys if the bytes are a SCRAM credential, else nil.
+    package static func redacted(_ bytes: [UInt8]) -> String? {
+        guard bytes.starts(with: [1, 11]) else { return nil }
+        switch try? MetadataRecord(bytes) {
+        case .security(let record): return record.description
+        case .other: return "SCRAM credential of an unknown mechanism"
+        default: return nil
+        }
+    }
+
     /// The record's bytes, at the version that Kafka 4.3 writes.
     package func bytes() throws(MetadataError) -> [UInt8] {
         var writer = ByteWriter(capacity: 128)

@@ -85,15 +85,10 @@ extension AccessControlEntryRecord {
     }
 
     fileprivate var typed: SecurityRecord? {
-        guard let type = ResourceType(rawValue: resourceType), type != .any,
-            let pattern = PatternType(rawValue: patternType), pattern != .any, pattern != .match,
-            let operation = AclOperation(rawValue: operation), operation != .any,
-            let permission = AclPermission(rawValue: permissionType), permission != .any
-        else { return nil }
-        let resource = Resource(type, resourceName)
-        return .acl(
-            id: id,
-            Acl(permission, principal, operation, on: resource, pattern: pattern, host: host))
+        Acl(
+            codes: (resourceType, patternType, operation, permissionType),
+            name: resourceName, principal: principal, host: host
+        ).map { .acl(id: id, $0) }
     }
 }
 

@@ -44,6 +44,11 @@ extension CreateAclsRequest: AdminRequest {
         return (records, response)
     }
 
+    /// The refusal while a registered broker cannot enforce ACLs, or nil.
+    package func refusedForOldBrokers(in image: ClusterImage) -> CreateAclsResponse? {
+        AclFeature.refusal(in: image, voters: []).map(refused)
+    }
+
     /// Whether an enum has the value 0 (UNKNOWN), for which Kafka closes the connection.
     package var hasUnknownValue: Bool {
         creations.contains {
@@ -53,21 +58,15 @@ extension CreateAclsRequest: AdminRequest {
 }
 
 extension CreateAclsRequest.Creation {
-    /// Nil if an enum value is unknown.
+    /// Nil if an enum value is unknown or valid only in filters.
     package var acl: Acl? {
-        guard let type = ResourceType(rawValue: resourceType),
-            let pattern = PatternType(rawValue: resourcePatternType),
-            let operation = AclOperation(rawValue: operation),
-            let permission = AclPermission(rawValue: permissionType)
-        else { return nil }
-        let resource = Resource(type, resourceName)
-        return Acl(permission, principal, operation, on: resource, pattern: pattern, host: host)
+        Acl(
+            codes: (resourceType, resourcePatternType, operation, permissionType),
+            name: resourceName, principal: principal, host: host)
     }
 
     fileprivate func validated() throws(Refusal) -> Acl {
-        guard let acl, acl.resource.type != .any, acl.operation != .any, acl.permission != .any,
-            acl.pattern == .literal || acl.pattern == .prefixed
-        else {
+        guard let acl else {
             throw Refusal(
                 .invalidRequest,
                 "An ACL requires a specific resource type, pattern type, operation and permission "
@@ -165,6 +164,12 @@ extension DeleteAclsRequest.Filter {
 }
 
 extension DeleteAclsResponse.FilterResult.MatchingAcl {
+    package var acl: Acl? {
+        Acl(
+            codes: (resourceType, patternType, operation, permissionType),
+            name: resourceName, principal: principal, host: host)
+    }
+
     fileprivate init(_ acl: Acl) {
         self.init()
         (errorMessage, principal, host) = (nil, acl.principal, acl.host)
@@ -218,6 +223,22 @@ extension DescribeAclsResponse.Resource {
     fileprivate func hasPattern(of other: Self) -> Bool {
         resourceType == other.resourceType && patternType == other.patternType
             && ExactName(resourceName) == ExactName(other.resourceName)
+    }
+}
+
+extension Acl {
+    /// Returns nil if an enum value is unknown or valid only in filters.
+    init?(
+        codes: (type: Int8, pattern: Int8, operation: Int8, permission: Int8),
+        name: String, principal: String, host: String
+    ) {
+        guard let known = AclFilter(codes: codes, name: nil, principal: nil, host: nil),
+            known.resourceType != .any, known.operation != .any, known.permission != .any,
+            known.pattern == .literal || known.pattern == .prefixed
+        else { return nil }
+        self.init(
+            known.permission, principal, known.operation, on: Resource(known.resourceType, name),
+            pattern: known.pattern, host: host)
     }
 }
 

@@ -1,4 +1,5 @@
 internal import Broker
+package import MillraceAuth
 package import MillraceBase
 package import Metadata
 internal import Raft
@@ -28,6 +29,8 @@ package enum StorageCommand {
         package var ignoreFormatted: Bool
         /// The SCRAM users of a new cluster. Every initial controller needs the same ones.
         package var users: [InitialUser]
+        /// The ACLs of a new cluster. Every initial controller needs the same ones.
+        package var acls: [Acl] = []
 
         package init(
             clusterID: String? = nil, directoryID: Uuid? = nil,
@@ -59,7 +62,7 @@ package enum StorageCommand {
         }
         let cluster = try clusterID(format.clusterID, found: Set(found.values.map(\.clusterID)))
         let quorum = try InitialQuorum(settings, format)
-        let bootstrap = try bootstrap(users: format.users)
+        let bootstrap = try bootstrap(format)
         var generator = SystemRandomNumberGenerator()
         var formatted: [DirectoryInfo] = []
         for path in settings.logDirectories where found[path] == nil {
@@ -153,9 +156,13 @@ package enum StorageCommand {
             || ["lost+found", LogDirectory.lockFile, LogDirectory.cleanMark].contains(name)
     }
 
-    private static func bootstrap(users: [InitialUser]) throws(CommandError) -> InitialFiles.File {
+    private static func bootstrap(_ format: Format) throws(CommandError) -> InitialFiles.File {
+        var generator = SystemRandomNumberGenerator()
+        let security =
+            format.users.flatMap(\.records)
+            + format.acls.map { .security(.acl(id: .random(using: &generator), $0)) }
         do throws(MetadataError) {
-            return try InitialFiles.bootstrap(at: SystemClock.now().timestamp, users: users)
+            return try InitialFiles.bootstrap(at: SystemClock.now().timestamp, security: security)
         } catch {
             throw CommandError("\(MetadataLogStore.bootstrapName): \(error)")
         }
