@@ -12,6 +12,8 @@ package enum HandlerTable {
         .offsetCommit, .offsetFetch, .offsetDelete, .listGroups, .describeGroups, .deleteGroups,
         .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .writeTxnMarkers,
         .describeProducers, .describeTransactions, .listTransactions, .txnOffsetCommit,
+        .describeAcls, .describeUserScramCredentials, .describeClientQuotas,
+        .describeDelegationToken,
     ] + Handler.controllerAPIs
 
     /// By API key.

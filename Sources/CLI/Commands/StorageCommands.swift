@@ -1,4 +1,7 @@
+internal import Metadata
 internal import MillraceBase
+internal import MillraceClient
+internal import MillraceClientCore
 internal import Operations
 internal import Server
 internal import Settings
@@ -11,7 +14,8 @@ enum StorageCommands {
             path: ["storage", "format"], summary: "Format the data directories of a node",
             details: """
                 For a cluster with several controllers, format each one with the same --cluster-id
-                and the same --initial-controllers.
+                and the same --initial-controllers. Give each one the same --add-user and --add-scram
+                flags too: these apply only when a new cluster elects its first leader.
 
                   millrace storage format --config /etc/millrace/server.properties
                 """,
@@ -29,6 +33,12 @@ enum StorageCommands {
                     "joining", .text("ID,..."),
                     "Add these controllers as voters when they start (requires --standalone)"),
                 Flag("ignore-formatted", "Skip directories that are already formatted"),
+                Flag(
+                    "add-user", .text("NAME=PASSWORD_FILE"), repeated: true,
+                    "Create a user with both SCRAM mechanisms in a new cluster"),
+                Flag(
+                    "add-scram", .text("CREDENTIAL"), repeated: true,
+                    "Create a credential in Kafka's form, SCRAM-SHA-512=[name=NAME,password=TEXT]"),
             ], run: format),
         Command(
             path: ["storage", "info"], summary: "Show the data directories of a node",
@@ -46,12 +56,38 @@ enum StorageCommands {
         let format = StorageCommand.Format(
             clusterID: invocation.text("cluster-id"), directoryID: try directoryID(invocation),
             controllers: try controllers(invocation, settings),
-            ignoreFormatted: invocation.has("ignore-formatted"))
+            ignoreFormatted: invocation.has("ignore-formatted"), users: try users(invocation))
         let made = try LocalCommand.command { () throws(CommandError) in
             try StorageCommand.format(settings, format)
         }
         show(made, invocation)
         return .done
+    }
+
+    private static func users(_ invocation: Invocation) throws(CLIError) -> [InitialUser] {
+        if invocation.has("no-initial-controllers"),
+            let flag = ["add-user", "add-scram"].first(where: invocation.has)
+        {
+            Terminal.error(
+                "warning: --\(flag) has no effect on a node that joins an existing cluster; "
+                    + "run millrace user create")
+        }
+        var users: [InitialUser] = []
+        for (name, path) in try invocation.pairs("add-user") {
+            do throws(ClientError) {
+                users.append(InitialUser(name: name, password: try ClientFiles.password(at: path)))
+            } catch {
+                throw .usage("--add-user \(name): \(error)")
+            }
+        }
+        for (index, text) in invocation.all("add-scram").enumerated() {
+            do throws(InitialUser.ParseError) {
+                users.append(try InitialUser(scram: text))
+            } catch {
+                throw .usage("--add-scram number \(index + 1): \(error)")
+            }
+        }
+        return users
     }
 
     private static func directoryID(_ invocation: Invocation) throws(CLIError) -> Uuid? {

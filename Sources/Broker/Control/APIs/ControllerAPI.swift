@@ -10,7 +10,9 @@ package struct ControllerAPI: Sendable {
         .createTopics, .deleteTopics, .createPartitions, .alterConfigs, .incrementalAlterConfigs,
         .electLeaders, .updateFeatures, .unregisterBroker, .describeQuorum, .addRaftVoter,
         .removeRaftVoter, .updateRaftVoter, .brokerRegistration, .brokerHeartbeat,
-        .controllerRegistration, .alterPartition, .allocateProducerIDs,
+        .controllerRegistration, .alterPartition, .allocateProducerIDs, .createAcls, .deleteAcls,
+        .alterUserScramCredentials, .alterClientQuotas, .createDelegationToken,
+        .renewDelegationToken, .expireDelegationToken,
     ]
 
     /// Where an API is served.

@@ -1,0 +1,114 @@
+internal import Metadata
+internal import MillraceAuth
+internal import MillraceBase
+internal import MillraceProtocol
+
+// The APIs that change ACLs, SCRAM credentials, quotas and delegation tokens.
+extension ControllerAPI {
+    static let createAcls = ControllerAPI(
+        .createAcls, 1...3, servedTo: .clients,
+        rule: ControllerRule<CreateAclsRequest, CreateAclsResponse>.custom { request, access in
+            guard access.require(.alter, on: .cluster) else {
+                return .answer(request.refused(with: .clusterAuthorizationFailed))
+            }
+            // An active controller of version 0.1.0 could not name the nodes to upgrade.
+            return request.refusedForOldBrokers(in: access.image).map { .answer($0) }
+                ?? .forward(request)
+        },
+        validate: { request throws(CodecError) in
+            if request.hasUnknownValue { throw .unknownEnumValue }
+        },
+        decision: { .admin($0, by: $2) },
+        errorCode: { $0.results.firstError(\.errorCode) },
+        changes: { request, response in
+            zip(request.creations, response.results).map { Change(name(of: $0.acl), $1.errorCode) }
+        })
+
+    static let deleteAcls = ControllerAPI(
+        .deleteAcls, 1...3, servedTo: .clients,
+        rule: ControllerRule<DeleteAclsRequest, DeleteAclsResponse>.cluster(.alter),
+        validate: { request throws(CodecError) in
+            if request.hasUnknownValue { throw .unknownEnumValue }
+        },
+        decision: { .admin($0, by: $2) },
+        errorCode: { $0.filterResults.firstError(\.errorCode) },
+        changes: { _, response in
+            response.filterResults.flatMap { result in
+                result.errorCode == 0
+                    ? result.matchingAcls.map { Change(name(of: $0.acl), $0.errorCode) }
+                    : [Change(name(of: nil), result.errorCode)]
+            }
+        })
+
+    static let alterUserScramCredentials = ControllerAPI(
+        .alterUserScramCredentials, 0...0, servedTo: .clients,
+        rule: ControllerRule<AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse>
+            .cluster(.alter),
+        decision: { .admin($0, by: $2) },
+        errorCode: { $0.results.firstError(\.errorCode) },
+        changes: { _, response in response.results.map { Change("User:\($0.user)", $0.errorCode) } }
+    )
+
+    static let alterClientQuotas = ControllerAPI(
+        .alterClientQuotas, 0...1, servedTo: .clients,
+        rule: ControllerRule<AlterClientQuotasRequest, AlterClientQuotasResponse>
+            .cluster(.alterConfigs),
+        decision: { .admin($0, by: $2) },
+        errorCode: { $0.entries.firstError(\.errorCode) },
+        changes: { request, response in
+            guard !request.validateOnly else { return [] }
+            return zip(request.entries, response.entries).map { entry, result in
+                let entity = QuotaEntity(components: entry.components)
+                return Change("Quota:\(entity?.description ?? "invalid")", result.errorCode)
+            }
+        })
+
+    /// A token for another owner requires CreateTokens on that user (KIP-373).
+    static let createDelegationToken = ControllerAPI(
+        .createDelegationToken, 1...3, servedTo: .clients,
+        rule: ControllerRule<CreateDelegationTokenRequest, CreateDelegationTokenResponse>.custom {
+            request, access in
+            guard access.caller.mayUseTokenRequests else {
+                return .answer(request.refused(with: .delegationTokenRequestNotAllowed))
+            }
+            if let owner = request.owner, owner != access.caller.principal,
+                !access.require(.createTokens, on: Resource(.user, owner.description))
+            {
+                return .answer(request.refused(with: .delegationTokenAuthorizationFailed))
+            }
+            return .forward(request)
+        },
+        decision: { .admin($0, by: $2) },
+        errorCode: { $0.errorCode },
+        changes: { _, response in
+            let owner = "\(response.principalType):\(response.principalName)"
+            let token = response.errorCode == 0 ? ":\(response.tokenId),owner=\(owner)" : ""
+            return [Change("DelegationToken" + token, response.errorCode)]
+        })
+
+    static let renewDelegationToken = ControllerAPI(
+        .renewDelegationToken, 1...2, servedTo: .clients,
+        rule: tokenRule(RenewDelegationTokenRequest.self), decision: { .admin($0, by: $2) },
+        errorCode: { $0.errorCode }, changes: { [Change("DelegationToken", $1.errorCode)] })
+
+    static let expireDelegationToken = ControllerAPI(
+        .expireDelegationToken, 1...2, servedTo: .clients,
+        rule: tokenRule(ExpireDelegationTokenRequest.self), decision: { .admin($0, by: $2) },
+        errorCode: { $0.errorCode }, changes: { [Change("DelegationToken", $1.errorCode)] })
+
+    /// No ACL applies. The decision admits only the token's owner, requester and renewers.
+    private static func tokenRule<Q: AdminRequest>(_: Q.Type) -> ControllerRule<Q, Q.Response> {
+        .custom { request, access in
+            access.caller.mayUseTokenRequests
+                ? .forward(request)
+                : .answer(request.refused(with: .delegationTokenRequestNotAllowed))
+        }
+    }
+
+    /// An ACL in the audit trail, such as `Acl:allow,User:app,Read,Topic:orders,literal,host=*`.
+    private static func name(of acl: Acl?) -> String {
+        guard let acl else { return "Acl" }
+        return "Acl:\(acl.permission),\(acl.principal),\(acl.operation.name),\(acl.resource),"
+            + "\(acl.pattern),host=\(acl.host)"
+    }
+}
