@@ -17,7 +17,7 @@ enum ClusterCommand {
                 Use -o wide to list every affected partition.
                 """, isClient: true, run: health),
         ClusterInitCommand.command,
-    ]
+    ] + ClusterSecureCommand.all
 
     private static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try invocation.operations()

@@ -12,10 +12,13 @@ enum ClusterInitCommand {
             EXTERNAL address if there is one. Workers run only jobs that are signed with the
             generated submitter key (see millrace job submit).
 
-            The cluster does not authenticate clients: it is open to anyone who can reach it.
-            Restrict access to its ports with a firewall or a private network.
+            With --secure, clients need a certificate on port 9092 or a password on port 9095
+            (SASL_SSL), and can do only what an ACL allows. DIR/admin.crt and DIR/admin.key belong
+            to the super user. Without --secure, the cluster is open to anyone who can reach it;
+            millrace cluster secure closes it later.
 
-              millrace cluster init --out c --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
+              millrace cluster init --secure --out c \\
+                --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
             """,
         flags: [
             Flag(
@@ -25,6 +28,7 @@ enum ClusterInitCommand {
                 "worker", .text("NAME=ADDRESS"), repeated: true,
                 "Add a worker host, which runs jobs"),
             Flag("out", .directory, required: true, "Write to this new or empty directory"),
+            Flag("secure", "Require authentication and ACLs, and add SASL_SSL on port N+3"),
             Flag(
                 "rack", .text("NAME=RACK"), repeated: true,
                 "Assign a host to a rack (default: one rack per host)"),
@@ -60,15 +64,17 @@ enum ClusterInitCommand {
                 hosts: hosts,
                 workers: workers.map { ClusterFolders.Worker(name: $0.key, address: $0.value) },
                 port: UInt16(clamping: invocation.integer("port") ?? 9092),
-                dataDirectory: invocation.text("data-dir") ?? ClusterFolders.dataDirectory
+                dataDirectory: invocation.text("data-dir") ?? ClusterFolders.dataDirectory,
+                isSecure: invocation.has("secure")
             ).write(to: invocation.text("out") ?? "")
         }
         invocation.report(
             "Created \(directory). See its README.txt for the next steps.",
             json: .object([("directory", .text(directory))]))
+        guard !invocation.has("secure") else { return .done }
         Terminal.warning(
             "the cluster does not authenticate clients: it is open to anyone who can reach it; "
-                + "restrict access to its ports with a firewall or a private network")
+                + "create it with --secure, or run millrace cluster secure prepare")
         return .done
     }
 }

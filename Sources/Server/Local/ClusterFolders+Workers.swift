@@ -14,8 +14,6 @@ extension ClusterFolders {
     }
 
     private func settings(_ worker: Worker, brokers: String) -> [Setting] {
-        // It has no certificate: with one of this authority a job could speak to the nodes as one
-        // of them.
         [
             ("bootstrap.servers", brokers), ("security.protocol", "SSL"),
             ("millrace.ssl.ca.file", "\(Self.installed)/ca.crt"),
@@ -31,10 +29,11 @@ extension ClusterFolders {
         set -e
         cd "$(dirname "$0")"
         name=$(sed -n 's/^millrace.worker.name=//p' worker.properties)
-        install -m 644 worker.properties ca.crt \(Self.installed)/
-        systemctl enable --now millrace-worker
+        \(InstallScript.copyWorkerSettings) \(Self.installed)/
+        \(InstallScript.startWorker)\
         timeout 60 sh -c "until millrace group describe __millrace_workers --members \\
-            -b \(brokers) --ca ca.crt 2>&1 | grep -qF ' $name@'; do sleep 0.2; done" ||
+            -b \(brokers) --ca ca.crt $credentials 2>&1 |
+            grep -qF ' $name@'; do sleep 0.2; done" ||
             { echo 'The worker is not ready: see journalctl -u millrace-worker' >&2; exit 1; }
         echo "$name is ready."
 

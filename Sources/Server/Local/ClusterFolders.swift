@@ -31,10 +31,12 @@ package struct ClusterFolders {
     /// Of clients; brokers use the next one among themselves, controllers the one after.
     private let port: UInt16
     private let dataDirectory: String
+    private let isSecure: Bool
     private let clusterID = StorageCommand.randomUuid()
 
     package init(
-        hosts: [Host], workers: [Worker] = [], port: UInt16, dataDirectory: String
+        hosts: [Host], workers: [Worker] = [], port: UInt16, dataDirectory: String,
+        isSecure: Bool = false
     ) throws(CommandError) {
         let names =
             hosts.flatMap { [$0.name, $0.inside, $0.outside] }
@@ -67,8 +69,25 @@ package struct ClusterFolders {
                 "--port \(port) is out of range: a node also uses the next two ports, so choose "
                     + "1 to 65533", exitCode: 64)
         }
-        (self.hosts, self.workers) = (hosts, workers)
+        if isSecure { try Self.checkForSecurity(port: port, workers: workers) }
+        (self.hosts, self.workers, self.isSecure) = (hosts, workers, isSecure)
         (self.port, self.dataDirectory) = (port, dataDirectory)
+    }
+
+    private static func checkForSecurity(
+        port: UInt16, workers: [Worker]
+    ) throws(CommandError) {
+        if port > UInt16.max - 3 {
+            throw CommandError(
+                "--port \(port) is out of range: a secure node also uses the next three ports, so "
+                    + "choose 1 to 65532", exitCode: 64)
+        }
+        let limit = ClusterSecurity.workerNameMax
+        if let long = workers.first(where: { $0.name.utf8.count > limit }) {
+            throw CommandError(
+                "the worker name \(long.name) is too long for a certificate: use at most \(limit) "
+                    + "characters", exitCode: 64)
+        }
     }
 
     private var controllers: Range<Int> { 0..<ClusterDefaults.controllers(nodes: hosts.count) }
@@ -118,14 +137,11 @@ package struct ClusterFolders {
         # Run as root on \(hosts[index].name) after installing the Millrace package.
         set -e
         cd "$(dirname "$0")"
-        install -m 640 -g millrace server.properties node.key \(Self.installed)/
+        \(InstallScript.copyNodeSettings) \(Self.installed)/
         install -m 644 node.crt ca.crt \(Self.installed)/
         install -d -o millrace -g millrace -m 750 '\(dataDirectory)'
-        \(privileges)\(index == Self.founder ? founding : "")systemctl enable --now millrace
-        timeout 60 sh -c "until millrace cluster describe -b localhost:\(port) --ca ca.crt 2>&1 |
-            grep -q '^ *\(index + 1) '; do sleep 0.2; done" ||
-            { echo 'The node is not ready: see journalctl -u millrace' >&2; exit 1; }
-        echo '\(hosts[index].name) is ready.'
+        \(privileges)\(index == Self.founder ? founding : "")\
+        \(InstallScript.startNode(port: port + 1))echo '\(hosts[index].name) is ready.'
 
         """
     }
@@ -158,8 +174,8 @@ package struct ClusterFolders {
         let answers =
             others.isEmpty
             ? ""
-            : " || timeout 5 millrace cluster describe -b \(others) \\\n"
-                + "            --ca ca.crt >/dev/null 2>&1"
+            : " || timeout 5 millrace topic list -b \(others) \\\n"
+                + "            \(InstallScript.nodeCredentials) >/dev/null 2>&1"
         return """
             if [ "$1" = --new-cluster ]; then
                 if [ -e \(mark) ]\(answers); then
@@ -186,6 +202,7 @@ package struct ClusterFolders {
             clients are not authenticated or authorized. Anyone who can connect to port \(port) can
             read, write and delete all topics and administer the cluster, without a certificate.
             Use a firewall to restrict that port, and the HTTP port, to trusted hosts.
+            To close the cluster, run: millrace cluster secure prepare --dir DIRECTORY
 
             1. Install the Millrace package on each host.
             2. Copy each host's directory to that host:
@@ -206,6 +223,9 @@ package struct ClusterFolders {
             Ports: \(port) for clients (TLS), \(port + 1) for brokers, \(port + 2) for controllers.
             The broker and controller ports require a node certificate issued by the CA in ca/.
             The HTTP port (9644 by default) serves health checks and metrics without authentication.
+
+            To change a host's settings, edit them here, copy the files into millrace-init on the
+            host, and run install.sh again. It restarts the node if its settings changed.
 
             Keep this directory: to replace a failed host, install its directory on the new host.
             Keep ca/ca.key secret: anyone who has it can issue a certificate and join as a node.
@@ -235,6 +255,11 @@ package struct ClusterFolders {
         try write(workers, to: directory, authority, brokers: brokers)
         try LocalFiles.write(
             readme + readme(workers, brokers: brokers), to: "\(directory)/README.txt")
+        if isSecure {
+            var security = try ClusterSecurity(directory: directory)
+            try security.prepare()
+            try security.enforce()
+        }
         return directory
     }
 

@@ -25,17 +25,23 @@ enum LocalFiles {
 
     /// One name in the directory, nil if there is none.
     static func firstEntry(of directory: String) throws(CommandError) -> String? {
+        try entries(of: directory).first
+    }
+
+    /// The sorted names in a directory.
+    static func entries(of directory: String) throws(CommandError) -> [String] {
         guard let stream = opendir(directory) else {
             throw CommandError("\(directory): \(NetError.text(of: errno))")
         }
         defer { closedir(stream) }
+        var names: [String] = []
         while let entry = readdir(stream) {
             let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
                 String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
             }
-            if name != ".", name != ".." { return name }
+            if name != ".", name != ".." { names.append(name) }
         }
-        return nil
+        return names.sorted()
     }
 
     /// Writes a file through a temporary one, so that nobody reads a half.
