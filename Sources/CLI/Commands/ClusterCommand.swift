@@ -15,9 +15,14 @@ enum ClusterCommand {
             details: """
                 Checks nodes, controllers and partitions. The exit code is 2 if there is a problem.
                 Use -o wide to list every affected partition.
-                """, isClient: true, run: health),
-        ClusterInitCommand.command,
-    ] + ClusterSecureCommand.all
+
+                Warnings, such as open access for anonymous clients, change the exit code only with
+                --strict. With ACLs, a complete check needs Describe and DescribeConfigs on the
+                cluster and on all topics.
+                """, flags: [Flag("strict", "Exit with code 2 if there is a warning")],
+            isClient: true, run: health),
+        ClusterInitCommand.command, ClusterSecureCommand.command,
+    ]
 
     private static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try invocation.operations()
@@ -60,7 +65,11 @@ enum ClusterCommand {
         } else {
             for problem in problems { write(problem, inFull: invocation.output == .wide) }
         }
-        return problems.isEmpty ? .done : .unhealthy
+        for warning in health.warnings where invocation.output != .json {
+            Terminal.write("warning: \(warning.what)\n  → \(warning.remedy)\n")
+        }
+        let passes = problems.isEmpty && (health.warnings.isEmpty || !invocation.has("strict"))
+        return passes ? .done : .unhealthy
     }
 
     private static func write(_ problem: ClusterProblem, inFull: Bool) {

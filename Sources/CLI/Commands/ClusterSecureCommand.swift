@@ -3,60 +3,48 @@ internal import Server
 
 /// `millrace cluster secure`: closes an open cluster in two rolling restarts.
 enum ClusterSecureCommand {
-    private static let directory = Flag(
-        "dir", .directory, required: true, "Rewrite this directory from cluster init")
+    static let command = Command(
+        path: ["cluster", "secure"], summary: "Close an open cluster without downtime",
+        details: """
+            Rewrites the directory from cluster init, keeps your own settings, and prints the next
+            steps. Running a step again changes nothing.
 
-    static let all: [Command] = [
-        Command(
-            path: ["cluster", "secure", "prepare"],
-            summary: "Add authentication to an open cluster without locking out its clients",
-            details: """
-                Adds the authorizer, a SASL_SSL listener, optional client certificates, admin.crt
-                and the workers' certificates to DIR, and prints the next steps. Anonymous clients
-                and the existing certificates in DIR are super users until cluster secure enforce.
+            prepare adds the authorizer, a SASL_SSL listener, optional client certificates,
+            admin.crt and the workers' certificates. Anonymous clients and the existing
+            certificates in DIR become super users, so clients keep working.
 
-                The command changes only files in DIR and keeps your own settings. Running it again
-                changes nothing.
+            enforce removes those super users and requires a certificate on the TLS port. Once
+            its files are installed, a client without credentials and ACLs is denied.
 
-                  millrace cluster secure prepare --dir cluster
-                """, flags: [directory], run: prepare),
-        Command(
-            path: ["cluster", "secure", "enforce"],
-            summary: "Require authentication and ACLs on a prepared cluster",
-            details: """
-                Removes the temporary super users of cluster secure prepare from DIR, requires a
-                certificate on the TLS port, and prints the next steps. Once the files are
-                installed, a client without credentials and ACLs is denied.
+              millrace cluster secure prepare --dir cluster
+              millrace cluster secure enforce --dir cluster
+            """,
+        arguments: [Argument("step", choices: steps, "prepare or enforce")],
+        flags: [
+            Flag("dir", .directory, required: true, "Rewrite this directory from cluster init")
+        ], run: run)
 
-                  millrace cluster secure enforce --dir cluster
-                """, flags: [directory], run: enforce),
-    ]
+    private static let steps = ["prepare", "enforce"]
 
-    private static func prepare(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try run(invocation) { cluster throws(CommandError) in try cluster.prepare() }
-    }
-
-    private static func enforce(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try run(invocation) { cluster throws(CommandError) in try cluster.enforce() }
-    }
-
-    private static func run(
-        _ invocation: Invocation, _ change: (inout ClusterSecurity) throws(CommandError) -> Void
-    ) throws(CLIError) -> ExitCode {
+    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let step = invocation.argument(0) ?? ""
+        guard steps.contains(step) else {
+            throw .usage("\"\(step)\" is not a valid step; use prepare or enforce")
+        }
         let cluster = try LocalCommand.command { () throws(CommandError) in
             var cluster = try ClusterSecurity(directory: invocation.text("dir") ?? "")
-            try change(&cluster)
+            if step == "prepare" { try cluster.prepare() } else { try cluster.enforce() }
             return cluster
         }
         let summary =
             cluster.changedFiles.isEmpty
             ? "\(cluster.directory) is already \(cluster.stage.rawValue); no file was changed."
             : "Changed \(counted(cluster.changedFiles.count, "file")) in \(cluster.directory)."
-        let steps = cluster.nextSteps.enumerated().map { index, step in
+        let next = cluster.nextSteps.enumerated().map { index, step in
             "\(index + 1). \(step.replacing("\n", with: "\n   "))"
         }
         invocation.report(
-            "\(summary) Next steps:\n\n\(steps.joined(separator: "\n"))",
+            "\(summary) Next steps:\n\n\(next.joined(separator: "\n"))",
             json: .object([
                 ("directory", .text(cluster.directory)), ("stage", .text(cluster.stage.rawValue)),
                 ("changed_files", .list(cluster.changedFiles.map { .text($0) })),

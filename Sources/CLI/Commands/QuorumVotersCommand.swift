@@ -25,8 +25,12 @@ enum QuorumVotersCommand {
             ], isClient: true, run: add),
         Command(
             path: ["quorum", "remove-voter"], summary: "Remove a voter from the controller quorum",
-            details: "The node does not rejoin automatically, even if it is replaced.",
-            arguments: [node], isClient: true, run: remove),
+            details: """
+                Reports how many controller failures the remaining voters tolerate. On a terminal,
+                it asks for confirmation. The node does not rejoin automatically, even if it is
+                replaced.
+                """,
+            arguments: [node], flags: [TopicCommand.yes], isClient: true, run: remove),
     ]
 
     private static func id(_ invocation: Invocation) throws(CLIError) -> Int32 {
@@ -69,11 +73,24 @@ enum QuorumVotersCommand {
         guard let found = state.currentVoters.first(where: { $0.replicaId == id }) else {
             throw CLIError("node \(id) is not a voter; see millrace quorum describe")
         }
+        let left = state.currentVoters.count - 1
+        let tolerated = (left - 1) / 2
+        let outcome =
+            "a quorum of \(counted(left, "voter")) tolerates "
+            + (tolerated == 0 ? "no failure" : counted(tolerated, "failure"))
+        // Without a terminal it proceeds, as scripts expect. The controller keeps the last voter.
+        if left > 0, Terminal.inputIsTerminal, Terminal.errorIsTerminal {
+            try invocation.confirm("Remove voter \(id)? Afterwards, \(outcome).")
+        }
         try blocking("quorum") { () async throws(ClientError) in
             try await client.removeVoter(id, directory: found.replicaDirectoryId)
         }
         invocation.report(
-            "removed node \(id) from the voters", json: .object([("node_id", JSONValue(id))]))
+            "removed node \(id) from the voters; \(outcome)",
+            json: .object([
+                ("node_id", JSONValue(id)), ("voters", JSONValue(left)),
+                ("tolerated_failures", JSONValue(tolerated)),
+            ]))
         return .done
     }
 }

@@ -14,11 +14,12 @@ const HEALTHY_JOB_STATES = ["running", "finished", "halted"];
 const isSevere = (problem) => SEVERE_PROBLEMS.includes(problem.kind);
 
 function problemNotice(problem) {
-  const links = problem.partitions.slice(0, SHOWN_PARTITIONS).map((partition, index) => {
+  const { partitions = [] } = problem;
+  const links = partitions.slice(0, SHOWN_PARTITIONS).map((partition, index) => {
     const name = partition.replace(/-\d+$/, "");
     return [index > 0 && ", ", link("/topic", { name, tab: "partitions" }, partition)];
   });
-  const more = problem.partitions.length - links.length;
+  const more = partitions.length - links.length;
   return notice(
     isSevere(problem) ? "bad" : "warning",
     problem.what.replace(/^./, (first) => first.toUpperCase()),
@@ -157,7 +158,7 @@ export default function render(page) {
         const tone = health.problems.some(isSevere) ? "bad" : "warning";
         fill(page.badges, count > 0 && badge(plural(count, "problem"), tone));
         const healthy = count === 0 && notice("good", "The cluster is healthy");
-        fill(problems, healthy, health.problems.map(problemNotice));
+        fill(problems, healthy, [...health.problems, ...health.warnings].map(problemNotice));
         summary({ health });
       },
       stale() {

@@ -1,10 +1,13 @@
 package import MillraceClient
 internal import MillraceClientCore
+internal import MillraceProtocol
 
 /// The result of `cluster health`.
 package struct ClusterHealth: Sendable {
     /// The most severe problem comes first. Each has a remedy.
     package let problems: [ClusterProblem]
+    /// Risks that do not make the cluster unhealthy.
+    package let warnings: [ClusterWarning]
     /// The number of brokers, including fenced ones.
     package let nodeCount: Int
     /// The number of partitions, including those of internal topics.
@@ -13,7 +16,8 @@ package struct ClusterHealth: Sendable {
     package var json: JSONValue {
         .object([
             ("healthy", .boolean(problems.isEmpty)), ("problems", .list(problems.map(Self.json))),
-            ("node_count", JSONValue(nodeCount)), ("partition_count", JSONValue(partitionCount)),
+            ("warnings", .list(warnings.map(\.json))), ("node_count", JSONValue(nodeCount)),
+            ("partition_count", JSONValue(partitionCount)),
         ])
     }
 
@@ -36,8 +40,14 @@ extension ClusterOperations {
         let state = try await request("cluster") { () async throws(ClientError) in
             try await admin.clusterState(within: timeout)
         }
+        if case .failure(.refused(.clusterAuthorizationFailed, _)) = state.quorum {
+            throw OperationError(
+                "cluster: CLUSTER_AUTHORIZATION_FAILED: the health check requires Describe on the "
+                    + "cluster; grant it with millrace acl create --principal User:NAME "
+                    + "--operation Describe --cluster", .denied)
+        }
         return ClusterHealth(
-            problems: state.problems, nodeCount: state.brokers.count,
-            partitionCount: state.partitionCount)
+            problems: state.problems, warnings: await warnings(about: state, within: timeout),
+            nodeCount: state.brokers.count, partitionCount: state.partitionCount)
     }
 }

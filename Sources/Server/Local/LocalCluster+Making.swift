@@ -1,3 +1,5 @@
+internal import Metadata
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceNet
 internal import Settings
@@ -66,7 +68,11 @@ extension LocalCluster {
         guard nodes.count > 1 || plan.isSecure else { return }
         var format = StorageCommand.Format()
         if plan.isSecure {
-            _ = try makePasswords(plan)
+            format.users = try makePasswords(plan).map { InitialUser(name: $0, password: $1) }
+            format.acls = plan.workerNames.flatMap { Grants.worker(Principal(user: $0)) }
+            if plan.workerCount > 0 {
+                format.acls += Grants.submitter(Principal(user: "submitter"))
+            }
         }
         for node in nodes {
             let settings = try node.settings()

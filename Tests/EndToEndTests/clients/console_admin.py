@@ -110,8 +110,8 @@ def check_reads():
         producer.produce("clicks", f"click {number}", partition=1)
     assert producer.flush(60) == 0
 
-    same("cluster/health", lambda health: health == {
-        "healthy": True, "problems": [], "node_count": 3, "partition_count": 6})
+    same("cluster/health", lambda health: {**health, "warnings": [each["kind"] for each in health["warnings"]]} == {
+        "healthy": True, "problems": [], "warnings": ["open_access"], "node_count": 3, "partition_count": 6})
     same("cluster/describe", lambda found: [node["broker"] for node in found["nodes"]] == ["serving"] * 3)
     same("quorum/describe", lambda found: sorted(node["role"] for node in found["nodes"]) == ["leader", "voter", "voter"],
          without=("last_fetch_age_ms", "caught_up_age_ms", "high_watermark", "end_offset", "lag"))
