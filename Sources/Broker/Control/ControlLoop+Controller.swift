@@ -243,6 +243,7 @@ extension ControlLoop {
         else { return send(waiting.request.refusal(.notController), to: waiting) }
         let ticket = ControllerTicket(newNumber())
         askers.waiting[ticket] = waiting
+        if case .admin = decision { controller?.voters = quorum.voters.voters.map(\.key.id) }
         stepController(.request(decision, ticket, connection: connection?.number))
     }
 

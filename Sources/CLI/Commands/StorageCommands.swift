@@ -14,8 +14,8 @@ enum StorageCommands {
             path: ["storage", "format"], summary: "Format the data directories of a node",
             details: """
                 For a cluster with several controllers, format each one with the same --cluster-id
-                and the same --initial-controllers. Give each one the same --add-user and --add-scram
-                flags too: these apply only when a new cluster elects its first leader.
+                and the same --initial-controllers. Give each one the same --add-user and
+                --add-scram flags too. They apply only when a new cluster elects its first leader.
 
                   millrace storage format --config /etc/millrace/server.properties
                 """,
