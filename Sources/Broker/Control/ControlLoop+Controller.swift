@@ -88,6 +88,8 @@ extension ControlLoop {
         for waiting in lost {
             if case .own(let number) = waiting.asker {
                 guard let call = calls.local.removeValue(forKey: number) else { continue }
+                // The change may still be committed, and the retry would then report a conflict.
+                security.auditChanges(of: waiting.request, waiting.request.refusal(.notController))
                 put(back: call)
             } else {
                 answer(waiting, waiting.request.refusal(.notController))

@@ -351,6 +351,7 @@ extension ControlLoop {
 
     private func noteRefusal(of question: Question, by node: NodeID, _ code: ErrorCode) {
         if case .fetch = question, code == .duplicateBrokerRegistration { return noteRival() }
+        if code == .clusterAuthorizationFailed { refusals.noteDenied(by: node) }
         guard code == .inconsistentClusterId else { return }
         let address = address(of: node)
         log.error(

@@ -42,7 +42,7 @@ package final class ControlLoop {
     var calls = ControllerCalls()
     var peers = PeerConnections()
     var security: ControlSecurity
-    var refusals: RegistrationRefusals
+    var refusals: NodeRefusals
 
     /// The controller that is asked, and its epoch.
     private var knownController = NodeID.none
@@ -68,7 +68,7 @@ package final class ControlLoop {
         (self.identity, self.store, self.log, self.now) = (identity, store, log, now)
         (self.random, self.problemOfTLS) = (random, problemOfTLS)
         security = ControlSecurity(policy: identity.settings.security.authorization, log: log)
-        refusals = RegistrationRefusals(clusterID: identity.clusterID, log: log)
+        refusals = NodeRefusals(clusterID: identity.clusterID, log: log)
         var ownRandom = random
         process = "-\(String(ownRandom.next(), radix: 36))"
         quorum = QuorumNode(
@@ -237,6 +237,7 @@ package final class ControlLoop {
         stepLife(.opened(hasLostRecords: store.directory.hasLostRecords))
         guard let unfencedAt, replay.appliedEnd >= unfencedAt else { return }
         isServing = true
+        security.update(replay.image, isCaughtUp: true)
         effects.append(.serve(brokerEpoch: life.epoch))
     }
 

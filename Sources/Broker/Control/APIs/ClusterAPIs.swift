@@ -11,7 +11,12 @@ extension ControllerAPI {
         rule: ControllerRule<ElectLeadersRequest, ElectLeadersResponse>.cluster(.alter),
         decision: { request, _, _ in .electLeaders(request) },
         refusal: refusedElection,
-        errorCode: \.errorCode,
+        errorCode: { response in
+            // Version 0 reports a change of controller for each partition.
+            let first = response.replicaElectionResults.first?.partitionResult.first?.errorCode
+            if let first, first == ErrorCode.notController.rawValue { return first }
+            return response.errorCode
+        },
         changes: { _, response in
             guard response.errorCode == 0 else {
                 return [Change(Resource.cluster.description, response.errorCode)]

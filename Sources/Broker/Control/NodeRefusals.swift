@@ -1,8 +1,8 @@
 internal import MillraceBase
 internal import MillraceProtocol
 
-/// Logs why the controller rejects this broker's registration, once for each cause.
-struct RegistrationRefusals {
+/// Logs why the controllers reject this node.
+struct NodeRefusals {
     private let log: Log
     private let clusterID: String
     private var last = ErrorCode.none
@@ -16,6 +16,13 @@ struct RegistrationRefusals {
             "another live broker is registered with this node.id; retrying until its session "
                 + "expires; if both brokers should run, give each a unique node.id",
             code: "broker.duplicate", about: "")
+    }
+
+    func noteDenied(by node: NodeID) {
+        log.error(
+            "a controller denied this node ClusterAction: add this node's principal to "
+                + "super.users on every controller; their audit.denied lines name it",
+            code: "quorum.denied", about: "\(node)")
     }
 
     /// Logs the result of a registration if it differs from the last one.
