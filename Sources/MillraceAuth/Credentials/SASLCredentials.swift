@@ -30,6 +30,8 @@ public struct SASLCredentials: Sendable, CustomStringConvertible, CustomReflecta
     /// The mechanism that the client requests.
     public let mechanism: SASLMechanism
     package let source: Source
+    /// Shared by all clients that use these credentials.
+    package let keys = ScramKeyCache()
 
     /// Logs in as a user, with PLAIN or SCRAM.
     public static func password(

@@ -40,13 +40,16 @@ package struct SASLServerSettings: Sendable {
 /// The result of a successful login.
 package struct SASLIdentity: Sendable, Equatable {
     package let principal: Principal
-    package let usesToken: Bool
+    /// The id of the delegation token that was used, if any.
+    package let tokenID: String?
     /// When the delegation token or JWT expires, in milliseconds since 1970.
     package let expiresAt: Int64?
 
-    package init(principal: Principal, usesToken: Bool = false, expiresAt: Int64? = nil) {
-        (self.principal, self.usesToken, self.expiresAt) = (principal, usesToken, expiresAt)
+    package init(principal: Principal, tokenID: String? = nil, expiresAt: Int64? = nil) {
+        (self.principal, self.tokenID, self.expiresAt) = (principal, tokenID, expiresAt)
     }
+
+    package var usesToken: Bool { tokenID != nil }
 }
 
 /// A failed login. No field contains a secret.

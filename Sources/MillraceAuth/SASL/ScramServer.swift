@@ -91,7 +91,7 @@ package struct ScramServer: Sendable {
         }
         let expiry = min(token.expiresAt, token.maxExpiry)
         guard now < expiry else { throw failure("the delegation token has expired") }
-        return SASLIdentity(principal: token.owner, usesToken: true, expiresAt: expiry)
+        return SASLIdentity(principal: token.owner, tokenID: token.id, expiresAt: expiry)
     }
 
     private struct Proof {

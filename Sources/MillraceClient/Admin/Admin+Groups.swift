@@ -26,7 +26,7 @@ extension Admin {
         guard let found = answer.groups.first else { throw .malformed("no group in the response") }
         // An error since version 6 (KIP-1043), a dead group before.
         if ErrorCode(rawValue: found.errorCode) == .groupIdNotFound { return nil }
-        try Self.check(found.errorCode, found.errorMessage)
+        try Self.check(found.errorCode, found.errorMessage ?? group)
         return found.groupState == "Dead" ? nil : found
     }
 
@@ -46,7 +46,7 @@ extension Admin {
         var request = DeleteGroupsRequest()
         request.groupsNames = [group]
         let answer: DeleteGroupsResponse = try await coordinated(group, request, .deleteGroups)
-        for result in answer.results { try Self.check(result.errorCode, nil) }
+        for result in answer.results { try Self.check(result.errorCode, group) }
     }
 
     /// All that a group has committed.
@@ -60,7 +60,7 @@ extension Admin {
         request.groups = [entry]
         let answer: OffsetFetchResponse = try await coordinated(group, request, .offsetFetch)
         guard let found = answer.groups.first else { throw .malformed("no group in the response") }
-        try Self.check(found.errorCode, nil)
+        try Self.check(found.errorCode, group)
         var offsets: [NamedPartition: CommittedOffset] = [:]
         for topic in found.topics {
             for part in topic.partitions {
@@ -109,6 +109,8 @@ extension Admin {
                 let node = NodeID(coordinator.nodeId)
                 return try await ask(request, api, as: Answer.self, of: .node(node))
             }
+            let denied = ClientError.refused(code, key)
+            if denied.isAuthorizationFailure { throw denied }
             // Cancelled: the caller sees the refusal.
             guard code.isRetriable, ContinuousClock.now < end,
                 (try? await Task.sleep(for: .milliseconds(100))) != nil

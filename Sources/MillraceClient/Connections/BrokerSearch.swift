@@ -45,6 +45,8 @@ final class BrokerSearch {
             switch result {
             case .success: tell(.success(link))
             case .failure(let error):
+                // A failed login is final; another address would hide it behind a timeout.
+                if error.isAuthenticationFailure { return tell(.failure(error)) }
                 if hasMore { tryNext() } else if silent == 0 { tell(.failure(error)) }
             }
         }

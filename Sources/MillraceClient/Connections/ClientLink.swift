@@ -1,44 +1,11 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceProtocol
 
-/// A request on its way, with what reads its answer.
-final class PendingRequest {
-    typealias Completion = (Result<ClientLink.Answer, ClientError>) -> Void
-
-    let api: ApiKey
-    let message: any Message
-    let versionMax: Int16
-    let hasAnswer: Bool
-    private var completion: Completion?
-    var timer: LoopTimerID?
-    /// Where it was sent.
-    weak var link: ClientLink?
-
-    init(
-        _ api: ApiKey, _ message: any Message, versionMax: Int16, hasAnswer: Bool,
-        _ completion: @escaping Completion
-    ) {
-        self.api = api
-        self.message = message
-        self.versionMax = versionMax
-        self.hasAnswer = hasAnswer
-        self.completion = completion
-    }
-
-    var isDone: Bool { completion == nil }
-
-    /// Tells the outcome, once; whatever comes later is dropped.
-    func finish(_ result: Result<ClientLink.Answer, ClientError>) {
-        let body = completion
-        completion = nil
-        body?(result)
-    }
-}
-
-/// One connection to a broker: learns what it serves, then carries requests and matches answers,
-/// which come in order. Used on its loop's thread only.
+/// A connection to a broker. It negotiates versions, logs in, and then matches responses to requests
+/// in order. Use it only on its loop's thread.
 final class ClientLink: ConnectionHandler {
     /// An answer's body in its frame, valid during the call.
     struct Answer {
@@ -49,15 +16,26 @@ final class ClientLink: ConnectionHandler {
 
     let address: BrokerAddress
     private let loop: EventLoop
-    private let clientID: String
+    private let settings: ClientSettings
+    private let tls: TLSContextHolder?
     private var id: ConnectionID?
     private var versions: ApiVersionTable?
     private(set) var isClosed = false
     private var isOpen = false
+    private var connectCount = 0
     private var waiting: [PendingRequest] = []
     private var watchers: [(Result<Void, ClientError>) -> Void] = []
     private var inFlight = Deque<(correlation: Int32, version: Int16, request: PendingRequest)>()
     private var nextCorrelation: Int32 = 0
+    /// Nil without SASL credentials.
+    private var session: ClientSession?
+    /// Whether a request other than ApiVersions has received a response.
+    private var hasResponse = false
+    /// The error for all requests, if it is more specific than the reason for closing.
+    private var failure: ClientError?
+    /// Whether the connection only checks if the listener requires SASL.
+    private var isProbing = false
+    private static let probeTimeout = Duration.seconds(1)
     /// Told when the connection has ended.
     var onClosed: (String) -> Void = { _ in }
 
@@ -67,23 +45,30 @@ final class ClientLink: ConnectionHandler {
     ) {
         self.address = address
         self.loop = loop
-        clientID = settings.clientID
+        (self.settings, self.tls) = (settings, tls)
+        connect(timeout: settings.connectTimeout)
+    }
+
+    private func connect(timeout: Duration) {
+        (versions, isOpen) = (nil, false)
+        session = settings.sasl.map { _ in ClientSession(clientID: settings.clientID) }
         var connection = ConnectionSettings()
         connection.tls = tls
         connection.idleMax = nil
         connection.unsentBytesMax = 64 << 20
         connection.frameBytesMax = 512 << 20
         id = loop.connect(
-            toHost: address.host, port: address.port, settings: connection,
-            timeout: settings.connectTimeout, handler: self)
+            toHost: address.host, port: address.port, settings: connection, timeout: timeout,
+            handler: self)
+        connectCount += 1
         // The kernel accepts connections of a process that hangs.
-        loop.schedule(at: loop.now + settings.connectTimeout) { [weak self] in
-            if let self, !isClosed, let silence { close(silence) }
+        loop.schedule(at: loop.now + timeout) { [weak self, count = connectCount] in
+            if let self, count == connectCount, !isClosed, let silence { close(silence) }
         }
     }
 
-    /// Whether the broker has said what it serves.
-    var isReady: Bool { versions != nil }
+    /// Whether the versions are known and the first login, if any, is complete.
+    var isReady: Bool { versions != nil && !isProbing && session?.hasLoggedIn != false }
 
     /// When something last came from the broker, a part of an answer maybe.
     var lastReceived: Instant? { id.flatMap { loop.connection($0)?.lastReceived } }
@@ -101,12 +86,15 @@ final class ClientLink: ConnectionHandler {
         watchers.append(body)
     }
 
-    /// Sends now, or once the broker has said what it serves.
+    /// Sends now, or once the link is ready and logged in.
     func send(_ request: PendingRequest) {
         guard !isClosed else {
             return request.finish(.failure(.unreachable(why("the connection is closed"))))
         }
-        guard versions != nil else { return waiting.append(request) }
+        guard isReady, waiting.isEmpty, session?.needsLogin(at: loop.now) != true else {
+            waiting.append(request)
+            return logInIfDue()
+        }
         write(request)
     }
 
@@ -128,7 +116,7 @@ final class ClientLink: ConnectionHandler {
         do throws(CodecError) {
             try writer.writeRequest(
                 request.message, api: request.api, version: version,
-                correlationID: nextCorrelation, clientID: clientID)
+                correlationID: nextCorrelation, clientID: settings.clientID)
         } catch {
             return request.finish(.failure(.malformed("\(request.api.name): \(error)")))
         }
@@ -165,6 +153,16 @@ final class ClientLink: ConnectionHandler {
         } catch {
             return close("the server does not use the Kafka protocol")
         }
+        if isProbing { return probe() }
+        guard session != nil else { return release() }
+        guard versions?.version(of: .saslHandshake) != nil else {
+            return loginFailed(ClientSession.withoutSASL)
+        }
+        logInIfDue()
+    }
+
+    /// Sends the requests that waited for the connection or a login.
+    private func release() {
         let (requests, bodies) = (waiting, watchers)
         (waiting, watchers) = ([], [])
         for request in requests { write(request) }
@@ -173,6 +171,8 @@ final class ClientLink: ConnectionHandler {
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
         let bytes = UnsafeRawBufferPointer(frame)
+        if session?.isLoggingIn == true { return continueLogin(bytes, on: connection) }
+        defer { if !waiting.isEmpty { logInIfDue() } }
         var reader = ByteReader(bytes)
         guard let (correlation, version, request) = inFlight.popFirst() else {
             return close("received a response without a request")
@@ -189,19 +189,29 @@ final class ClientLink: ConnectionHandler {
             request.finish(.failure(.malformed("\(request.api.name): \(error)")))
             return close("received a response with an invalid header")
         }
+        if request.api != .apiVersions { hasResponse = true }
         request.finish(
             .success(Answer(frame: bytes, bodyStart: reader.position, version: version)))
     }
 
     func closed(_ connection: Connection, reason: CloseReason) {
-        isClosed = true
         let why = why(Self.text(of: reason))
-        onClosed(why)
-        let (lost, bodies) = (waiting + inFlight.map(\.request), watchers)
-        (waiting, watchers) = ([], [])
+        let lost = inFlight.map(\.request)
         inFlight.removeAll()
-        for request in lost { request.finish(.failure(.unreachable(why))) }
-        for body in bodies { body(.failure(.unreachable(why))) }
+        if !isClosed, reason != .stopped, session?.hasLoggedIn == true, session?.isLoggingIn == true {
+            // The waiting requests are unsent. A new connection accepts another principal too.
+            return connect(timeout: settings.connectTimeout)
+        }
+        if lost.contains(where: { $0.api != .apiVersions }), mayRequireSASL(reason) {
+            (waiting, failure, isProbing) = (lost + waiting, .unreachable(why), true)
+            return connect(timeout: Self.probeTimeout)
+        }
+        isClosed = true
+        onClosed(why)
+        let (requests, bodies, error) = (waiting + lost, watchers, failure ?? .unreachable(why))
+        (waiting, watchers) = ([], [])
+        for request in requests { request.finish(.failure(error)) }
+        for body in bodies { body(.failure(error)) }
     }
 
     /// One line: who is not reachable and for which reason.
@@ -222,5 +232,78 @@ final class ClientLink: ConnectionHandler {
             "invalid response size \(size): this is not a plaintext Kafka listener"
         default: "\(reason)"
         }
+    }
+}
+
+// MARK: SASL
+
+extension ClientLink {
+    /// Starts a login if one is due. A re-authentication waits for outstanding responses.
+    private func logInIfDue() {
+        guard let credentials = settings.sasl, versions != nil, inFlight.isEmpty, !isClosed,
+            session?.isLoggingIn == false, session?.needsLogin(at: loop.now) == true
+        else { return }
+        let login: SASLLogin
+        do throws(ClientError) { login = try credentials.login() } catch {
+            return fail(.saslAuthenticationFailed, "cannot log in to \(address): \(error)")
+        }
+        do throws(LoginError) {
+            guard let frame = try session?.begin(login, keys: credentials.keys), let id else {
+                return
+            }
+            loop.connection(id)?.send(frame)
+        } catch { loginFailed(error) }
+    }
+
+    private func continueLogin(_ frame: UnsafeRawBufferPointer, on connection: Connection) {
+        do throws(LoginError) {
+            guard let next = try session?.receive(frame, at: loop.now) else { return release() }
+            connection.send(next)
+        } catch {
+            // After a failed re-authentication, `closed` tries once more with a new connection.
+            guard session?.hasLoggedIn == true else { return loginFailed(error) }
+            connection.close("re-authentication failed")
+        }
+    }
+
+    private func loginFailed(_ error: LoginError) {
+        let identity = settings.sasl?.description ?? ""
+        fail(error.code, "login to \(address) as \(identity) failed: \(error)")
+    }
+
+    private func fail(_ code: ErrorCode, _ message: String) {
+        failure = .refused(code, message)
+        close(message)
+    }
+
+    /// A SASL listener responds to ApiVersions, and closes silently at any other request.
+    private func mayRequireSASL(_ reason: CloseReason) -> Bool {
+        switch reason {
+        case .peerClosed, .socketError:
+            session == nil && !isClosed && !hasResponse && !isProbing
+                && versions?.version(of: .saslHandshake) != nil
+        default: false
+        }
+    }
+
+    /// Requests a mechanism that does not exist. Only a SASL listener lists its own in response.
+    private func probe() {
+        var request = SaslHandshakeRequest()
+        request.mechanism = "NONE"
+        write(
+            PendingRequest(.saslHandshake, request, versionMax: 1, hasAnswer: true) {
+                [unowned self] result in
+                guard case .success(let answer) = result else { return }
+                var reader = ByteReader(answer.frame)
+                try? reader.skip(answer.bodyStart)
+                guard let response = try? SaslHandshakeResponse(from: &reader, version: 1),
+                    ErrorCode(rawValue: response.errorCode) == .unsupportedSaslMechanism
+                else { return close("the listener does not use SASL") }
+                let mechanisms = ClientSession.printable(response.mechanisms.joined(separator: ", "))
+                fail(
+                    .illegalSaslState,
+                    "the listener at \(address) requires SASL (\(mechanisms)); give credentials "
+                        + "with --sasl-user and --sasl-password-file, or ClientSettings.sasl")
+            })
     }
 }

@@ -16,6 +16,7 @@ package final class Router {
         self.loop = loop
         self.settings = settings
         brokers = KnownBrokers()
+        try settings.sasl?.validate()
         do throws(NetError) {
             tls = try settings.tls.map { settings throws(NetError) in
                 try TLSContextHolder(settings, role: .client)

@@ -48,7 +48,7 @@ package enum ClientFiles {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
-    private static func text(at path: String, _ what: String) throws(ClientError) -> String {
+    static func text(at path: String, _ what: String) throws(ClientError) -> String {
         guard let file = fopen(path, "re") else {
             let cause = NetError.text(of: errno)
             // A name without a directory or an extension may be the secret itself.

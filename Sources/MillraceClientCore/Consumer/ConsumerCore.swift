@@ -104,6 +104,7 @@ package struct ConsumerCore {
         case .sought(let partition, let start):
             guard partitions[partition] != nil else { return }
             partitions[partition] = begin(at: start)
+            metadata.wantAgain(partition.topic)
         case .spoiled(let partition):
             guard partitions[partition] != nil else { return }
             partitions[partition] = begin(at: .latest)
@@ -167,6 +168,7 @@ package struct ConsumerCore {
                 before[partition] ?? begin(at: start, epoch: epochs[partition] ?? .none)
         }
         metadata.want(only: Set(starts.keys.map(\.topic)))
+        for name in starts.keys where before[name] == nil { metadata.wantAgain(name.topic) }
     }
 
     // MARK: requests
@@ -526,7 +528,14 @@ package struct ConsumerCore {
     private mutating func failed(
         _ token: RequestToken, _ error: ClientError, at now: Instant, into effects: inout [Effect]
     ) {
-        if metadata.failed(token) { return }
+        if metadata.failed(token) {
+            guard error.isAuthenticationFailure else { return }
+            for name in partitions.keys.sorted() where partitions[name]?.position != .stopped {
+                partitions[name] = begin(at: .latest)
+                stop(name, error, into: &effects)
+            }
+            return metadata.want(only: [])
+        }
         guard let call = finish(token) else { return }
         for name in call.generations.keys.sorted() where isCurrent(name, in: call) {
             fail(name, error, at: now, into: &effects)

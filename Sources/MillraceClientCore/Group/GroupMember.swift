@@ -428,6 +428,9 @@ package struct GroupMember {
         for topic in group?.topics ?? [] {
             for part in topic.partitions {
                 let code = ErrorCode(rawValue: part.errorCode)
+                guard code != .topicAuthorizationFailed else {
+                    return stop(.refused(code, topic.name), into: &effects)
+                }
                 guard code == .none else { return refused(code, at: now, into: &effects) }
                 guard part.committedOffset >= 0 else { continue }
                 let name = NamedPartition(topic.name, part.partitionIndex)
@@ -584,7 +587,8 @@ package struct GroupMember {
             for part in topic.partitions where part.errorCode != 0 {
                 let code = ErrorCode(rawValue: part.errorCode)
                 let name = NamedPartition(topic.name, part.partitionIndex)
-                effects.append(.committed(ticket: ticket, .refused(code, "\(name)")))
+                let subject = code == .groupAuthorizationFailed ? settings.groupID : "\(name)"
+                effects.append(.committed(ticket: ticket, .refused(code, subject)))
                 let rejoins: [ErrorCode] = [
                     .rebalanceInProgress, .illegalGeneration, .unknownMemberId,
                 ]

@@ -53,12 +53,12 @@ package struct ProducerCore {
     }
 
     package let settings: ProducerSettings
-    private var metadata: MetadataCache
+    var metadata: MetadataCache
     /// Of the partitions that have had records; each keeps its place.
-    private var queues: [PartitionQueue] = []
+    var queues: [PartitionQueue] = []
     private var places: [NamedPartition: Int] = [:]
     /// Records of topics whose partitions are not known yet.
-    private var unplaced: [String: UnplacedRecords] = [:]
+    var unplaced: [String: UnplacedRecords] = [:]
     private var sticky: [String: Int32] = [:]
     /// When each topic last had a record.
     private var writtenAt: [String: Instant] = [:]
@@ -69,7 +69,8 @@ package struct ProducerCore {
     private var producer = BatchProducer.none
     private var idToken: RequestToken?
     private var idNotBefore = Instant.zero
-    private var idFailure: ClientError?
+    /// Whether the last request for an id was denied. Only waiting records then cause another.
+    private var isIDDenied = false
     private var idAttempts = 0
     private var lastToken: RequestToken = 0
     private var isFlushing = false
@@ -91,6 +92,11 @@ package struct ProducerCore {
     package var isIdle: Bool { bufferedBytes == 0 }
 
     private var isNumbering: Bool { settings.isIdempotent && settings.acks == -1 }
+
+    private var needsID: Bool {
+        isNumbering && transactions == nil && producer.id < 0 && idToken == nil
+            && !(isIDDenied && isIdle)
+    }
 
     package mutating func step(_ event: Event, at now: Instant, into effects: inout [Effect]) {
         switch event {
@@ -131,9 +137,7 @@ package struct ProducerCore {
     package var deadline: Instant {
         var next = metadata.deadline
         if let transactions { next = min(next, transactions.deadline(isIdle: isIdle)) }
-        if isNumbering, transactions == nil, producer.id < 0, idToken == nil, !queues.isEmpty {
-            next = min(next, idNotBefore)
-        }
+        if needsID, !queues.isEmpty { next = min(next, idNotBefore) }
         for queue in queues {
             // What is on its way goes on, or is given up, with its answer.
             guard !queue.isInFlight, let first = queue.first else { continue }
@@ -343,9 +347,7 @@ package struct ProducerCore {
         {
             effects.append(.send(token(), target, request))
         }
-        guard isNumbering, transactions == nil, producer.id < 0, idToken == nil, now >= idNotBefore,
-            !queues.isEmpty || !unplaced.isEmpty
-        else { return }
+        guard needsID, now >= idNotBefore, !queues.isEmpty || !unplaced.isEmpty else { return }
         var request = InitProducerIdRequest()
         // Absent, not empty: an empty one would be refused.
         request.transactionalId = nil
@@ -477,12 +479,15 @@ package struct ProducerCore {
     ) {
         if transactions?.answered(token, response, at: now, into: &effects) == true { return }
         switch response {
-        case .metadata(let answer): _ = metadata.answered(token, answer, at: now)
+        case .metadata(let answer):
+            _ = metadata.answered(token, answer, at: now)
+            failDeniedTopics(at: now, into: &effects)
         case .initProducerID(let answer):
             guard token == idToken else { return }
             let error = ErrorCode(rawValue: answer.errorCode)
             guard error == .none, answer.producerId >= 0 else {
-                return noID(.refused(error, "cannot get a producer id"), at: now, into: &effects)
+                let hint = error == .clusterAuthorizationFailed ? "; grant Write on the topic" : ""
+                return noID(.refused(error, "cannot get a producer id\(hint)"), at: now, into: &effects)
             }
             idToken = nil
             idAttempts = 0
@@ -530,7 +535,10 @@ package struct ProducerCore {
     private mutating func failed(
         _ token: RequestToken, _ error: ClientError, at now: Instant, into effects: inout [Effect]
     ) {
-        if metadata.failed(token) { return }
+        if metadata.failed(token) {
+            if error.isAuthenticationFailure { failAllTopics(error, at: now, into: &effects) }
+            return
+        }
         if transactions?.failed(token, error, at: now, into: &effects) == true { return }
         if token == idToken { return noID(error, at: now, into: &effects) }
         guard let call = finish(token) else { return }
@@ -551,9 +559,12 @@ package struct ProducerCore {
         idToken = nil
         idAttempts += 1
         idNotBefore = now + settings.backoff.delay(attempt: idAttempts, random: &random)
+        isIDDenied = error.isAuthenticationFailure || error.isAuthorizationFailure
         guard !error.isRetriable else { return }
         for place in queues.indices where !queues[place].isInFlight {
-            giveUp(place, error, at: now, into: &effects)
+            repeat {
+                giveUp(place, error, at: now, into: &effects)
+            } while isIDDenied && queues[place].first != nil
         }
     }
 
@@ -600,7 +611,7 @@ package struct ProducerCore {
             now + settings.backoff.delay(attempt: attempt, random: &random)
     }
 
-    private mutating func giveUp(
+    mutating func giveUp(
         _ place: Int, _ error: ClientError, at now: Instant,
         into effects: inout [Effect]
     ) {
@@ -658,7 +669,7 @@ package struct ProducerCore {
         }
     }
 
-    private mutating func settle(
+    mutating func settle(
         _ partition: NamedPartition, _ tickets: [UInt64], _ size: Int, _ latency: Duration,
         _ result: Result<Offset, ClientError>, into effects: inout [Effect]
     ) {

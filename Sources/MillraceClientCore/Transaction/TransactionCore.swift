@@ -347,7 +347,7 @@ struct TransactionCore {
             attempts = 0
             take(response, step, into: &effects)
         } else {
-            refused(code, step, at: now, into: &effects)
+            refused(code, about: subject(of: code, in: response), step, at: now, into: &effects)
         }
         return true
     }
@@ -460,10 +460,17 @@ struct TransactionCore {
         .unsupportedVersion,
     ]
 
+    /// Names the resource that an error concerns.
+    private func subject(of code: ErrorCode, in response: ClientResponse) -> String {
+        if code == .groupAuthorizationFailed, let offsets { return offsets.group.groupID }
+        return response.deniedTransactionTopic ?? "transactional id '\(transactionalID)'"
+    }
+
     private mutating func refused(
-        _ code: ErrorCode, _ step: Step, at now: Instant, into effects: inout [Effect]
+        _ code: ErrorCode, about subject: String, _ step: Step, at now: Instant,
+        into effects: inout [Effect]
     ) {
-        let error = ClientError.refused(code, "transactional id '\(transactionalID)'")
+        let error = ClientError.refused(code, subject)
         switch code {
         case .notCoordinator, .coordinatorNotAvailable:
             forgetCoordinator(step)

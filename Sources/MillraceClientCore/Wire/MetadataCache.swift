@@ -57,6 +57,12 @@ package struct MetadataCache {
         notBefore = soonest
     }
 
+    /// Like `want`, but also discards a denial, because the ACLs may have changed.
+    mutating func wantAgain(_ topic: String) {
+        if topics[topic]?.error == .topicAuthorizationFailed { forget(topic) }
+        want(topic)
+    }
+
     /// Asks for a topic no more.
     package mutating func forget(_ topic: String) {
         wanted.remove(topic)
@@ -70,6 +76,14 @@ package struct MetadataCache {
         topics = topics.filter { names.contains($0.key) }
         isDue = !names.isEmpty
         notBefore = soonest
+    }
+
+    /// The topics that are requested, in order.
+    var wantedTopics: [String] { wanted.sorted() }
+
+    /// The topics that this client may not describe, in order.
+    var deniedTopics: [String] {
+        topics.filter { $0.value.error == .topicAuthorizationFailed }.keys.sorted()
     }
 
     /// What is known may be wrong: it is asked for again.

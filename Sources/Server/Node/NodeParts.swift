@@ -149,6 +149,8 @@ struct NodeParts {
     private func linkSettings() throws(CommandError) -> LinkSettings {
         var links = LinkSettings(
             controllers: try holder(settings.controller), brokers: try holder(settings.interBroker))
+        links.controllerLogin = settings.security.controllerLogin.map(LinkSettings.Login.init)
+        links.brokerLogin = settings.security.interBrokerLogin.map(LinkSettings.Login.init)
         // A leader sends one batch whole, however large, and no request held a larger one.
         links.answerBytesMax = Int32(
             clamping: max(100 << 20, settings.network.requestBytesMax)

@@ -1,5 +1,6 @@
 internal import Broker
 internal import Glibc
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceNet
 
@@ -11,8 +12,13 @@ final class PeerLink: ConnectionHandler {
     private unowned let owner: PeerLinks
     /// Nil until the connection is begun.
     private var id: ConnectionID?
-    /// Frames that wait for that.
+    /// Frames that wait for the connection or a login. They belong to the last of `calls`.
     private var unsent: [[UInt8]] = []
+    /// Nil on a listener without SASL.
+    private let login: LinkSettings.Login?
+    private var session = ClientSession(clientID: "millrace-node")
+    /// Why the login failed, if it did.
+    private(set) var loginFailure: LoginError?
     private var calls = Deque<
         (correlation: Int32, ticket: PeerTicket, asked: Instant, patience: Duration)
     >()
@@ -28,10 +34,12 @@ final class PeerLink: ConnectionHandler {
 
     /// - Parameter begin: when to connect: later, where it failed just before.
     init(
-        _ key: PeerLinks.Key, loop: EventLoop, settings: ConnectionSettings, owner: PeerLinks,
+        _ key: PeerLinks.Key, loop: EventLoop, settings: ConnectionSettings,
+        login: LinkSettings.Login?, owner: PeerLinks,
         at begin: Instant
     ) {
         (self.key, self.loop, self.settings, self.owner) = (key, loop, settings, owner)
+        self.login = login
         if begin > loop.now {
             loop.schedule(at: begin) { [weak self] in self?.connect() }
         } else {
@@ -41,12 +49,40 @@ final class PeerLink: ConnectionHandler {
 
     private func connect() {
         guard !isClosed else { return }
-        let id = loop.connect(
+        id = loop.connect(
             toHost: key.address.host, port: key.address.port, settings: settings,
             timeout: Self.connectMax, handler: self)
-        self.id = id
-        for frame in unsent { loop.connection(id)?.send(frame) }
-        unsent = []
+        proceed()
+    }
+
+    /// Sends the waiting frames, or starts a login once no response is outstanding.
+    private func proceed() {
+        guard !unsent.isEmpty, !session.isLoggingIn, let id, let connection = loop.connection(id)
+        else { return }
+        guard let login, session.needsLogin(at: loop.now) else { return flush(to: connection) }
+        guard calls.count == unsent.count else { return }
+        do throws(LoginError) {
+            connection.send(try session.begin(login.values, keys: login.keys))
+        } catch { loginFailed(error, on: connection) }
+    }
+
+    private func flush(to connection: Connection) {
+        for frame in unsent { connection.send(frame) }
+        unsent.removeAll(keepingCapacity: true)
+    }
+
+    private func continueLogin(_ frame: UnsafeRawBufferPointer, on connection: Connection) {
+        do throws(LoginError) {
+            guard let next = try session.receive(frame, at: loop.now) else {
+                return flush(to: connection)
+            }
+            connection.send(next)
+        } catch { loginFailed(error, on: connection) }
+    }
+
+    private func loginFailed(_ error: LoginError, on connection: Connection) {
+        loginFailure = error
+        connection.close("login failed")
     }
 
     var isWaiting: Bool { !calls.isEmpty }
@@ -60,9 +96,8 @@ final class PeerLink: ConnectionHandler {
             $0.storeBytes(
                 of: bytes, toByteOffset: PeerCall.correlationRange.lowerBound, as: Int32.self)
         }
-        guard let id else { return unsent.append(frame) }
-        // Until the connection stands the bytes wait in it; one that has ended tells so below.
-        loop.connection(id)?.send(frame)
+        unsent.append(frame)
+        proceed()
     }
 
     /// Closes once the other side has been silent for too long: what is behind would wait as long.
@@ -85,12 +120,14 @@ final class PeerLink: ConnectionHandler {
     func opened(_ connection: Connection) {}
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
+        if session.isLoggingIn { return continueLogin(UnsafeRawBufferPointer(frame), on: connection) }
         guard frame.count >= 4, let call = calls.first,
             Int32(bigEndian: frame.loadUnaligned(as: Int32.self)) == call.correlation
         else { return connection.close("received an unexpected response") }
         _ = calls.popFirst()
         hasAnswered = true
         owner.answered(self, call.ticket, frame)
+        proceed()
     }
 
     func closed(_ connection: Connection, reason: CloseReason) { end(reason) }

@@ -1,6 +1,8 @@
 package import Broker
+internal import MillraceAuth
 package import MillraceBase
 package import MillraceNet
+internal import Settings
 
 /// What became of a call to another node.
 package enum PeerOutcome {
@@ -53,7 +55,8 @@ package final class PeerLinks {
             link = known
         } else {
             link = PeerLink(
-                key, loop: loop, settings: settings.connection(to: key), owner: self,
+                key, loop: loop, settings: settings.connection(to: key),
+ login: settings.login(to: key), owner: self,
                 at: troubles[key]?.retryAt ?? loop.now)
             links[key] = link
         }
@@ -108,7 +111,12 @@ package final class PeerLinks {
         var trouble = troubles[link.key] ?? LinkTrouble(at: loop.now)
         trouble.add(at: loop.now)
         troubles[link.key] = trouble
-        guard let (cause, remedy) = trouble.words(for: reason, at: loop.now) else { return }
+        let failedLogin = link.loginFailure.map {
+            ("login failed: \($0)", "check this node's SASL settings and that node's audit log")
+        }
+        guard let (cause, remedy) = failedLogin ?? trouble.words(for: reason, at: loop.now) else {
+            return
+        }
         let address = link.key.address
         log.warn(
             "cannot connect to a node: \(cause): \(remedy)", code: "net.link",
@@ -127,6 +135,19 @@ package final class PeerLinks {
 
 /// How links to other nodes are made.
 package struct LinkSettings: Sendable {
+    /// This node's SASL login. All its loops share the derived keys.
+    struct Login: Sendable {
+        let values: SASLLogin
+        let keys = ScramKeyCache()
+
+        init(_ login: SecuritySettings.NodeLogin) {
+            values = SASLLogin(mechanism: login.mechanism, user: login.user, secret: login.password)
+        }
+    }
+
+    /// Nil for a listener without SASL.
+    var controllerLogin: Login?
+    var brokerLogin: Login?
     /// What is shown and checked at listeners for controllers; nil: plain text.
     var controllers: TLSContextHolder?
     /// The same at the brokers' own listener.
@@ -145,6 +166,10 @@ package struct LinkSettings: Sendable {
             network, holder in
             holder.map { (network, $0) }
         }
+    }
+
+    func login(to key: PeerLinks.Key) -> Login? {
+        key.address.network == .controllers ? controllerLogin : brokerLogin
     }
 
     func connection(to key: PeerLinks.Key) -> ConnectionSettings {
