@@ -47,6 +47,9 @@ enum Millrace {
             name: "config", summary: "Show and change topic, broker and group settings",
             commands: ConfigCommand.all),
         Noun(
+            name: "quota", summary: "Limit the rates of users, client ids and addresses",
+            commands: QuotaCommand.all),
+        Noun(
             name: "cluster",
             summary:
                 "Set up a cluster and check its health", commands: ClusterCommand.all),
