@@ -106,7 +106,7 @@ struct FetchTargetKey: Hashable {
 
 /// A Fetch request that is being carried out, on the shard of its connection.
 struct FetchOperation {
-    let token: ReplyToken
+    var token: ReplyToken
     let connection: ConnectionInfo
     let bytesMin: Int
     let bytesMax: Int

@@ -54,7 +54,10 @@ final class FetchRequests {
         }
         let isFollowing = sessions[sessionID]?.isFollowers ?? false
         let wait = Duration.milliseconds(max(0, request.maxWaitMs))
-        let limit = min(Int(request.maxBytes), shard.identity.settings.fetchBytesMax)
+        var limit = min(Int(request.maxBytes), shard.identity.settings.fetchBytesMax)
+        if shard.quotas.isEnabled, replica == nil {
+            limit = shard.quotas.fetchLimit(limit, on: context.token.connection, shard)
+        }
         let operation = FetchOperation(
             token: context.token, connection: context.connection,
             bytesMin: min(Int(request.minBytes), limit), bytesMax: limit,
@@ -416,6 +419,7 @@ final class FetchRequests {
             || operation.isFollowing && hasNews(operation)
         {
             end(operation, id, shard)
+            if shard.quotas.isEnabled { shard.quotas.charge(&operation, shard) }
             return finish(operation, shard)
         }
         if operation.wasWoken { return start(operation, id: id, shard) }

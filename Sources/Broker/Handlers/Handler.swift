@@ -57,7 +57,10 @@ package struct Handler: Sendable {
         decode: @escaping @Sendable (inout ByteReader, Int16) throws(CodecError) -> any Message
     ) -> Handler {
         Handler(api, versions) { shard, context, reader throws(CodecError) in
-            let request = try decode(&reader, context.version)
+            let decoded = try decode(&reader, context.version)
+            guard let request = shard.quotas.mutations.admit(decoded, context.token, shard) else {
+                return
+            }
             shard.control(
                 .request(request, context.token, context.connection, clientID: context.clientID))
         }

@@ -41,14 +41,16 @@ final class MetadataRequests {
             createsTopics: shard.identity.settings.createsTopics,
             lately: shard.lostBrokers.named(at: shard.now.instant))
         shard.note(token, answer.response.topics.lazy.map(\.errorCode))
-        if !answer.created.isEmpty { shard.control(.createTopics(names: answer.created, caller: context.caller)) }
+        let created = shard.quotas.mutations.admit(automatic: answer.created, token, shard)
+        if !created.isEmpty { shard.control(.createTopics(names: created, caller: context.caller)) }
         shard.reply(token, answer.response)
     }
 }
 
 extension Handler {
     /// Metadata: the cluster and its topics, from the published image.
-    static let metadata = Handler.deferring(.metadata, 0...13, access: .checkedByHandler) { shard, context, request in
+    static let metadata = Handler.deferring(.metadata, 0...13, access: .checkedByHandler) {
+        shard, context, request in
         shard.metadataRequests.ask(request, context, shard)
     }
 

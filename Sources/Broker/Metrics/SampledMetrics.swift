@@ -29,6 +29,7 @@ package struct SampledMetrics {
             "millrace_storage_log_size_bytes", help: "Size of all partition logs on this node.",
             [("", samples.reduce(0) { $0 + $1.logBytes })])
         addTopics(samples.flatMap(\.topics))
+        addThrottles(samples.flatMap(\.throttles).sorted { $0.labels < $1.labels })
         omittedReplicas = addReplicas(samples.flatMap(\.replicas), limit: limits.replicas)
         let omitted = [
             ("partitions", omittedReplicas),
@@ -42,6 +43,17 @@ package struct SampledMetrics {
 
     private static func labels(_ topic: String, _ partition: Int) -> String {
         MetricsText.labels([("topic", topic), ("partition", String(partition))])
+    }
+
+    private mutating func addThrottles(_ series: [ThrottleCounts.Series]) {
+        page.add(
+            "millrace_quota_throttled_total",
+            help: "Requests that a quota throttled, and connections that it rejected.",
+            series.map { ($0.labels, $0.count) })
+        page.add(
+            "millrace_quota_throttle_milliseconds_total",
+            help: "Throttle time that a quota imposed.",
+            series.map { ($0.labels, $0.milliseconds) })
     }
 
     private mutating func addTopics(_ parts: [ShardSample.Topic]) {

@@ -36,6 +36,8 @@ package struct ShardSample: Sendable {
     private(set) var replicas: [Replica] = []
     private(set) var topics: [Topic] = []
     private(set) var groups: GroupOffsetsSample
+    /// The counts of the whole node, in the first shard's sample only.
+    private(set) var throttles: [ThrottleCounts.Series] = []
 
     /// Samples a shard, on its thread. Returns nil until the shard has metadata.
     package init?(_ shard: Shard, limits: SampledMetrics.Limits = SampledMetrics.Limits()) {
@@ -43,6 +45,9 @@ package struct ShardSample: Sendable {
         var groups = GroupOffsetsSample(offsetsMax: limits.offsets)
         shard.groupCoordinators.forEachMachine { $0.sampleOffsets(into: &groups) }
         self.groups = groups
+        if shard.identity.index == 0 {
+            throttles = shard.identity.quotas.throttles.sample(at: shard.now.instant)
+        }
         for topic in shard.topics.all { add(topic, of: shard) }
     }
 

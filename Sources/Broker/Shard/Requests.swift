@@ -44,6 +44,8 @@ package struct ReplyToken: Hashable, Sendable {
     package var received: Instant
     /// How large the request was.
     package var bytes: Int
+    /// The response's `throttleTimeMs`.
+    package var throttleMs: Int32 = 0
 
     package init(
         shard: Int, connection: ConnectionKey, sequence: UInt64, correlationID: Int32, api: ApiKey,
@@ -83,8 +85,13 @@ package struct Reply: Sendable {
     ) {
         writer.reset()
         do throws(CodecError) {
-            try writer.writeResponse(
-                body, api: token.api, version: token.version, correlationID: token.correlationID)
+            if token.throttleMs == 0 {
+                try writer.write(body, to: token)
+            } else {
+                var throttled = body
+                throttled.throttle(ms: token.throttleMs)
+                try writer.write(throttled, to: token)
+            }
         } catch {
             failure = "cannot encode the \(token.api.name) v\(token.version) response: \(error)"
             bytes = []
@@ -100,5 +107,12 @@ package struct Reply: Sendable {
     package init(_ body: some Message, to token: ReplyToken) {
         var writer = ByteWriter(capacity: 512)
         self.init(body, to: token, writer: &writer)
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(_ body: some Message, to token: ReplyToken) throws(CodecError) {
+        try writeResponse(
+            body, api: token.api, version: token.version, correlationID: token.correlationID)
     }
 }

@@ -22,6 +22,7 @@ extension Shard {
         guard let connection = connection(key) else { return }
         connections[Int(key.slot)] = nil
         fetches.end(of: key, self)
+        if let mute = connection.throttle.mute { upkeep.timers.cancel(mute.timer) }
         access.closed(key)
         let members = connection.jobMembers
         if !members.isEmpty { groups.disconnected(members, self) }
@@ -70,10 +71,13 @@ extension Shard {
         }
         let place = connection.begin(bytes: frame.count)
         balance(connection)
-        let token = ReplyToken(
+        var token = ReplyToken(
             shard: identity.index, connection: key, sequence: place,
             correlationID: header.correlationId, api: handler.api, version: version,
             received: now.instant, bytes: frame.count)
+        if quotas.isEnabled {
+            token.throttleMs = quotas.admit(token, clientID: header.clientId, on: connection, self)
+        }
         guard isServed else {
             return reply(token, ApiVersionsResponse.unsupportedVersion())
         }

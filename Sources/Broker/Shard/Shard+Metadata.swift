@@ -21,6 +21,7 @@ extension Shard {
         access.replace(update.view.authorizer)
         if let former { disconnectGone(since: former) }
         learnBrokers(update.view)
+        quotas.update(update.view, self)
         for id in update.deleted { remove(topic: id) }
         if update.brokerConfigChanged { rederiveSettings(update.view) }
         for topic in update.changed { apply(topic, update.view) }

@@ -14,14 +14,18 @@ package struct ShardIdentity: Sendable {
     package var clusterID: String
     /// Where new partitions are put.
     package var directory: LogDirectory
+    /// The node's quota accounts, which all its shards share.
+    package var quotas: QuotaLedger
     /// In a simulation.
     package var brokenRules = BrokenRules()
 
     package init(
-        index: Int, count: Int, settings: NodeSettings, clusterID: String, directory: LogDirectory
+        index: Int, count: Int, settings: NodeSettings, clusterID: String, directory: LogDirectory,
+        quotas: QuotaLedger
     ) {
         (self.index, self.count, self.settings) = (index, count, settings)
         (self.clusterID, self.directory) = (clusterID, directory)
+        self.quotas = quotas
     }
 
     /// As whom a reader is served.
@@ -67,6 +71,7 @@ package final class Shard {
     let metadataRequests = MetadataRequests()
     let queries = PartitionQueries()
     let deletions = RecordDeletions()
+    let quotas = ShardQuotas()
     let producerIDs = ProducerIDs()
     let groups: GroupRequests
     let groupCoordinators: CoordinatorRunner<GroupCoordinator>
@@ -167,7 +172,8 @@ package final class Shard {
 
     private func received(_ message: ShardMessage) {
         switch message {
-        case .reply(let token, let reply): finish(token, with: reply)
+        case .reply(let token, let reply):
+            finish(token, with: quotas.mutations.complete(reply, token, self))
         case .metadata(let update): apply(update)
         case .metadataKnown(let time): replicas.assignmentsKnownUntil = time
         case .producerIDs(let block): producerIDs.received(block, self)
@@ -354,6 +360,7 @@ package final class Shard {
             case .replicas(let leader): fetchers.tick(leader, self)
             case .leadership(let id): leadershipProofs.tick(id, self)
             case .deletion(let id): deletions.expire(id, self)
+            case .throttle(let key): quotas.unmute(connection(key), self)
             }
             upkeep.repeatLater(timer, now: now.instant)
         }

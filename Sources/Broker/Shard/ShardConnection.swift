@@ -21,6 +21,7 @@ struct PauseReasons: OptionSet {
 final class ShardConnection {
     let key: ConnectionKey
     var session: Session
+    var throttle = ConnectionThrottle()
     /// Sequence of the oldest request that has not been answered.
     private var oldest: UInt64 = 0
     /// Sequence of the next request.

@@ -30,6 +30,8 @@ enum ShardTimer: Equatable {
     case leadership(TopicPartition)
     /// A DeleteRecords has waited long enough for followers.
     case deletion(UInt64)
+    /// A connection that exceeded a quota is read again.
+    case throttle(ConnectionKey)
 }
 
 /// Timers of a shard, and the intervals of what is done from time to time.
@@ -68,7 +70,7 @@ struct Upkeep {
         case .files: interval = .seconds(1)
         case .inSync: interval = inSyncInterval
         case .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
-            .deletion, .flush:
+            .deletion, .throttle, .flush:
             return
         }
         timers.schedule(timer, at: now + interval)

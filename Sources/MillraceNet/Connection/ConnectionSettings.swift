@@ -24,6 +24,8 @@ package struct ConnectionSettings: Sendable {
     package var starvedMax: Duration = .seconds(10)
     /// Counts and limits connections over all loops; nil for none.
     package var quota: ConnectionQuota?
+    /// Limits how often an address may connect; nil for no limit.
+    package var rateLimit: (any ConnectionRateLimit)?
     /// What is counted over all connections with these settings.
     package var counters: NetCounters?
 

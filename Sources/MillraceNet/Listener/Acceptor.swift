@@ -24,10 +24,15 @@ final class AcceptorList {
     /// How long nothing is accepted after descriptors have run out.
     static let pause: Duration = .seconds(1)
 
+    /// Further throttled connections are closed at once, so that they cannot use up descriptors.
+    private static let throttledMax = 16
+
     private unowned let loop: EventLoop
     private let presence: LoopPresence
     private var acceptors: [Acceptor?] = []
     private var isShort = false
+    /// Connections above their address's rate, which wait to be closed.
+    private var throttled: Set<Int32> = []
 
     init(_ loop: EventLoop) {
         self.loop = loop
@@ -63,6 +68,8 @@ final class AcceptorList {
         var left: [LoopPresence.Arrival] = []
         presence.arrivals.take(into: &left)
         for arrival in left { close(arrival.descriptor) }
+        for descriptor in throttled { close(descriptor) }
+        throttled = []
     }
 
     private func watch(_ index: Int) -> Int32 {
@@ -115,6 +122,10 @@ final class AcceptorList {
 
     private func adopt(_ arrival: LoopPresence.Arrival, _ acceptor: Acceptor) {
         let settings = acceptor.profile.settings
+        if let delay = settings.rateLimit?.throttle(arrival.peer.ip, at: loop.now) {
+            presence.connections.add(-1)
+            return reject(arrival, after: delay, acceptor)
+        }
         if let refusal = settings.quota?.admit(arrival.peer.ip) {
             presence.connections.add(-1)
             return refuse(arrival, refusal, acceptor)
@@ -155,6 +166,26 @@ final class AcceptorList {
                 "peer": .text("\(arrival.peer)"), "listener": .text(acceptor.socket.name),
                 "limit": .integer(Int64(limit)),
             ])
+    }
+
+    /// Closes a connection that exceeds its address's rate. The delay slows down the retries.
+    private func reject(
+        _ arrival: LoopPresence.Arrival, after delay: Duration, _ acceptor: Acceptor
+    ) {
+        let descriptor = arrival.descriptor
+        acceptor.profile.settings.counters?.connectionsRefused.add(1)
+        loop.log.warn(
+            "connection refused: connection_creation_rate exceeded; reuse connections or raise "
+                + "the quota", code: "net.limit",
+            ["peer": .text("\(arrival.peer)"), "listener": .text(acceptor.socket.name)])
+        guard throttled.count < Self.throttledMax else {
+            close(descriptor)
+            return
+        }
+        throttled.insert(descriptor)
+        loop.schedule(at: loop.now + delay) { [weak self] in
+            if self?.throttled.remove(descriptor) != nil { close(descriptor) }
+        }
     }
 
     /// A connection of this loop, accepted or not, is gone.

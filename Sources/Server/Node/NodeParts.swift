@@ -13,6 +13,7 @@ struct NodeParts {
     let directory: LogDirectory
     let metrics: NodeMetrics
     let sink: LogSink
+    let ledger: QuotaLedger
 
     /// What runs once all threads are started.
     struct Started {
@@ -176,7 +177,7 @@ struct NodeParts {
     ) throws(CommandError) -> WorkerThread {
         let identity = ShardIdentity(
             index: index, count: count, settings: settings,
-            clusterID: directory.identity.clusterID, directory: directory)
+            clusterID: directory.identity.clusterID, directory: directory, quotas: ledger)
         let metrics = metrics
         let (netLog, shardLog) = (sink.logger("net"), sink.logger("broker"))
         let filesMax = Self.openFilesMax(shards: count)
@@ -309,6 +310,9 @@ struct NodeParts {
             }
             connections.budget = budget
             connections.quota = isForNodesOnly(listener) ? quotas.nodes : quotas.clients
+            if connections.quota === quotas.clients {
+                connections.rateLimit = AddressQuota(ledger: ledger)
+            }
             connections.counters = counters
             if let tls = listener.tls { connections.tls = try holder(listener, tls) }
             listening.append(Listening(socket: socket, settings: connections))

@@ -48,7 +48,8 @@ package final class NodeProcess: Sendable {
         let metrics = NodeMetrics()
         metrics.observe(directory)
         let parts = NodeParts(
-            settings: settings, directory: directory, metrics: metrics, sink: sink)
+            settings: settings, directory: directory, metrics: metrics, sink: sink,
+            ledger: QuotaLedger(settings.security))
         let sockets = try parts.bind()
         listeners = sockets.map {
             Listener(name: $0.name, host: "\($0.address.ip)", port: $0.address.port)

@@ -88,7 +88,10 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
+        guard shard.measuresRequestTime else { return tell(.frame(Self.key(connection.id), frame)) }
+        let start = SystemClock.instant()
         tell(.frame(Self.key(connection.id), frame))
+        shard.chargeRequestTime(SystemClock.instant() - start)
     }
 
     func closed(_ connection: Connection, reason: CloseReason) {

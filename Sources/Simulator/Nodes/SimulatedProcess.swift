@@ -45,10 +45,11 @@ final class SimulatedProcess {
                 settings, directory: directory, listeners: listeners, shards: world.plan.shards,
                 on: machine, log: world.record.log(of: node.id, "control")))
         self.control = control
+        let quotas = QuotaLedger(settings.security)
         for index in 0..<world.plan.shards {
             var identity = ShardIdentity(
                 index: index, count: world.plan.shards, settings: settings,
-                clusterID: directory.identity.clusterID, directory: directory)
+                clusterID: directory.identity.clusterID, directory: directory, quotas: quotas)
             identity.brokenRules = world.brokenRules
             let shard = Shard(
                 identity, metrics: world.metrics, files: OpenFileCache(capacity: 1024),

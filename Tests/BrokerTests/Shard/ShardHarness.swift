@@ -84,10 +84,11 @@ final class ShardHarness {
         }
         directory = try LogDirectory.open(
             "/data", fileSystem: fileSystem, nodeID: NodeID(1))
+        let quotas = QuotaLedger(settings.security)
         for index in 0..<count {
             var shardIdentity = ShardIdentity(
                 index: index, count: count, settings: settings, clusterID: identity.clusterID,
-                directory: directory)
+                directory: directory, quotas: quotas)
             shardIdentity.brokenRules = rules
             shards.append(
                 Shard(
