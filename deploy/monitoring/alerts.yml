@@ -183,6 +183,21 @@ groups:
             Run millrace group describe. Restart or add consumers, or delete the group if it is no longer
             used.
 
+  - name: millrace-quotas
+    rules:
+      # The value is the share of the time for which the client's connections were throttled.
+      - alert: MillraceClientThrottled
+        expr: rate(millrace_quota_throttle_milliseconds_total[5m]) / 1000 > 0.5
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The quota {{ $labels.quota }} keeps throttling {{ $labels.user }} {{ $labels.client_id }}{{ $labels.address }}
+            on {{ $labels.instance }}.
+          remedy: >-
+            Run millrace quota list. Raise the quota with millrace quota set, or reduce the client's load.
+
   - name: millrace-jobs
     rules:
       - alert: MillraceLaneStopped

@@ -1,5 +1,6 @@
 import Broker
 import BrokerProtocol
+import MillraceAuth
 import MillraceBase
 import MillraceProtocol
 import MillraceRecords
@@ -276,6 +277,17 @@ final class ShardHarness {
     private func note(_ record: MetadataRecord) {
         var delta = ClusterDelta()
         #expect(throws: Never.self) { try image.apply(record, at: image.end, into: &delta) }
+    }
+
+    /// Sets a quota in every shard, or removes it.
+    func setQuota(_ entity: QuotaEntity, _ key: QuotaKey, _ value: Double?) {
+        note(.security(.quota(entity, key, value)))
+        let update = MetadataUpdate(
+            view: MetadataView(
+                image: image, clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
+                fixed: settings.config),
+            deleted: [], changed: [], brokerConfigChanged: false)
+        for shard in shards.indices { tell(shard, .message(.metadata(update))) }
     }
 
     /// Sets a setting of all brokers, or unsets it.

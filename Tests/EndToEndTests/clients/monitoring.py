@@ -197,6 +197,11 @@ check_lag({"orders": 85, "remote": 42})
 check_topics_and_jobs()
 # A rejected request gives the panel of error responses a series.
 assert cluster.admin.delete_consumer_groups(["unknown"])["unknown"].exception(TIMEOUT)
+# A throttled client does the same for the quota alert.
+subprocess.run([options.millrace, "quota", "set", "--client-id", "throttled", "request_percentage=0.00001",
+                "-b", cluster.bootstrap, "--ca", cluster.ca], check=True, timeout=TIMEOUT)
+throttled = Producer(cluster.librdkafka(client_id="throttled", topic_metadata_refresh_interval_ms=500))
+throttled.list_topics(timeout=TIMEOUT)
 check_queries()
 check_lanes(workers=2)
 

@@ -33,6 +33,7 @@ CASES = {
     "DiskAlmostFull": (DISK, "16+0x30", "16+0x27 4 4 4"),
     # The healthy group lags by millions of records, but only by two minutes.
     "ConsumerGroupBehind": (COMMITTED, "7000000+1000000x30", "7000000+0x30"),
+    "ClientThrottled": ("millrace_quota_throttle_milliseconds_total", "0+6000x30", "0+50000x30"),
     "LaneStopped": ("millrace_lane_stopped", "0+0x30", "1+0x30"),
     "JobBehind": ("millrace_lane_lag_seconds", "20+0x30", "0+60x30"),
     "JobCrashing": ("millrace_worker_job_restarts", "3+0x27 0 0 0", "3+0x27 4 4 4"),
