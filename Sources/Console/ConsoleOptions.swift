@@ -18,6 +18,7 @@ package struct ConsoleOptions: Sendable {
     /// Requires HTTPS and a login for any address other than loopback.
     package init(
         listen: String? = nil, certificate: String? = nil, key: String? = nil,
+        keyPassword: String? = nil,
         publicURL: String? = nil, password: Password? = nil
     ) throws(OperationError) {
         let text = listen ?? "127.0.0.1:9646"
@@ -26,7 +27,7 @@ package struct ConsoleOptions: Sendable {
                 "--listen \(text) is not valid; use HOST:PORT, such as 127.0.0.1:9646", .invalid)
         }
         (self.listen, self.password) = (address, password)
-        tls = try Self.tls(certificate: certificate, key: key)
+        tls = try Self.tls(certificate: certificate, key: key, password: keyPassword)
         self.publicURL = try publicURL.map { url throws(OperationError) in try Self.parse(url) }
         let missing: [String] =
             (tls == nil ? ["--http-cert", "--http-key"] : [])
@@ -53,10 +54,12 @@ package struct ConsoleOptions: Sendable {
     }
 
     private static func tls(
-        certificate: String?, key: String?
+        certificate: String?, key: String?, password: String?
     ) throws(OperationError) -> MillraceNet.TLSSettings? {
         if certificate == nil, key == nil { return nil }
-        guard let certificate, let key else {
+        guard let certificate,
+            let key = key ?? (KeyMaterial.mayHoldKey(certificate) ? certificate : nil)
+        else {
             throw OperationError("--http-cert and --http-key must be given together", .invalid)
         }
         guard !SecretText.isKeyMaterial(certificate), !SecretText.isKeyMaterial(key) else {
@@ -66,6 +69,7 @@ package struct ConsoleOptions: Sendable {
         }
         var settings = MillraceNet.TLSSettings()
         (settings.certificateChain, settings.key) = (.file(certificate), .file(key))
+        settings.keyPassword = password
         return settings
     }
 

@@ -33,7 +33,7 @@ package struct TLSSettings: Sendable, Equatable {
     package enum ClientAuthentication: String, Sendable {
         case none, requested, required
     }
-    /// Leaf first, whole chain; may be the same file as `privateKey`.
+    /// The whole chain, in any order; may be the same file as `privateKey`.
     package var certificateChain: PEMSource
     package var privateKey: PEMSource
     package var keyPassword: String?
@@ -46,6 +46,9 @@ package struct TLSSettings: Sendable, Equatable {
     package var cipherSuites: [String]
     /// Whether this node finds the host that it connects to in that one's certificate.
     package var checksHostNames: Bool
+    /// Passwords of PKCS#12 stores.
+    package var keyStorePassword: String?
+    package var trustStorePassword: String?
 }
 
 /// One entry of `listeners`.
@@ -234,7 +237,9 @@ extension TLSSettings {
                 ?? .none,
             protocols: try TLSProtocols(value("ssl.enabled.protocols") ?? "").enabled,
             cipherSuites: ConfigKey.elements(of: value("ssl.cipher.suites") ?? ""),
-            checksHostNames: value("ssl.endpoint.identification.algorithm") != nil)
+            checksHostNames: value("ssl.endpoint.identification.algorithm") != nil,
+            keyStorePassword: value("ssl.keystore.password"),
+            trustStorePassword: value("ssl.truststore.password"))
     }
 
     private static func certificate(
@@ -251,16 +256,15 @@ extension TLSSettings {
         let type = value("ssl.keystore.type") ?? ""
         if let key = value("ssl.keystore.key"), let chain = value("ssl.keystore.certificate.chain")
         {
-            try requirePEM(type, listener, "ssl.keystore.type")
+            try checkStoreType(type, listener, "ssl.keystore.type")
             return (.text(chain), .text(key))
         }
         guard let location = value("ssl.keystore.location") else {
             throw ConfigError(
-                "listener \(listener): TLS needs a certificate: set ssl.keystore.type=PEM and "
-                    + "ssl.keystore.location, or millrace.ssl.certificate.file and "
-                    + "millrace.ssl.key.file")
+                "listener \(listener): TLS needs a certificate: set ssl.keystore.location, or "
+                    + "millrace.ssl.certificate.file and millrace.ssl.key.file")
         }
-        try requirePEM(type, listener, "ssl.keystore.type")
+        try checkStoreType(type, listener, "ssl.keystore.type")
         return (.file(location), .file(location))
     }
 
@@ -272,15 +276,16 @@ extension TLSSettings {
             value("ssl.truststore.certificates").map(PEMSource.text)
             ?? value("ssl.truststore.location").map(PEMSource.file)
         if found != nil {
-            try requirePEM(value("ssl.truststore.type") ?? "", listener, "ssl.truststore.type")
+            try checkStoreType(value("ssl.truststore.type") ?? "", listener, "ssl.truststore.type")
         }
         return found
     }
 
-    private static func requirePEM(
+    /// The content decides the format. JKS is Kafka's default, also for PKCS#12 files.
+    private static func checkStoreType(
         _ type: String, _ listener: String, _ key: String
     ) throws(ConfigError) {
-        if type.uppercased() == "PEM" { return }
-        throw ConfigError("listener \(listener): \(key)=\(type) is not supported: set it to PEM")
+        if ["", "PEM", "PKCS12", "JKS"].contains(type.uppercased()) { return }
+        throw ConfigError("listener \(listener): \(key)=\(type) is not supported: use PEM or PKCS12")
     }
 }

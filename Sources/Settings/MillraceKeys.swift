@@ -28,12 +28,12 @@ enum MillraceKeys {
           Names of the topics for which `/metrics` reports traffic and size, and the offsets and
           replication state of at most 1000 partitions per node. Consumer lag does not need it.
         millrace.ssl.certificate.file|string|null|read-only|-|high
-          PEM file with the certificate chain, leaf first. It is reloaded when it changes, and takes
+          File with the certificate chain, in any order. It is reloaded when it changes, and takes
           precedence over the `ssl.keystore` settings.
         millrace.ssl.key.file|string|null|read-only|-|high
-          PEM file with the private key for `millrace.ssl.certificate.file`.
+          File with the private key for `millrace.ssl.certificate.file`.
         millrace.ssl.ca.file|string|null|read-only|-|high
-          PEM file with the CA certificates that verify clients and other nodes. Use it instead of
+          File with the CA certificates that verify clients and other nodes. Use it instead of
           the `ssl.truststore` settings.
         millrace.connection.unsent.max.bytes|int|8388608|read-only|[65536,...]|medium
           Unsent response bytes above which the node stops reading requests from a connection.

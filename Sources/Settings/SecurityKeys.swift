@@ -33,21 +33,25 @@ enum SecurityKeys {
           Enabled TLS versions: `TLSv1.2`, `TLSv1.3` or both. Older versions in the list are ignored
           with a warning. An unknown name stops the start.
         ssl.keystore.type|string|JKS|per-broker|-|medium
-          Format of the key store. It must be set to `PEM`; JKS and PKCS12 are not supported.
+          Format of the key store. `PEM`, `PKCS12` and `JKS` are accepted, and the content
+          decides. A file in JKS format must be converted.
         ssl.keystore.location|string|null|per-broker|-|medium
-          PEM file with the private key and its certificate chain.
+          PKCS#12 or PEM file with the private key and its certificate chain.
         ssl.keystore.password|password|null|per-broker|-|medium
+          Password of a PKCS#12 key store.
         ssl.key.password|password|null|per-broker|-|medium
           Password of an encrypted private key.
         ssl.keystore.key|password|null|per-broker|-|medium
           Private key as PEM text. It requires `ssl.keystore.certificate.chain`.
         ssl.keystore.certificate.chain|password|null|per-broker|-|medium
-          Certificate chain as PEM text, leaf first.
+          Certificate chain as PEM text.
         ssl.truststore.type|string|JKS|per-broker|-|medium
-          Format of the trust store. It must be set to `PEM`.
+          Format of the trust store; see `ssl.keystore.type`.
         ssl.truststore.location|string|null|per-broker|-|medium
-          PEM file with the CA certificates that verify clients and other nodes.
+          File with the CA certificates that verify clients and other nodes: PEM, DER, PKCS#7 or
+          PKCS#12.
         ssl.truststore.password|password|null|per-broker|-|medium
+          Password of a PKCS#12 trust store.
         ssl.truststore.certificates|password|null|per-broker|-|medium
           CA certificates as PEM text.
         ssl.keymanager.algorithm|string|SunX509|per-broker|-|medium

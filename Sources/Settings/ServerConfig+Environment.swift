@@ -6,7 +6,9 @@ extension ServerConfig {
     /// Variables that the command line reads itself.
     private static let variablesOfTools: Set = [
         "MILLRACE_BOOTSTRAP_SERVER", "MILLRACE_CA", "MILLRACE_CERT", "MILLRACE_KEY",
-        "MILLRACE_PROFILE", "MILLRACE_BIN", "MILLRACE_SOAK_MINUTES",
+        "MILLRACE_PROFILE", "MILLRACE_BIN", "MILLRACE_SOAK_MINUTES", "MILLRACE_COMMAND_CONFIG",
+        "MILLRACE_KEY_PASSWORD_FILE", "MILLRACE_SASL_USER", "MILLRACE_SASL_PASSWORD_FILE",
+        "MILLRACE_SASL_MECHANISM", "MILLRACE_SASL_TOKEN_FILE",
     ]
     /// Setting names by their spelling in a variable, without the prefix.
     private static let names = Dictionary(

@@ -131,7 +131,7 @@ struct DocumentedSettingsTests {
         switch key {
         case "ssl.keystore.type", "ssl.truststore.type":
             // The only effect of a store type is that another format is refused.
-            return Self.fields(base + ["ssl.truststore.location=/t", "\(key)=JKS"]) == nil
+            return Self.fields(base + ["ssl.truststore.location=/t", "\(key)=PKCS11"]) == nil
         case "process.roles":
             let controller = ["broker.id=2", "listeners=C://:1", "process.roles=controller"]
             let roles = [base + Self.quorum, base + Self.quorum + controller].map {

@@ -42,7 +42,7 @@ package final class NodeMetrics: Sendable {
     ) {
         registry.gauge(
             "millrace_net_certificate_expiry_timestamp_seconds",
-            help: "Expiry time of a listener's certificate, as a Unix timestamp.",
+            help: "Earliest expiry in a listener's certificate chain, as a Unix timestamp.",
             [("listener", listener)], reading: reading)
     }
 

@@ -1,3 +1,5 @@
+internal import MillraceClient
+internal import MillraceClientCore
 internal import MillraceNet
 internal import Operations
 
@@ -24,7 +26,7 @@ enum CertCommand {
                 Flag(
                     "host", .text("NAME|ADDRESS"), repeated: true,
                     "Include this host name or IP address (default: localhost, 127.0.0.1, ::1)"),
-                days(825), notBefore,
+                days(825), notBefore, passwordFlag,
             ], run: issueNode),
         Command(
             path: ["cert", "client"], summary: "Issue a certificate for a client",
@@ -33,12 +35,28 @@ enum CertCommand {
             flags: [
                 directory("Read the CA from this directory and write the new files to it"),
                 Flag("submits", "Allow the certificate to sign jobs for millrace job submit"),
-                days(825), notBefore,
+                days(825), notBefore, passwordFlag,
             ], run: issueClient),
         Command(
             path: ["cert", "show"], summary: "Show the certificates in a file",
-            arguments: [Argument("file", "PEM certificate file")], run: show),
+            arguments: [Argument("file", "Certificate file: PEM, DER, PKCS#7 or PKCS#12")],
+            flags: [Flag("key-password-file", .file, "Decrypt a PKCS#12 store with the password in this file")],
+            run: show),
+        CertRenewCommand.command,
     ]
+
+    static let passwordFlag = Flag(
+        "key-password-file", .file, "Decrypt the CA's key with the password in this file")
+
+    /// Reads the CA of a directory.
+    static func authority(
+        in directory: String, _ invocation: Invocation
+    ) throws(CLIError) -> CertificateAuthority {
+        let password = try invocation.password(in: "key-password-file")
+        return try tls { () throws(NetError) in
+            try CertificateAuthority(directory: directory, password: password)
+        }
+    }
 
     private static func directory(_ doc: String) -> Flag {
         Flag("dir", .directory, required: true, doc)
@@ -99,8 +117,8 @@ enum CertCommand {
         guard "\(name).crt" != CertificateAuthority.certificateFile else {
             throw .usage("\"\(name)\" is reserved for the CA's files; choose another name")
         }
+        let authority = try authority(in: directory, invocation)
         try tls { () throws(NetError) in
-            let authority = try CertificateAuthority(directory: directory)
             let issued = try authority.issue(
                 commonName: name, names: names, usage: usage,
                 days: invocation.integer("days") ?? 825, from: invocation.integer("not-before"))
@@ -118,9 +136,10 @@ enum CertCommand {
 
     private static func show(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.argument(0) ?? ""
-        var found: [CertificateDescription] = []
-        try tls { () throws(NetError) in found = try CertificateDescription.read(path: path) }
-        guard !found.isEmpty else { throw CLIError("\(path) contains no PEM certificate") }
+        let password = try invocation.password(in: "key-password-file")
+        let found = try tls { () throws(NetError) in
+            try CertificateDescription.read(path: path, password: password)
+        }
         invocation.show(
             Listing(
                 columns: [
@@ -152,7 +171,17 @@ enum CertCommand {
         ])
     }
 
-    private static func tls(_ body: () throws(NetError) -> Void) throws(CLIError) {
-        do throws(NetError) { try body() } catch { throw CLIError(error.description) }
+    static func tls<Value>(_ body: () throws(NetError) -> Value) throws(CLIError) -> Value {
+        do throws(NetError) { return try body() } catch { throw CLIError(error.description) }
+    }
+}
+
+extension Invocation {
+    /// The password in the file that a flag names; nil without the flag.
+    func password(in flag: String) throws(CLIError) -> String? {
+        guard let path = text(flag) else { return nil }
+        do throws(ClientError) { return try ClientFiles.password(at: path) } catch {
+            throw .usage("--\(flag): \(error)")
+        }
     }
 }

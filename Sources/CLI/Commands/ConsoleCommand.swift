@@ -26,8 +26,12 @@ enum ConsoleCommand {
                 "listen", .text("HOST:PORT"),
                 "Listen on this address; port 0 picks a free port (default: 127.0.0.1:9646)"),
             Flag("allow-writes", "Allow changes to topics, settings, offsets and jobs"),
-            Flag("http-cert", .file, "Serve HTTPS with this PEM certificate chain"),
-            Flag("http-key", .file, "Use this PEM private key for --http-cert"),
+            Flag(
+                "http-cert", .file, "Serve HTTPS with this certificate chain or PKCS#12 key store"),
+            Flag("http-key", .file, "Use this private key for --http-cert"),
+            Flag(
+                "http-key-password-file", .file,
+                "Decrypt the HTTPS key with the password in this file"),
             Flag("public-url", .text("URL"), "Accept requests for this https:// address"),
             Flag("password-file", .file, "Require a login with the password in this file"),
         ], isClient: true, run: run)
@@ -37,7 +41,10 @@ enum ConsoleCommand {
         var signals = sigset_t()
         sigemptyset(&signals)
         for number in [SIGTERM, SIGINT] { sigaddset(&signals, number) }
-        let options = try checked { () throws(OperationError) in try Self.options(invocation) }
+        let keyPassword = try invocation.password(in: "http-key-password-file")
+        let options = try checked { () throws(OperationError) in
+            try Self.options(invocation, keyPassword)
+        }
         pthread_sigmask(SIG_BLOCK, &signals, nil)
         let cluster = try Self.cluster(invocation)
         let console = try checked { () throws(OperationError) in
@@ -54,10 +61,13 @@ enum ConsoleCommand {
         return .done
     }
 
-    private static func options(_ invocation: Invocation) throws(OperationError) -> ConsoleOptions {
+    private static func options(_ invocation: Invocation, _ keyPassword: String?)
+        throws(OperationError) -> ConsoleOptions
+    {
         var options = try ConsoleOptions(
             listen: invocation.text("listen"), certificate: invocation.text("http-cert"),
-            key: invocation.text("http-key"), publicURL: invocation.text("public-url"),
+            key: invocation.text("http-key"), keyPassword: keyPassword,
+            publicURL: invocation.text("public-url"),
             password: invocation.text("password-file").map { path throws(OperationError) in
                 try Password(file: path)
             })

@@ -53,6 +53,7 @@ final class ClientLink: ConnectionHandler {
         (versions, isOpen) = (nil, false)
         session = settings.sasl.map { _ in ClientSession(clientID: settings.clientID) }
         var connection = ConnectionSettings()
+        tls?.reloadBeforeConnecting()
         connection.tls = tls
         connection.idleMax = nil
         connection.unsentBytesMax = 64 << 20

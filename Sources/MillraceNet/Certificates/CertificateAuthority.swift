@@ -34,7 +34,7 @@ package final class CertificateAuthority {
 
     /// The authority's certificate as PEM.
     package let certificate: [UInt8]
-    private let own: OpaquePointer
+    let own: OpaquePointer
     private let key: OpaquePointer
 
     /// Makes a new authority, valid from a day ago (clocks differ).
@@ -69,6 +69,9 @@ package final class CertificateAuthority {
         (own, key) = (identity.leaf, identity.key)
         certificate = Self.pem(certificate: own)
     }
+
+    /// What the CA's certificate says.
+    package var description: CertificateDescription { CertificateDescription(own) }
 
     deinit {
         X509_free(own)
@@ -128,7 +131,50 @@ package final class CertificateAuthority {
             notBefore: first == nil ? now - 86400 : begin, notAfter: begin + Int64(days) * 86400)
     }
 
+    /// Issues a copy of a certificate with the same subject and extensions.
+    /// - Returns: an empty key unless `newKey` is set.
+    func reissue(
+        _ old: OpaquePointer, _ validity: ClosedRange<Int64>, newKey: Bool
+    ) throws(NetError) -> Issued {
+        let fresh = newKey ? try Self.newKey() : nil
+        let copy = X509_dup(old)
+        defer {
+            X509_free(copy)
+            EVP_PKEY_free(fresh)
+        }
+        ERR_clear_error()
+        var isDone =
+            Self.setSerialNumber(copy) && X509_set_version(copy, 2) == 1
+            && ASN1_TIME_set(X509_getm_notBefore(copy), Int(validity.lowerBound)) != nil
+            && ASN1_TIME_set(X509_getm_notAfter(copy), Int(validity.upperBound)) != nil
+            && X509_set_issuer_name(copy, X509_get_subject_name(own)) == 1
+            && (fresh == nil || X509_set_pubkey(copy, fresh) == 1)
+        for (identifier, value) in [(NID_subject_key_identifier, "hash"), (NID_authority_key_identifier, "keyid")]
+        where isDone {
+            let index = X509_get_ext_by_NID(copy, identifier, -1)
+            if index >= 0 { X509_EXTENSION_free(X509_delete_ext(copy, index)) }
+            isDone = millrace_x509_add_extension(copy, own, identifier, value) == 1
+        }
+        guard isDone, let copy, X509_sign(copy, key, millrace_signing_digest(key)) > 0 else {
+            throw .tls(
+                "cannot renew the certificate \(CertificateDescription(old).subject): "
+                    + "\(TLSErrors.take())")
+        }
+        return Issued(
+            certificateChain: Self.pem(certificate: copy) + certificate,
+            key: fresh.map { Self.pem(key: $0) } ?? [])
+    }
+
     // MARK: X.509
+
+    private static func setSerialNumber(_ certificate: OpaquePointer?) -> Bool {
+        var serial = [UInt8](repeating: 0, count: 16)
+        guard let certificate, RAND_bytes(&serial, 16) == 1 else { return false }
+        serial[0] = serial[0] & 0x7F | 0x40  // positive, and always sixteen bytes
+        guard let number = BN_bin2bn(serial, 16, nil) else { return false }
+        defer { BN_free(number) }
+        return BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != nil
+    }
 
     /// The names in OpenSSL's syntax, which has its own meaning for some characters.
     private static func alternativeNames(_ names: [String]) throws(NetError) -> String {
@@ -180,15 +226,9 @@ package final class CertificateAuthority {
             throw .tls("cannot create a certificate: out of memory")
         }
         ERR_clear_error()
-        var serial = [UInt8](repeating: 0, count: 16)
         var isDone =
-            X509_set_version(certificate, 2) == 1 && RAND_bytes(&serial, 16) == 1
+            X509_set_version(certificate, 2) == 1 && Self.setSerialNumber(certificate)
             && notAfter > notBefore
-        serial[0] = serial[0] & 0x7F | 0x40  // positive, and always sixteen bytes
-        if let number = BN_bin2bn(serial, 16, nil) {
-            _ = BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate))
-            BN_free(number)
-        }
         isDone =
             isDone && ASN1_TIME_set(X509_getm_notBefore(certificate), Int(notBefore)) != nil
             && ASN1_TIME_set(X509_getm_notAfter(certificate), Int(notAfter)) != nil
@@ -235,33 +275,5 @@ extension CertificateAuthority.Issued {
     package func write(to directory: String, name: String = "node") throws(NetError) {
         try PEMFile.write(key, to: "\(directory)/\(name).key", mode: 0o600)
         try PEMFile.write(certificateChain, to: "\(directory)/\(name).crt", mode: 0o644)
-    }
-}
-
-/// Files of certificates and keys.
-enum PEMFile {
-    /// Writes through a temporary file and a rename, so that who watches never sees a half.
-    static func write(_ bytes: [UInt8], to path: String, mode: mode_t) throws(NetError) {
-        let temporary = "\(path).new"
-        unlink(temporary)
-        let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
-        guard descriptor >= 0 else {
-            let code = errno
-            throw .tls("cannot write \(PEMSource.printable(path)): \(NetError.text(of: code))")
-        }
-        var code: Int32 = fchmod(descriptor, mode) == 0 ? 0 : errno
-        var done = 0
-        while code == 0, done < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Glibc.write(descriptor, $0.baseAddress.map { $0 + done }, bytes.count - done)
-            }
-            if count > 0 { done += count } else if errno != EINTR { code = errno }
-        }
-        if close(descriptor) != 0, code == 0 { code = errno }
-        if code == 0, rename(temporary, path) != 0 { code = errno }
-        guard code == 0 else {
-            unlink(temporary)
-            throw .tls("cannot write \(path): \(NetError.text(of: code))")
-        }
     }
 }

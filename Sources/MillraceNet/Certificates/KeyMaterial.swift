@@ -214,7 +214,8 @@ package final class KeyMaterial {
         return .tls(
             passwords.isEmpty
                 ? "\(what) is encrypted: set \(isStore ? store : "ssl.key.password"), or give "
-                    + "--key-password-file to a command"
+                    + "a command --key-password-file "
+                    + "(for the console's HTTPS key, --http-key-password-file)"
                 : "cannot decrypt \(what): check \(setting)")
     }
 }

@@ -367,14 +367,14 @@ extension EventLoop {
         switch holder.reloadIfChanged(at: now) {
         case .unchanged: break
         case .reloaded:
-            let certificate = holder.current.certificate
+            let context = holder.current
             log.info(
                 "reloaded TLS certificates from changed files",
                 [
-                    "listener": .text(name), "subject": .text(certificate?.subject ?? ""),
-                    "valid_until": .text(
-                        certificate.map { UTCText.of(seconds: $0.notAfter) } ?? ""),
+                    "listener": .text(name), "subject": .text(context.certificate?.subject ?? ""),
+                    "valid_until": .text(context.chain.map { UTCText.of(seconds: $0.expiry) } ?? ""),
                 ])
+            holder.warnAboutChain(of: name, log)
         case .failed(let error):
             log.error(
                 "cannot reload the changed TLS files; still using the previous certificates: "

@@ -81,6 +81,12 @@ package final class TLSContextHolder: Sendable {
     /// The earliest expiry in the current certificate chain, in seconds since 1970, for metrics.
     package var certificateExpiry: Int64? { current.chain?.expiry }
 
+    /// Logs why some peers may reject the current chain, if there is a sign of that.
+    package func warnAboutChain(of listener: String, _ log: Log) {
+        guard let warning = current.chain?.warning else { return }
+        log.warn(warning, code: "net.certificate.chain", ["listener": .text(listener)])
+    }
+
     /// Whether a second has gone since the last look, by any loop; if so, the caller looks.
     func isLookDue(atNanoseconds now: Int64) -> Bool {
         let last = lastLook.load(ordering: .relaxed)
@@ -91,6 +97,13 @@ package final class TLSContextHolder: Sendable {
     /// Looks whether the files have changed and takes them up if they look as at the last call.
     /// Listeners do this once a second.
     package func reloadIfChanged() -> Reload { reloadIfChanged(at: EventLoop.monotonicNow()) }
+
+    /// Loads changed files at once, for a client that is about to connect. If they cannot be
+    /// loaded, for example because only one of two is written, the previous ones stay in use.
+    package func reloadBeforeConnecting() {
+        // The first call only records a change.
+        for _ in 0..<2 { _ = reloadIfChanged() }
+    }
 
     /// - Parameter now: by the monotonic clock.
     package func reloadIfChanged(at now: Instant) -> Reload {
@@ -132,7 +145,8 @@ package final class TLSContextHolder: Sendable {
         [settings.certificateChain, settings.key, settings.trusted].map { source in
             guard case .file(let path) = source else { return nil }
             var status = stat()
-            guard stat(path, &status) == 0 else { return nil }
+            // A pipe can be read only once.
+            guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return nil }
             return Stamp(
                 device: UInt(status.st_dev), inode: UInt(status.st_ino),
                 size: Int(status.st_size), modified: instant(status.st_mtim),

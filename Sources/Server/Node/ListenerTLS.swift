@@ -19,6 +19,8 @@ extension MillraceNet.TLSSettings {
         certificateChain = MillraceNet.PEMSource(settings.certificateChain)
         key = MillraceNet.PEMSource(settings.privateKey)
         keyPassword = settings.keyPassword
+        keyStorePassword = settings.keyStorePassword
+        trustStorePassword = settings.trustStorePassword
         trusted = settings.authorities.map { MillraceNet.PEMSource($0) }
         switch settings.clientAuthentication {
         case .none: clientAuth = .none

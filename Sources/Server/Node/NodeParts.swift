@@ -276,6 +276,7 @@ struct NodeParts {
                 do throws(NetError) {
                     guard try holder.replace(MillraceNet.TLSSettings(tls)) else { continue }
                     log.info("TLS settings reloaded", ["listener": .text(name)])
+                    holder.warnAboutChain(of: name, log)
                 } catch {
                     log.error(
                         "failed to reload the TLS settings; the previous ones remain in use",
@@ -329,6 +330,7 @@ struct NodeParts {
                 holder.certificateExpiry.map(Double.init)
             }
             warnAboutNames(listener, holder)
+            holder.warnAboutChain(of: listener.name, sink.logger("net"))
             return holder
         } catch {
             throw CommandError("listener \(listener.name): \(error.description)")

@@ -125,7 +125,7 @@ import Testing
         #expect(refused?.text?.contains("listener TLS: file(\"/no.pem\") is bad") == true)
         #expect(try certificates([(location, 1, nil)])?.text?.contains("/fixed.pem") == true)
         let type = "listener.name.tls.ssl.keystore.type"
-        #expect(try certificates([(type, 0, "JKS")])?.text?.contains("set it to PEM") == true)
+        #expect(try certificates([(type, 0, "PKCS11")])?.text?.contains("use PEM or") == true)
         // What is used already is not tried again; nor is another broker's, or another listener's.
         #expect(try certificates([(location, 0, "/set.pem")]) == nil)
         #expect(try certificates([("max.connections", 0, "7")]) == nil)

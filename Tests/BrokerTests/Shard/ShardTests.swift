@@ -337,7 +337,7 @@ struct ShardTests {
         #expect(harness.networks.last?.tls["TLS"]?.clientAuthentication == .required)
         #expect(harness.networks.allSatisfy { $0.tls["PLAINTEXT"] == nil })
         // What cannot be read changes nothing.
-        try harness.configureBroker("listener.name.tls.ssl.keystore.type", "JKS")
+        try harness.configureBroker("listener.name.tls.ssl.keystore.type", "PKCS11")
         #expect(harness.networks.count == 4)
         try harness.configureBroker("listener.name.tls.ssl.keystore.type", nil)
         try harness.configureBroker("listener.name.tls.ssl.keystore.location", nil)
