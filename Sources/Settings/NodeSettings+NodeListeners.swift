@@ -14,7 +14,8 @@ extension NodeSettings {
 
     /// Whether a verified server certificate identifies a node, and thus a super user, here.
     package func admitsNodesByCertificate(_ listener: ListenerSettings) -> Bool {
-        guard listener.securityProtocol == .ssl, let tls = listener.tls else { return false }
+        guard listener.securityProtocol == .ssl, let tls = listener.tls, tls.authorities != nil
+        else { return false }
         // Every peer of a node without a controller listener is a client.
         return tls.clientAuthentication != .none && controller != nil && isForNodesOnly(listener)
     }

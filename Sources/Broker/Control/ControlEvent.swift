@@ -12,6 +12,7 @@ package enum ControlEvent {
     /// A whole frame without its size, valid until the effects of this step have been carried out.
     case frame(ConnectionKey, UnsafeMutableRawBufferPointer)
     case closed(ConnectionKey)
+    case session(ConnectionKey, SessionEvent)
 
     /// The answer to a `.call`: its frame without the size, valid during the step.
     case answered(PeerTicket, UnsafeRawBufferPointer)
@@ -34,6 +35,7 @@ package enum ControlEffect {
     case send(ConnectionKey, Reply)
     /// Close a connection once what was sent has left.
     case close(ConnectionKey, String)
+    case session(ConnectionKey, SessionEffect)
     /// Send a request to another node, then tell `.answered` or `.lost`.
     case call(PeerCall)
     /// Nobody knows where the node of this call is: tell `.lost`.

@@ -9,6 +9,9 @@ internal import Settings
 // Requests of other nodes.
 extension ControlLoop {
     func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
+        if let connection = peers.connection(key), SessionGate.applies(to: frame, on: connection) {
+            guard SessionGate(host: self, connection: connection).admits(frame) else { return }
+        }
         do throws(CodecError) {
             try dispatch(frame, on: key)
         } catch {
@@ -117,7 +120,11 @@ extension ControlLoop {
     }
 
     func reply(_ token: ReplyToken, _ message: some Message) {
-        peers.finish(token, with: Reply(message, to: token)) { reply in
+        send(token, Reply(message, to: token))
+    }
+
+    func send(_ token: ReplyToken, _ reply: Reply) {
+        peers.finish(token, with: reply) { reply in
             if let failure = reply.failure {
                 effects.append(.close(token.connection, failure))
             } else {

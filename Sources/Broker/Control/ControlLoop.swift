@@ -110,6 +110,7 @@ package final class ControlLoop {
         case .opened(let key, let info): peers.open(key, info)
         case .frame(let key, let bytes): received(bytes, on: key)
         case .closed(let key): closed(key)
+        case .session(let key, let event): handle(event, on: peers.connection(key))
         case .answered(let ticket, let frame): answered(ticket, frame)
         case .lost(let ticket, let isRefused): lost(ticket, isRefused: isRefused)
         case .dialed(let ticket, let isRefused): dialed(ticket, isRefused: isRefused)

@@ -51,6 +51,10 @@ struct PeerConnections {
         Int(key.slot) < connections.count && connections[Int(key.slot)]?.key == key
     }
 
+    func connection(_ key: ConnectionKey) -> ShardConnection? {
+        isOpen(key) ? connections[Int(key.slot)] : nil
+    }
+
     func info(_ key: ConnectionKey) -> ConnectionInfo? {
         isOpen(key) ? connections[Int(key.slot)]?.info : nil
     }
@@ -78,7 +82,7 @@ struct PeerConnections {
 
     /// The versions of each API that a controller listener serves.
     static let served: [ApiKey: ClosedRange<Int16>] = Dictionary(
-        uniqueKeysWithValues: ownAPIs.map { ($0, $0.requestSchema.versions) }
+        uniqueKeysWithValues: (ownAPIs + SessionGate.apis).map { ($0, $0.requestSchema.versions) }
             + ControllerAPI.all.map { ($0.api, $0.versions) })
 
     /// Requests of one connection that may wait for answers; a node has a few, one a purpose.

@@ -54,11 +54,13 @@ enum ApiVersionsHandler {
         let version = context.version
         guard version < 3 || request.namesSoftware else { return .refused(.invalidRequest) }
         var response = ApiVersionsResponse()
-        response.apiKeys = HandlerTable.all.map { handler in
+        let served =
+            HandlerTable.all.map { ($0.api, $0.advertised) }
+            + SessionGate.apis.map { ($0, $0.requestSchema.versions) }
+        response.apiKeys = served.map { api, versions in
             var key = ApiVersionsResponse.ApiKey()
-            key.apiKey = handler.api.rawValue
-            key.minVersion = handler.advertised.lowerBound
-            key.maxVersion = handler.advertised.upperBound
+            key.apiKey = api.rawValue
+            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
             return key
         }.sorted { $0.apiKey < $1.apiKey }
         guard let view = shard.view, version >= 3 else { return response }

@@ -26,6 +26,9 @@ final class FetchRequests {
         let wanted = targets(of: request, version: context.version)
         let isFull = request.sessionEpoch <= 0
         let replica = Self.replica(request, version: context.version)
+        guard replica == nil || shard.hasNodeCertificate(context) else {
+            return refuse(.clusterAuthorizationFailed, context, shard)
+        }
         // Nodes name partitions by id. A follower without a session is answered at once.
         let follower = replica != nil && context.version >= 13 ? context.token.connection : nil
         if let follower, let operation = sessions.of(follower)?.operation {

@@ -8,9 +8,24 @@ package final class ConnectionInfo: Sendable {
     /// The peer's address as Kafka shows it, `/127.0.0.1`.
     package let clientHost: String
     package let caller: Caller
+    /// How the peer must log in; nil on a listener without SASL.
+    let login: LoginPolicy?
+    /// Whether the listener verifies certificates and the peer has none that a node could use.
+    let lacksNodeCertificate: Bool
 
-    package init(listener: String, clientHost: String, caller: Caller? = nil) {
+    package init(
+        listener: String, clientHost: String, caller: Caller? = nil, login: LoginPolicy? = nil,
+        lacksNodeCertificate: Bool = false
+    ) {
         (self.listener, self.clientHost) = (listener, clientHost)
         self.caller = caller ?? Caller(.anonymous, host: clientHost)
+        (self.login, self.lacksNodeCertificate) = (login, lacksNodeCertificate)
+    }
+
+    /// Returns the same connection with another identity.
+    func replacing(_ caller: Caller) -> ConnectionInfo {
+        ConnectionInfo(
+            listener: listener, clientHost: clientHost, caller: caller, login: login,
+            lacksNodeCertificate: lacksNodeCertificate)
     }
 }

@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 package import MillraceProtocol
 internal import Settings
@@ -44,6 +45,9 @@ extension Shard {
     func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
         guard let connection = connection(key) else { return }
         metrics.bytesIn.add(frame.count + 4)
+        if SessionGate.applies(to: frame, on: connection) {
+            guard SessionGate(host: self, connection: connection).admits(frame) else { return }
+        }
         do throws(CodecError) {
             try dispatch(frame, connection)
         } catch {
@@ -115,6 +119,16 @@ extension Shard {
 
     private func clientHost(of key: ConnectionKey) -> String {
         connection(key)?.info.clientHost ?? ""
+    }
+
+    /// Returns false, and audits it, if the caller of a replica fetch is on the inter-broker
+    /// listener without the certificate that nodes present there.
+    func hasNodeCertificate(_ context: RequestContext) -> Bool {
+        let info = context.connection
+        guard info.lacksNodeCertificate, info.listener == identity.settings.interBrokerListener
+        else { return true }
+        audit.denied(info.caller, api: .fetch, .clusterAction, on: .cluster)
+        return false
     }
 
     /// The listener that a connection came to; empty if it is closed.

@@ -145,6 +145,7 @@ package final class Shard {
         case .opened(let key, let info): opened(key, info)
         case .frame(let key, let bytes): received(bytes, on: key)
         case .closed(let key): closed(key)
+        case .session(let key, let event): handle(event, on: connection(key))
         case .message(let message): received(message)
         case .written(let slot, let append, let fault):
             replicas.written(slot, append, fault, now: now.instant)

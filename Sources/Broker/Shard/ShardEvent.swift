@@ -12,6 +12,7 @@ package enum ShardEvent {
     /// among them, have been carried out; they may be changed in place.
     case frame(ConnectionKey, UnsafeMutableRawBufferPointer)
     case closed(ConnectionKey)
+    indirect case session(ConnectionKey, SessionEvent)
     /// From another shard or the control loop.
     case message(ShardMessage)
     /// An append was written, or the write failed.
@@ -36,6 +37,7 @@ package enum ShardEffect {
     /// Hand over no more frames of a connection, until `.resume`.
     case pause(ConnectionKey)
     case resume(ConnectionKey)
+    indirect case session(ConnectionKey, SessionEffect)
     case post(shard: Int, ShardMessage)
     case control(ControlMessage)
     /// Ask another node, then tell `.answered` or `.lost`.

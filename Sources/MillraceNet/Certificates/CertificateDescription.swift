@@ -12,6 +12,7 @@ package struct CertificateDescription: Sendable, Equatable {
     package var notBefore: Int64
     package var notAfter: Int64
     package var isAuthority: Bool
+    package var usage: CertificateUsage
     /// Hexadecimal, without colons.
     package var serialNumber: String
     /// `EC 256`, `RSA 2048`.
@@ -62,6 +63,7 @@ package struct CertificateDescription: Sendable, Equatable {
         notBefore = millrace_asn1_seconds(X509_get0_notBefore(certificate))
         notAfter = millrace_asn1_seconds(X509_get0_notAfter(certificate))
         isAuthority = X509_check_ca(certificate) > 0
+        usage = CertificateUsage(certificate)
         serialNumber = Self.serialNumber(of: certificate)
         keyAlgorithm = Self.keyAlgorithm(of: certificate)
         (dnsNames, ipAddresses) = Self.names(of: certificate)

@@ -44,6 +44,7 @@ extension Connection {
                 because: .handshakeFailed(
                     session.failure(peer: peer, reason: "the handshake timed out")))
         case .open:
+            if isPending, now >= loginDeadline { return close(because: .loginLimit(.timeout)) }
             if isStalled(at: now) { return close(because: .memoryExhausted) }
             guard let idleMax = profile.settings.idleMax, now - lastActive >= idleMax else {
                 return
@@ -55,7 +56,7 @@ extension Connection {
 
     /// Whether it has memory for a frame of which nothing comes any more, while others have none.
     private func isStalled(at now: Instant) -> Bool {
-        guard let budget = profile.settings.budget, !budget.willEase,
+        guard let budget, !budget.willEase,
             budget.used >= budget.limit / 2, !isPaused, !isHeld, !isStarved, !isInReady,
             let size = stash.declaredSize, stash.count < 4 + Int(size)
         else { return false }

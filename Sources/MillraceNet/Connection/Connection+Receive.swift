@@ -10,7 +10,12 @@ extension Connection {
     /// With the node's memory exhausted, a connection reads in pieces of this size.
     private static let frugalBytes = 16 * 1024
 
-    private var budget: MemoryBudget? { profile.settings.budget }
+    /// The request memory that this connection is charged to.
+    var budget: MemoryBudget? { isPending ? nil : profile.settings.budget }
+
+    private var frameBytesMax: Int32 {
+        loginLimits?.frameBytesMax ?? profile.settings.frameBytesMax
+    }
 
     /// Whether the next frame may be handed over now.
     private var mayDeliver: Bool {
@@ -60,6 +65,19 @@ extension Connection {
     private func end(_ reason: CloseReason) {
         guard stash.hasFrame else { return close(because: reason) }
         reasonAfterFrames = reason
+    }
+
+    func charge(_ bytes: Int) {
+        guard let budget else { return }
+        budget.forceReserve(bytes)
+        chargedBytes += bytes
+    }
+
+    /// Refunds at most what was charged: a buffer may date from before the login.
+    func refund(_ bytes: Int) {
+        let refunded = min(bytes, chargedBytes)
+        profile.settings.budget?.release(refunded)
+        chargedBytes -= refunded
     }
 
     // MARK: plain text
@@ -144,7 +162,7 @@ extension Connection {
         var offset = 0
         while count - offset >= 4 {
             let size = Int32(bigEndian: base.loadUnaligned(fromByteOffset: offset, as: Int32.self))
-            guard size >= 0, size <= profile.settings.frameBytesMax else {
+            guard size >= 0, size <= frameBytesMax else {
                 close(because: .frameSize(size))
                 return count
             }
@@ -179,6 +197,11 @@ extension Connection {
         if before == 0, count >= 4 {
             let size = Int(Int32(bigEndian: base.loadUnaligned(as: Int32.self)))
             wanted = min(wanted, max(count, 4 + size))
+        }
+        if let limits = loginLimits {
+            let most = 4 + Int(limits.frameBytesMax)
+            guard before + count <= most else { return close(because: .loginLimit(.pipelining)) }
+            wanted = min(wanted, most)
         }
         let buffer = loop.take(BufferPool.capacity(for: wanted), self)
         guard let target = buffer.baseAddress else { return }

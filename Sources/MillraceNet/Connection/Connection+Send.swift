@@ -12,6 +12,8 @@ extension Connection {
     /// Ciphertext beyond what a full scratch buffer makes comes from a peer that asks for answers
     /// of TLS itself (key updates) and reads none.
     private static let sealedBytesMax = 1024 * 1024
+    /// The same before a login, when all responses are small.
+    private static let pendingSealedBytesMax = 4096
 
     /// Writes what is queued now, not at the end of the turn.
     package func flush() {
@@ -174,7 +176,9 @@ extension Connection {
                 sealedHead = 0
             }
             sealed.append(contentsOf: made)
-            if sealed.count - sealedHead > Self.sealedBytesMax {
+            let most =
+                isPending && state == .open ? Self.pendingSealedBytesMax : Self.sealedBytesMax
+            if sealed.count - sealedHead > most {
                 close(
                     because: .tlsError(
                         "the peer keeps sending TLS messages without reading the responses"))

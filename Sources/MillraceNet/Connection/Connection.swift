@@ -33,6 +33,11 @@ package final class Connection {
     package internal(set) var lastReceived: Instant
     /// Until when it must be open.
     var openDeadline: Instant
+    /// Whether the listener's `LoginLimits` still apply.
+    var isPending = false
+    var loginDeadline = Instant.distantFuture
+    /// The bytes of its buffers that are charged to the node's request memory.
+    var chargedBytes = 0
     var pendingReason: CloseReason?
     var reasonAfterFlush: String?
 

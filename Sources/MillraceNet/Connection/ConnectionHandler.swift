@@ -63,6 +63,8 @@ package enum CloseReason: Sendable, Equatable {
     case sourceFailed(Int32)
     /// The node's memory for requests stayed exhausted while a frame was half received.
     case memoryExhausted
+    /// The connection broke one of the `LoginLimits` other than the frame size.
+    case loginLimit(LoginViolation)
     /// The loop stopped.
     case stopped
 }
@@ -98,6 +100,8 @@ package struct TLSInfo: Sendable, Equatable {
     package var serverName: String?
     /// The subject of the peer's verified certificate as RFC 2253 writes it, `CN=a,O=b`.
     package var peerSubject: String?
+    /// Nil if the peer has no certificate.
+    package var peerUsage: CertificateUsage?
     /// Whether an earlier session was resumed.
     package var resumed: Bool
 }

@@ -26,6 +26,8 @@ package struct ConnectionSettings: Sendable {
     package var quota: ConnectionQuota?
     /// Limits how often an address may connect; nil for no limit.
     package var rateLimit: (any ConnectionRateLimit)?
+    /// Limits until a connection is admitted; nil admits every connection at once.
+    package var login: LoginLimits?
     /// What is counted over all connections with these settings.
     package var counters: NetCounters?
 

@@ -138,6 +138,7 @@ final class AcceptorList {
             peer: arrival.peer, local: .local(of: arrival.descriptor), profile: acceptor.profile,
             state: settings.tls == nil ? .open : .handshaking, handler: acceptor.handler)
         loop.connections.put(connection)
+        connection.awaitAdmission()
         if let holder = settings.tls {
             connection.session = TLSSession(holder.current, io: loop.io, serverName: nil)
             guard connection.session != nil else {

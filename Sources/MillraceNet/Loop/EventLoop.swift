@@ -37,6 +37,7 @@ package final class EventLoop {
     package let waker: Waker
     let epoll: Int32
     let connections = ConnectionTable()
+    var pendingLogins = PendingLogins()
     private(set) lazy var acceptors = AcceptorList(self)
     private(set) lazy var connector = Connector(self)
 
@@ -312,6 +313,7 @@ extension EventLoop {
     func finish(_ connection: Connection) {
         precondition(connection.state != .closed, "the connection is already closed")
         connection.state = .closed
+        if connection.isPending { pendingLogins.remove() }
         finished.append(connection)
     }
 
@@ -386,12 +388,12 @@ extension EventLoop {
     // MARK: memory
 
     func take(_ capacity: Int, _ connection: Connection) -> UnsafeMutableRawBufferPointer {
-        connection.profile.settings.budget?.forceReserve(capacity)
+        connection.charge(capacity)
         return pool.take(capacity)
     }
 
     func give(_ buffer: UnsafeMutableRawBufferPointer, _ connection: Connection) {
-        connection.profile.settings.budget?.release(buffer.count)
+        connection.refund(buffer.count)
         pool.give(buffer)
     }
 

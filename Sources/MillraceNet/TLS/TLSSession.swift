@@ -108,7 +108,8 @@ final class TLSSession {
     func info() -> TLSInfo {
         TLSInfo(
             version: version, cipher: cipher ?? "", serverName: serverName,
-            peerSubject: peerSubject(), resumed: SSL_session_reused(ssl) == 1)
+            peerSubject: peerSubject(), peerUsage: peerUsage(),
+            resumed: SSL_session_reused(ssl) == 1)
     }
 
     /// What is known about a handshake that failed.
@@ -132,6 +133,12 @@ final class TLSSession {
 
     private var serverName: String? {
         SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name).map { String(cString: $0) }
+    }
+
+    private func peerUsage() -> CertificateUsage? {
+        guard let certificate = SSL_get1_peer_certificate(ssl) else { return nil }
+        defer { X509_free(certificate) }
+        return CertificateUsage(certificate)
     }
 
     private func peerSubject() -> String? {

@@ -1,5 +1,4 @@
 package import Broker
-internal import MillraceAuth
 package import MillraceBase
 internal import MillraceNet
 package import Settings
@@ -32,6 +31,7 @@ package final class ControlRunner: Sendable {
         var cluster: ClusterMetrics?
         var health: NodeHealth?
         var audit: DynamicSettingsAudit?
+        var security: NodeSecurity?
         var log: Log
 
         package init(
@@ -39,9 +39,9 @@ package final class ControlRunner: Sendable {
             onServing: @escaping @Sendable () -> Void,
             onFailure: @escaping @Sendable () -> Void = {}, metrics: NodeMetrics? = nil,
             cluster: ClusterMetrics? = nil, health: NodeHealth? = nil,
-            audit: DynamicSettingsAudit? = nil, log: Log
+            audit: DynamicSettingsAudit? = nil, security: NodeSecurity? = nil, log: Log
         ) {
-            self.audit = audit
+            (self.audit, self.security) = (audit, security)
             (self.post, self.onServing, self.onFailure) = (post, onServing, onFailure)
             (self.metrics, self.cluster, self.health, self.log) = (metrics, cluster, health, log)
         }
@@ -146,6 +146,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     private let around: ControlRunner.Surroundings
     private let state: ControlRunner.State
     private var links: PeerLinks?
+    private var sessions: SessionDriver?
     private var pending = Deque<ControlEvent>()
     private var isRunning = false
     private var timer: (deadline: Instant, id: LoopTimerID)?
@@ -166,6 +167,9 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
         audit = around.audit
         loop.delegate = self
         loop.attach(inbox) { [unowned self] inputs in for input in inputs { receive(input) } }
+        sessions = SessionDriver(loop: loop, security: around.security) { [unowned self] in
+            tell(.session($0, $1))
+        }
         links = PeerLinks(
             loop: loop, settings: linking, failures: around.metrics?.peerFailures, log: around.log
         ) { [unowned self] ticket, outcome in
@@ -192,13 +196,18 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
 
     // MARK: Connections
 
-    func opened(_ connection: Connection) { tell(.opened(connection.key, connection.info)) }
+    func opened(_ connection: Connection) {
+        if let info = sessions?.opened(connection) { tell(.opened(connection.key, info)) }
+    }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
         tell(.frame(connection.key, frame))
     }
 
-    func closed(_ connection: Connection, reason: CloseReason) { tell(.closed(connection.key)) }
+    func closed(_ connection: Connection, reason: CloseReason) {
+        sessions?.closed(connection, reason: reason)
+        tell(.closed(connection.key))
+    }
 
     func turnEnded(_ loop: EventLoop) {
         if let cluster = around.cluster, loop.now >= statusAt {
@@ -247,6 +256,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
         case .post(let shard, let message): around.post(shard, message)
         case .send(let key, let reply): connection(key)?.send(reply.bytes)
         case .close(let key, let reason): connection(key)?.closeAfterFlush(reason)
+        case .session(let key, let effect): sessions?.run(effect, on: key)
         case .call(let call): links?.send(call)
         case .unreachable(let ticket): pending.append(.lost(ticket, isRefused: false))
         case .dial(let ticket, let host, let port, let delay):
@@ -280,18 +290,5 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
             }
             inbox.post(.diskDone(job, fault))
         }
-    }
-}
-
-extension Connection {
-    /// The connection as the broker's machines name it.
-    var key: ConnectionKey { ConnectionKey(slot: id.slot, generation: id.generation) }
-
-    /// What they know of it.
-    var info: ConnectionInfo {
-        let principal = tls?.peerSubject.map { Principal(user: $0) } ?? .anonymous
-        return ConnectionInfo(
-            listener: listener, clientHost: "/\(peer.ip)",
-            caller: Caller(principal, host: "\(peer.ip)"))
     }
 }

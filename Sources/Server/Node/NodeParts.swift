@@ -79,7 +79,12 @@ struct NodeParts {
         let limit = limiting(quotas)
         limit(settings.network.limits)
         let memory = MemoryBudget(limit: settings.network.queuedRequestBytesMax)
-        let listening = try listeningSettings(sockets, quotas, memory)
+        let security = try NodeSecurity(
+            settings, clusterID: directory.identity.clusterID, registry: metrics.registry,
+            log: sink.logger("auth"))
+        let listening = try listeningSettings(sockets, quotas, memory, security)
+        try NodeListenerChecks(settings: settings, security: security, log: sink.logger("net"))
+            .run(listening)
         let links = try linkSettings()
         let configure = networkChange(limit, listening, links)
         let controllers = Set(settings.listeners.filter(\.isController).map(\.name))
@@ -98,7 +103,7 @@ struct NodeParts {
                 health.report("metadata", problem: "the metadata log is unusable: restart the node")
                 for box in boxes { box.post(.stopServing) }
             }, metrics: metrics, cluster: cluster, health: health,
-            audit: DynamicSettingsAudit(settings), log: sink.logger("control"))
+            audit: DynamicSettingsAudit(settings), security: security, log: sink.logger("control"))
         // Ports and certificates are there: what comes now opens logs.
         do throws(StorageError) {
             try directory.begin()
@@ -116,7 +121,8 @@ struct NodeParts {
             shards: inboxes, control: { control.post($0) }, disks: disks,
             cleaner: cleaner,
             checkpoints: CheckpointWriter(shards: count, log: sink.logger("storage")),
-            metrics: metrics, requestMemory: memory, links: links, configureNetwork: configure,
+            metrics: metrics, requestMemory: memory, links: links, security: security,
+            configureNetwork: configure,
             stopped: { stops.stopped(isClean: $0) }, log: sink.logger("net"))
         var threads: [WorkerThread] = []
         for index in 0..<count {
@@ -223,7 +229,7 @@ struct NodeParts {
     private var nodeConnectionsMax: Int {
         // A controller alone has no clients.
         guard settings.roles.contains(.broker) else { return Self.connectionsMax }
-        guard settings.listeners.contains(where: isForNodesOnly) else { return 0 }
+        guard settings.listeners.contains(where: settings.isForNodesOnly) else { return 0 }
         // Where nobody can reach the controller there are no other nodes: whoever comes to the
         // brokers' listener is a client too.
         return Self.connectionsMax / (settings.controller == nil ? 2 : 4)
@@ -288,7 +294,8 @@ struct NodeParts {
     }
 
     private func listeningSettings(
-        _ sockets: [ListeningSocket], _ quotas: Quotas, _ budget: MemoryBudget
+        _ sockets: [ListeningSocket], _ quotas: Quotas, _ budget: MemoryBudget,
+        _ security: NodeSecurity
     ) throws(CommandError) -> [Listening] {
         let network = settings.network
         metrics.memory(owner: "requests") { Double(budget.used) }
@@ -310,11 +317,15 @@ struct NodeParts {
                 connections.receiveBufferBytes = Int32(clamping: network.receiveBufferBytes)
             }
             connections.budget = budget
-            connections.quota = isForNodesOnly(listener) ? quotas.nodes : quotas.clients
+            connections.quota = settings.isForNodesOnly(listener) ? quotas.nodes : quotas.clients
             if connections.quota === quotas.clients {
                 connections.rateLimit = AddressQuota(ledger: ledger)
             }
             connections.counters = counters
+            connections.login = security.listeners[listener.name]?.limits(
+                connectionsMax: settings.isForNodesOnly(listener)
+                    ? nodeConnectionsMax : clientConnectionsMax,
+                loops: listener.isController ? 1 : shardCount)
             if let tls = listener.tls { connections.tls = try holder(listener, tls) }
             listening.append(Listening(socket: socket, settings: connections))
         }
@@ -345,21 +356,12 @@ struct NodeParts {
         var found = MillraceNet.TLSSettings(tls)
         let isForNodes = listener.isController || listener.name == settings.interBrokerListener
         // Who comes to a node that is alone is a client.
-        found.isForServers = settings.controller != nil && isForNodesOnly(listener)
+        found.isForServers = settings.controller != nil && settings.isForNodesOnly(listener)
         if isForNodes, found.verifiesHostname, !settings.isSole, let host = listener.advertisedHost
         {
             found.ownNames = [host]
         }
         return found
-    }
-
-    /// Clients may have no other listener than the brokers'.
-    private func isForNodesOnly(_ listener: ListenerSettings) -> Bool {
-        listener.isController
-            || listener.name == settings.interBrokerListener
-                && settings.listeners.contains {
-                    !$0.isController && $0.name != settings.interBrokerListener
-                }
     }
 
     /// Clients check the name that they are told against the certificate.

@@ -24,7 +24,8 @@ struct LinkTrouble {
     /// What is to be logged of it now: why, and how to mend it; nil while that is nothing.
     func words(for reason: CloseReason, at now: Instant) -> (cause: String, remedy: String)? {
         switch reason {
-        case .stopped, .idle, .memoryExhausted, .sourceFailed, .sourceTruncated: return nil
+        case .stopped, .idle, .loginLimit, .memoryExhausted, .sourceFailed, .sourceTruncated:
+            return nil
         case .handshakeFailed(let failure):
             return (failure.description, failure.remedy ?? "check that node's log")
         case .tlsError(let text):

@@ -19,6 +19,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         /// What `queued.max.request.bytes` allows.
         let requestMemory: MemoryBudget
         let links: LinkSettings
+        let security: NodeSecurity
         let configureNetwork: @Sendable (DynamicNetwork) -> Void
         let stopped: @Sendable (_ isClean: Bool) -> Void
         let log: Log
@@ -44,6 +45,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     private let appendTime: HistogramCell
     /// Connections to the leaders that this shard's partitions follow.
     private var peers: PeerLinks?
+    private var sessions: SessionDriver?
 
     init(
         loop: EventLoop, waker: Waker, shard: Shard, inbox: Mailbox<ShardInput>,
@@ -61,6 +63,9 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             case .answered(let frame): tell(.answered(ticket, UnsafeRawBufferPointer(frame)))
             case .lost: tell(.lost(ticket))
             }
+        }
+        sessions = SessionDriver(loop: loop, security: around.security) { [unowned self] in
+            tell(.session($0, $1))
         }
         loop.attach(inbox) { [unowned self] inputs in
             for input in inputs { receive(input) }
@@ -84,7 +89,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     // MARK: Events
 
     func opened(_ connection: Connection) {
-        tell(.opened(Self.key(connection.id), connection.info))
+        if let info = sessions?.opened(connection) { tell(.opened(connection.key, info)) }
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
@@ -96,6 +101,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
 
     func closed(_ connection: Connection, reason: CloseReason) {
         note(reason, of: connection)
+        sessions?.closed(connection, reason: reason)
         tell(.closed(Self.key(connection.id)))
     }
 
@@ -198,6 +204,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .close(let key, let reason): connection(key)?.closeAfterFlush(reason)
         case .pause(let key): connection(key)?.pauseReading()
         case .resume(let key): connection(key)?.resumeReading()
+        case .session(let key, let effect): sessions?.run(effect, on: key)
         case .post(let shard, let message):
             around.requestMemory.keep(message.requestBytes)
             around.shards[shard].post(.message(message))

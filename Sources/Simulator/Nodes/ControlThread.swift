@@ -72,6 +72,7 @@ final class ControlThread {
             }
         case .disk(let job): submit(job)
         case .serve(let epoch): process.serve(brokerEpoch: epoch)
+        case .session: break  // Simulated listeners do not use SASL.
         case .withdraw: process.withdraw()
         case .stopped: process.saidGoodbye()
         }

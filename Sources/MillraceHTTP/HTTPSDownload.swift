@@ -1,0 +1,156 @@
+internal import CMillraceHTTP
+internal import CMillraceTLS
+internal import Glibc
+package import MillraceNet
+
+/// Downloads one small document over HTTPS with libevent's client, blocking the calling thread.
+///
+/// It verifies the server's certificate and name. It uses no proxy and follows no redirect.
+package final class HTTPSDownload {
+    private let base: OpaquePointer
+    private var status: Int32 = 0
+    private var body: [UInt8] = []
+    private var isTooLarge = false
+    private var hasEnded = false
+
+    private init() throws(NetError) {
+        guard let base = event_base_new() else { throw .system("event_base_new", ENOMEM) }
+        self.base = base
+    }
+
+    deinit { event_base_free(base) }
+
+    /// Returns the body of a response with status 200. Errors omit the URL's path and query.
+    /// - Parameters:
+    ///   - trusted: CAs to trust in addition to the system's.
+    ///   - timeout: for everything but the name lookup, which has the resolver's own limit.
+    package static func get(
+        _ url: String, alsoTrusting trusted: PEMSource?, bytesMax: Int, timeout: Duration
+    ) throws(NetError) -> [UInt8] {
+        let target = try Target(url)
+        var settings = TLSSettings()
+        settings.trusted = trusted
+        let context = try TLSContext(settings, role: .client)
+        SSL_CTX_set_default_verify_paths(context.pointer)
+        let download = try HTTPSDownload()
+        defer { withExtendedLifetime((context, download)) {} }
+        return try download.run(target, context, bytesMax: bytesMax, timeout: timeout)
+    }
+
+    /// Decodes the `%XX` escapes of a URL's path.
+    package static func percentDecoded(_ text: String) -> String {
+        guard let decoded = evhttp_uridecode(text, 0, nil) else { return text }
+        defer { free(decoded) }
+        return String(cString: decoded)
+    }
+
+    /// The parts of an `https:` URL.
+    private struct Target {
+        /// Without the brackets of an IPv6 address.
+        let host: String
+        let port: UInt16
+        /// The value of the Host header.
+        let authority: String
+        let pathAndQuery: String
+
+        init(_ url: String) throws(NetError) {
+            let invalid = NetError.tls("the URL must have the form https://HOST[:PORT]/PATH")
+            guard let uri = evhttp_uri_parse(url) else { throw invalid }
+            defer { evhttp_uri_free(uri) }
+            func text(_ part: UnsafePointer<CChar>?) -> String {
+                part.map { String(cString: $0) } ?? ""
+            }
+            let (name, number) = (text(evhttp_uri_get_host(uri)), evhttp_uri_get_port(uri))
+            guard text(evhttp_uri_get_scheme(uri)).lowercased() == "https", !name.isEmpty,
+                let port = UInt16(exactly: number < 0 ? 443 : number)
+            else { throw invalid }
+            let (path, query) = (text(evhttp_uri_get_path(uri)), text(evhttp_uri_get_query(uri)))
+            (host, self.port) = (name.filter { $0 != "[" && $0 != "]" }, port)
+            authority = number < 0 ? name : "\(name):\(port)"
+            pathAndQuery = (path.isEmpty ? "/" : path) + (query.isEmpty ? "" : "?\(query)")
+        }
+    }
+
+    private func run(
+        _ target: Target, _ context: TLSContext, bytesMax: Int, timeout: Duration
+    ) throws(NetError) -> [UInt8] {
+        let ssl = try Self.session(for: target.host, context)
+        let options = Int32(BEV_OPT_CLOSE_ON_FREE.rawValue | BEV_OPT_DEFER_CALLBACKS.rawValue)
+        guard
+            let stream = bufferevent_openssl_socket_new(
+                base, -1, ssl, BUFFEREVENT_SSL_CONNECTING, options),
+            let connection = evhttp_connection_base_bufferevent_new(
+                base, nil, stream, target.host, target.port)
+        else { throw .system("evhttp_connection_new", ENOMEM) }
+        defer { evhttp_connection_free(connection) }
+        // Many servers end a response by closing the socket without a TLS alert.
+        bufferevent_openssl_set_allow_dirty_shutdown(stream, 1)
+        evhttp_connection_set_max_body_size(connection, bytesMax)
+        evhttp_connection_set_max_headers_size(connection, 64 << 10)
+        try send(target, on: connection)
+        var limit = timeval(tv_sec: Int(timeout.components.seconds), tv_usec: 0)
+        event_base_loopexit(base, &limit)
+        if !hasEnded { event_base_dispatch(base) }
+        if status == 200 { return body }
+        let verified = SSL_get_verify_result(ssl)
+        let cause =
+            if status != 0 {
+                "HTTP status \(status)"
+            } else if isTooLarge {
+                "the response is larger than \(bytesMax) bytes"
+            } else if verified != Int(X509_V_OK) {
+                "the server's certificate is not trusted: "
+                    + String(cString: X509_verify_cert_error_string(verified))
+            } else if hasEnded {
+                "the connection failed"
+            } else {
+                "no complete response within \(limit.tv_sec) s"
+            }
+        throw .tls("https://\(target.authority): \(cause)")
+    }
+
+    private static func session(
+        for host: String, _ context: TLSContext
+    ) throws(NetError) -> OpaquePointer {
+        guard let ssl = SSL_new(context.pointer) else { throw .system("SSL_new", ENOMEM) }
+        let isSet =
+            IPAddress(host) != nil
+            ? millrace_tls_expect_address(ssl, host) == 1
+            : millrace_tls_send_name(ssl, host) == 1 && millrace_tls_expect_name(ssl, host) == 1
+        guard isSet else {
+            SSL_free(ssl)
+            throw .tls("\(host) is not a valid host name")
+        }
+        return ssl
+    }
+
+    private func send(_ target: Target, on connection: OpaquePointer) throws(NetError) {
+        let request = evhttp_request_new(
+            { request, context in HTTPSDownload.from(context)?.ended(request) },
+            Unmanaged.passUnretained(self).toOpaque())
+        guard let request else { throw .system("evhttp_request_new", ENOMEM) }
+        evhttp_request_set_error_cb(request) { error, context in
+            HTTPSDownload.from(context)?.isTooLarge = error == EVREQ_HTTP_DATA_TOO_LONG
+        }
+        let headers = evhttp_request_get_output_headers(request)
+        evhttp_add_header(headers, "Host", target.authority)
+        evhttp_add_header(headers, "Accept", "application/json")
+        evhttp_add_header(headers, "Connection", "close")
+        guard evhttp_make_request(connection, request, EVHTTP_REQ_GET, target.pathAndQuery) == 0
+        else { throw .tls("https://\(target.authority): the connection failed") }
+    }
+
+    private static func from(_ context: UnsafeMutableRawPointer?) -> HTTPSDownload? {
+        context.map { Unmanaged<HTTPSDownload>.fromOpaque($0).takeUnretainedValue() }
+    }
+
+    private func ended(_ request: OpaquePointer?) {
+        hasEnded = true
+        event_base_loopbreak(base)
+        guard let request else { return }
+        status = evhttp_request_get_response_code(request)
+        let input = evhttp_request_get_input_buffer(request)
+        body = [UInt8](repeating: 0, count: evbuffer_get_length(input))
+        evbuffer_remove(input, &body, body.count)
+    }
+}

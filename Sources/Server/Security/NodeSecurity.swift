@@ -1,0 +1,88 @@
+internal import Broker
+internal import MillraceAuth
+internal import MillraceBase
+internal import MillraceNet
+internal import Settings
+internal import Synchronization
+
+/// What the loops of a node share to authenticate connections.
+package final class NodeSecurity: Sendable {
+    /// By listener name.
+    let listeners: [String: ListenerSecurity]
+    /// By listener name, for listeners with OAUTHBEARER.
+    let keySets: [String: KeySetLoader]
+    /// Nil if no listener has PLAIN.
+    let passwords: PasswordChecker?
+    let metrics: LoginMetrics
+    let audit: Audit
+
+    /// Loads the key sets, and starts the threads that the listeners need.
+    init(
+        _ settings: NodeSettings, clusterID: String, registry: MetricsRegistry, log: Log
+    ) throws(CommandError) {
+        let metrics = LoginMetrics(registry)
+        var listeners: [String: ListenerSecurity] = [:]
+        var keySets: [String: KeySetLoader] = [:]
+        for listener in settings.listeners {
+            let security = try ListenerSecurity(
+                listener, settings, clusterID: clusterID, metrics: metrics)
+            listeners[listener.name] = security
+            guard let policy = security.login, let own = settings.security.listeners[listener.name],
+                own.mechanisms.contains(.oauthBearer), let oauth = own.oauth
+            else { continue }
+            let source = KeySetSource(
+                url: oauth.keySetURL, trusted: Self.trustStore(of: listener, settings))
+            keySets[listener.name] = try KeySetLoader(
+                source, oauth, for: policy, listener: listener.name, log: log)
+        }
+        let hasPlain = settings.security.listeners.values.contains {
+            $0.mechanisms.contains(.plain)
+        }
+        passwords = hasPlain ? try PasswordChecker() : nil
+        (self.listeners, self.keySets) = (listeners, keySets)
+        (self.metrics, audit) = (metrics, Audit(log))
+    }
+
+    /// The CAs that are trusted for a key set's server, in addition to the system's.
+    private static func trustStore(
+        of listener: ListenerSettings, _ settings: NodeSettings
+    ) -> MillraceNet.PEMSource? {
+        if let tls = listener.tls { return MillraceNet.TLSSettings(tls).trusted }
+        for key in ["ssl.truststore.location", "millrace.ssl.ca.file"] {
+            if case .text(let path)? = settings.config.value(key, listener: listener.name) {
+                return .file(path)
+            }
+        }
+        return nil
+    }
+}
+
+/// Runs PBKDF2 on a thread of its own, so that logins do not delay other requests.
+final class PasswordChecker: Sendable {
+    /// A full queue takes a few seconds to drain.
+    private static let waitingMax = 1024
+
+    private let thread: DiskThreads
+    private let waiting = Atomic<Int>(0)
+
+    init() throws(CommandError) {
+        thread = try NodeProcess.net { () throws(NetError) in
+            try DiskThreads(count: 1, name: "login")
+        }
+    }
+
+    /// Calls `done` on the checker's thread.
+    /// - Returns: false if the queue is full. `done` is then not called.
+    func submit(_ check: PasswordCheck, done: @escaping @Sendable (SASLOutcome) -> Void) -> Bool {
+        guard waiting.add(1, ordering: .relaxed).newValue <= Self.waitingMax else {
+            waiting.subtract(1, ordering: .relaxed)
+            return false
+        }
+        thread.submit(lane: 0) { [self] in
+            let outcome = check.run()
+            waiting.subtract(1, ordering: .relaxed)
+            done(outcome)
+        }
+        return true
+    }
+}
