@@ -17,14 +17,14 @@ struct GoldenTests {
     /// Holds the conversations of a profile, or of a file, and stops the nodes.
     private func replay(
         _ profile: String, with node: LocalNode, file: String = "scenarios",
-        except: [String] = [], atLeast: Int
+        only: String = "", except: [String] = [], atLeast: Int
     ) async throws {
         let result = try await Program.run(
             Program.venv("clients/bin/python"),
             [
                 Recordings.root.appending(path: "golden").path, "replay",
                 Recordings.root.appending(path: file).path, "--bootstrap", node.plaintext,
-                "--profile", profile, "--served", "--except",
+                "--profile", profile, "--served", "--only", only, "--except",
                 except.joined(separator: ","),
             ], timeout: .seconds(300))
         #expect(!result.timedOut, "it hangs: \(result.output.suffix(500))")
@@ -72,7 +72,31 @@ struct GoldenTests {
         return node
     }
 
-    @Test func everyRecordedAnswerIsOursWhereAnotherNodeDecides() async throws {
+    @Test func forwardedRequestsMatchTheRecordings() async throws {
+        let node = try await startControlledByAnother()
+        let forwarded =
+            "^(create|deletetopics|(incremental)?alterconfigs|electleaders|updatefeatures|"
+            + "unregisterbroker)"
+        try await replay("plain", with: node, only: forwarded, atLeast: 32)
+        await node.remove()
+    }
+
+    /// The script also runs the Java admin client against the same node.
+    @Test func secureProfileMatchesTheRecordings() async throws {
+        let folder = try Program.temporaryFolder("secure")
+        defer { try? FileManager.default.removeItem(at: folder) }
+        let script = Program.root.appending(
+            path: "Tests/ConformanceTests/clients/security_admin.py")
+        let result = try await Program.run(
+            Program.venv("clients/bin/python"),
+            [script.path, "--millrace", Program.millrace.path, "--dir", folder.path],
+            timeout: .seconds(300))
+        #expect(result.status == 0, "\(result.errors.suffix(8000))")
+        #expect(result.output.contains(": ok"))
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakRecordingsWithASeparateController() async throws {
         let node = try await startControlledByAnother()
         // These two are about a quorum of one.
         try await replay(
@@ -80,7 +104,8 @@ struct GoldenTests {
         await node.remove()
     }
 
-    @Test func everyRecordedAnswerIsOursWhereAnotherNodeMakesTopicsOnDemand() async throws {
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakTopicAutoCreationWithASeparateController() async throws {
         let node = try await startControlledByAnother("auto.create.topics.enable=true")
         try await replay("autocreate", with: node, atLeast: 1)
         await node.remove()
