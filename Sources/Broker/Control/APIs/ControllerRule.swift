@@ -32,14 +32,7 @@ package struct ControllerAccess {
 
     /// Checks a permission without writing to the audit trail.
     func allows(_ operation: AclOperation, on resource: Resource) -> Bool {
-        if isUnrestricted { return true }
-        var resource = resource
-        // The image also finds a topic by a canonically equivalent name, such as one with U+212A
-        // for K. ACLs are compared by bytes, so they must see the stored name.
-        if resource.type == .topic, let topic = image.topic(named: resource.name) {
-            resource.name = topic.name
-        }
-        return authorizer.allows(caller, operation, on: resource)
+        authorizer.admits(caller, operation, on: resource)
     }
 
     /// Checks a permission, and records a denial in the audit trail.
