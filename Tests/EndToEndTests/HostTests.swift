@@ -12,27 +12,22 @@ struct HostTests {
         try await Story.run("operations_page.py", inOwnNetwork: true, timeout: .seconds(300))
     }
 
-    @Test(
-        .enabled("needs root, and the right to make namespaces") {
-            try await Lab.isPermitted.value
-        })
-    func whatFailsIsSurvivedAsThePageSays() async throws {
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
+    func soakWhatFailsIsSurvivedAsThePageSays() async throws {
         try await Story.run("hosts_faults.py", inOwnNetwork: true, timeout: .seconds(300))
     }
 
-    @Test(
-        .enabled("needs root, and the right to make namespaces") {
-            try await Lab.isPermitted.value
-        })
-    func wordsAreCountedOnceThoughHostsOfWorkersFail() async throws {
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
+    func soakOpenClusterIsSecuredUnderLoad() async throws {
+        try await Story.run("secure_migration.py", inOwnNetwork: true, timeout: .seconds(400))
+    }
+
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
+    func soakWordsAreCountedOnceThoughHostsOfWorkersFail() async throws {
         try await Story.run("hosts_workers.py", inOwnNetwork: true, timeout: .seconds(300))
     }
 
-    @Test(
-        .enabled("only under make soak, and as root") {
-            guard Soak.minutes != nil else { return false }
-            return try await Lab.isPermitted.value
-        })
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
     func soakOfHostsUnderRandomFaults() async throws {
         let length = Soak.length(share: 0.15)
         try await Story.run(
@@ -46,6 +41,11 @@ struct HostTests {
 
 /// What can be done here.
 enum Lab {
+    static func isSoaking() async throws -> Bool {
+        guard Soak.minutes != nil else { return false }
+        return try await isPermitted.value
+    }
+
     /// Whether `deploy/lab` can do its work; tried once.
     static let isPermitted = Task {
         guard geteuid() == 0 else { return false }

@@ -31,8 +31,9 @@ def where(thread, loop=None):
 class Clients:
     """How clients reach a cluster, and what it tells them. Who starts it adds `logs`."""
 
-    def __init__(self, bootstrap, ca):
-        self.bootstrap, self.ca = bootstrap, ca
+    def __init__(self, bootstrap, ca, identity=None, login=None):
+        """For librdkafka and kafka-python, `identity` is a certificate and its key. `login` is for librdkafka only."""
+        self.bootstrap, self.ca, self.identity, self.login = bootstrap, ca, identity, login
         self.admin = AdminClient(self.librdkafka())
 
     def librdkafka(self, **more):
@@ -40,12 +41,19 @@ class Clients:
                     "reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 200}
         if self.ca:
             settings.update({"security.protocol": "SSL", "ssl.ca.location": self.ca})
+        if self.identity:
+            settings.update({"ssl.certificate.location": self.identity[0], "ssl.key.location": self.identity[1]})
+        if self.login:
+            settings.update({"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
+                             "sasl.username": self.login[0], "sasl.password": self.login[1]})
         return {**settings, **{key.replace("_", "."): value for key, value in more.items()}}
 
     def kafka_python(self, **more):
         settings = {"bootstrap_servers": self.bootstrap.split(","), "reconnect_backoff_max_ms": 200}
         if self.ca:
             settings.update({"security_protocol": "SSL", "ssl_cafile": self.ca})
+        if self.identity:
+            settings.update({"ssl_certfile": self.identity[0], "ssl_keyfile": self.identity[1]})
         return {**settings, **more}
 
     def aiokafka(self, **more):

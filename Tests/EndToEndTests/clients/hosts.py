@@ -78,11 +78,14 @@ class Hosts:
 class HostedCluster(Clients):
     """The nodes that `cluster init` made for them, numbered in their order."""
 
-    def __init__(self, hosts):
+    def __init__(self, hosts, login=None):
+        """Connects with `login`, a user and a password, or else as the administrator if the cluster has one."""
         self.hosts, self.logs = hosts, hosts.logs
         self.names = dict(enumerate(hosts.addresses, start=1))
-        super().__init__(",".join(f"{address}:9092" for address in hosts.addresses.values()),
-                         f"{hosts.folder}/admin/cluster/ca/ca.crt")
+        files = f"{hosts.folder}/admin/cluster"
+        is_admin = not login and os.path.exists(f"{files}/admin.crt")
+        super().__init__(",".join(f"{address}:{9095 if login else 9092}" for address in hosts.addresses.values()),
+                         f"{files}/ca/ca.crt", (f"{files}/admin.crt", f"{files}/admin.key") if is_admin else None, login)
 
     def leader(self, topic):
         """The name of the host that leads partition 0."""

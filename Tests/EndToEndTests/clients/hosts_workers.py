@@ -6,21 +6,15 @@ though workers lose their power, their network and their disk.
 The job is Examples/WordCount.
 """
 import argparse
-import collections
 import json
 import os
 import pathlib
-import random
 import re
-import threading
 import time
 
-from confluent_kafka import Consumer, Producer
-from confluent_kafka.admin import NewTopic
-
 from hosts import HostedCluster, Hosts
+from words import Words
 
-PARTITIONS = 4
 parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True)
@@ -72,70 +66,6 @@ def look_at_rights(name):
         raise SystemExit(f"the job has rights on {name}: {shown}")
 
 
-class Words:
-    """Lines that are sent all the time, of words that each partition has for itself; and how often the job has counted each, for
-    who reads what is committed."""
-
-    def __init__(self):
-        for made in cluster.admin.create_topics([NewTopic("lines", PARTITIONS, 3), NewTopic("words", 2, 3)]).values():
-            made.result(30)
-        self.sent, self.found, self.problems = collections.Counter(), {}, []
-        self.producer = Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=60_000, linger_ms=5))
-        self.consumer = Consumer(cluster.librdkafka(
-            group_id="judge", isolation_level="read_committed", auto_offset_reset="earliest"))
-        self.consumer.subscribe(["words"])
-        self.stop = threading.Event()
-        self.sender = threading.Thread(target=self.send, daemon=True)
-        self.sender.start()
-
-    def send(self):
-        chance = random.Random(1)
-        while not self.stop.wait(0.01):
-            for partition in range(PARTITIONS):
-                line = [f"{partition}-{chance.randrange(50)}" for _ in range(10)]
-                self.sent.update(line)
-                self.producer.produce("lines", " ".join(line), partition=partition, on_delivery=self.delivered)
-            self.producer.poll(0)
-
-    def delivered(self, error, _):
-        if error:
-            self.problems.append(f"a line is not written: {error}")
-
-    def read(self):
-        for message in self.consumer.consume(10_000, 0.1):
-            if message.error():
-                continue
-            word, count = message.key().decode(), int(message.value())
-            if count <= self.found.get(word, 0):
-                self.problems.append(f"{word}: {count} after {self.found[word]}")
-            self.found[word] = count
-
-    def counted(self, timeout=60):
-        """Until all that was sent before is counted; returns how long it took."""
-        start, goal = time.monotonic(), self.sent.copy()
-        while missing := [word for word in goal if self.found.get(word, 0) < goal[word]]:
-            self.read()
-            if time.monotonic() > start + timeout:
-                self.problems.append(f"{len(missing)} words are not counted after {timeout} s, as {missing[0]}")
-            if self.problems:
-                print("\n".join(self.problems[:5]), flush=True)
-                raise SystemExit(f"{job('describe')}\n{job('logs')}\n{hosts.logs()}")
-        return time.monotonic() - start
-
-    def finish(self):
-        """Returns how many words there were; ends the script if one was not counted once."""
-        self.stop.set()
-        self.sender.join()
-        self.producer.flush(60)
-        self.counted()
-        for _ in range(10):
-            self.read()  # nothing more comes
-        self.consumer.close()
-        if self.problems or self.found != self.sent:
-            raise SystemExit(f"{self.problems[:5]}\nsent: {self.sent}\nfound: {self.found}")
-        return self.sent.total()
-
-
 try:
     hosts.run("millrace", "cluster", "init", "--out", "cluster",
               *(word for host in hosts.addresses.items() for word in ("--host", "=".join(host))),
@@ -148,7 +78,7 @@ try:
     install(hosts.workers, copy_workers, worker)
     note("installed")
     cluster = HostedCluster(hosts)
-    words = Words()
+    words = Words(cluster, lambda: f"{job('describe')}\n{job('logs')}\n{hosts.logs()}")
     program = os.path.join(os.path.dirname(options.millrace), "WordCount")
     note(follow(submit.replace("FILE", f"{program} --processes 2")).strip())
     wait_for_processes(w1=1, w2=1)
