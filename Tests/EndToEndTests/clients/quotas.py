@@ -15,8 +15,8 @@ import urllib.request
 
 from cluster import Cluster
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
-from kafka import KafkaProducer
+from confluent_kafka.admin import NewTopic
+from kafka import KafkaAdminClient, KafkaProducer
 
 TIMEOUT = 60
 parser = argparse.ArgumentParser()
@@ -85,7 +85,7 @@ def check_commands():
 
 def check_producers():
     times, others = Throttles(), Throttles()
-    producer = Producer(cluster.librdkafka(client_id="writer", throttle_cb=times))
+    producer = Producer(cluster.librdkafka(client_id="writer"), throttle_cb=times)
     produce(producer, 250_000)
     # 250 kB at 100 kB/s take 2.5 s, and the window has 2 s.
     assert len(times) == 1 and 0.5 <= times[0] < 0.51, times
@@ -98,7 +98,7 @@ def check_producers():
     silent.send("t", b"x" * 250_000, partition=0).get(TIMEOUT)
     until("throttling with acks=0", lambda: labels("producer_byte_rate", r"no \"acks\"") in throttled())
     silent.close()
-    produce(Producer(cluster.librdkafka(client_id="other", throttle_cb=others)), 250_000)
+    produce(Producer(cluster.librdkafka(client_id="other"), throttle_cb=others), 250_000)
     assert not others, others
 
 
@@ -106,30 +106,32 @@ def check_consumer():
     """Three batches fit the window. The consumer reads the fourth after a throttled fetch."""
     quota("set", "--client-id", "reader", "consumer_byte_rate=400KB")
     times, offsets = Throttles(), []
-    consumer = Consumer(cluster.librdkafka(client_id="reader", group_id="g", enable_auto_commit=False, throttle_cb=times))
+    consumer = Consumer(cluster.librdkafka(client_id="reader", group_id="g", enable_auto_commit=False), throttle_cb=times)
     consumer.assign([TopicPartition("t", 0, 0)])
     until("four records", lambda: offsets.extend(record.offset() for record in consumer.consume(4, 0.05)) or len(offsets) == 4)
     consumer.close()
     assert offsets == [0, 1, 2, 3], offsets
-    assert times and max(times) <= 0.51, times
+    # The fourth batch has 250 kB, which take 0.625 s.
+    assert times and max(times) <= 0.63, times
 
 
 def check_request_time():
     quota("set", "--client-id", "busy", "request_percentage=0.00001")
     times = Throttles()
-    producer = Producer(cluster.librdkafka(client_id="busy", throttle_cb=times))
+    producer = Producer(cluster.librdkafka(client_id="busy"), throttle_cb=times)
     produce(producer, 1)
     assert times and set(times) == {1.0}, times
 
 
 def check_mutations():
     quota("set", "--client-id", "creator", "controller_mutation_rate=0.1")
-    admin = AdminClient(cluster.librdkafka(client_id="creator"))
-    # librdkafka's CreateTopics version predates THROTTLING_QUOTA_EXCEEDED if the first call raises nothing.
-    results = admin.create_topics([NewTopic("first", 2, 1), NewTopic("second", 1, 1)], request_timeout=TIMEOUT)
-    assert results["first"].exception(TIMEOUT) is None
-    error = results["second"].exception(TIMEOUT)
-    assert error is None or error.args[0].code() == KafkaError.THROTTLING_QUOTA_EXCEEDED, error
+    admin = KafkaAdminClient(**cluster.kafka_python(client_id="creator"))
+    # The bucket holds 1.1 partitions, so the first topic leaves it in debt.
+    topics = {name: {"num_partitions": 2, "replication_factor": 1} for name in ("first", "second")}
+    results = admin.create_topics(topics, raise_errors=False)["topics"]
+    admin.close()
+    assert {result["name"]: result["error_code"] for result in results} == {
+        "first": 0, "second": KafkaError.THROTTLING_QUOTA_EXCEEDED}, results
 
 
 def check_connection_rate():
