@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics screenshot lint docs package clean help
+.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security screenshot lint docs package clean help
 
 MINUTES ?= 60
 SEED ?= 1
@@ -62,6 +62,10 @@ bench-connectors: deps ## Benchmark sources and sinks: make bench-connectors [SP
 bench-console: deps ## Benchmark the web console: make bench-console [ONLY=latency,...] [MINUTES=5]
 	swift build -c release --product millrace
 	@Benchmarks/console $(if $(filter-out file,$(origin MINUTES)),--minutes $(MINUTES)) $(if $(ONLY),--only $(ONLY))
+
+bench-security: ## Benchmark authentication, ACLs and quotas: make bench-security [BASELINE=binary] [ONLY=cpu,...]
+	swift build -c release --product millrace
+	@Benchmarks/security $(if $(BASELINE),--baseline $(BASELINE)) $(if $(ONLY),--only $(ONLY))
 
 bench-analytics: deps ## Benchmark learning and graphs: make bench-analytics [ONLY=kmeans,pagerank,...]
 	for product in LearningBench GraphBench; do swift build -c release --product $$product; done
