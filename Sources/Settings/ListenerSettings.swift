@@ -286,6 +286,7 @@ extension TLSSettings {
         _ type: String, _ listener: String, _ key: String
     ) throws(ConfigError) {
         if ["", "PEM", "PKCS12", "JKS"].contains(type.uppercased()) { return }
-        throw ConfigError("listener \(listener): \(key)=\(type) is not supported: use PEM or PKCS12")
+        throw ConfigError(
+            "listener \(listener): \(key)=\(type) is not supported: use PEM or PKCS12")
     }
 }

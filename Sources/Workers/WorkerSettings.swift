@@ -102,7 +102,9 @@ package struct WorkerSettings: Sendable {
         let scheme =
             (servers.requiresSASL ? "SASL_" : "") + (servers.requiresTLS ? "SSL" : "PLAINTEXT")
         let name = properties["security.protocol"]?.uppercased() ?? scheme
-        if servers.requiresTLS && !name.hasSuffix("SSL") || servers.requiresSASL && !name.hasPrefix("SASL") {
+        if servers.requiresTLS && !name.hasSuffix("SSL")
+            || servers.requiresSASL && !name.hasPrefix("SASL")
+        {
             throw ConfigError(
                 "bootstrap.servers has an address with \(scheme)://, but security.protocol is "
                     + "\(name): set security.protocol=\(scheme)")
@@ -122,7 +124,8 @@ package struct WorkerSettings: Sendable {
     private func checkSecurity(hasJobAuthority: Bool) throws(ConfigError) {
         let prefix = "millrace.worker.job"
         if (ofJobs.certificate == nil) != (ofJobs.key == nil) {
-            throw ConfigError("\(prefix).certificate.file and \(prefix).key.file must be set together")
+            throw ConfigError(
+                "\(prefix).certificate.file and \(prefix).key.file must be set together")
         }
         if !hasTLS, ofJobs.certificate != nil || hasJobAuthority {
             let kind = ofJobs.certificate != nil ? "certificate" : "ca"
@@ -186,7 +189,8 @@ package struct WorkerSettings: Sendable {
                 continue
             }
             // `ClientSecurity` takes or refuses the remaining names of Kafka and librdkafka.
-            let isKnown = ClientProperties.knows(setting.key) || ConfigTable.broker[setting.key] != nil
+            let isKnown =
+                ClientProperties.knows(setting.key) || ConfigTable.broker[setting.key] != nil
             guard concernsSecurity, isKnown else { throw setting.unknown(in: WorkerKeys.table) }
         }
         return (values, security)

@@ -160,7 +160,10 @@ import Testing
             "a different port"
         ),
         ("listeners=SSL://:1", "TLS needs a certificate"),
-        ("listeners=SSL://:1\nssl.keystore.location=/x\nssl.keystore.type=PKCS11", "PKCS11 is not supported"),
+        (
+            "listeners=SSL://:1\nssl.keystore.location=/x\nssl.keystore.type=PKCS11",
+            "PKCS11 is not supported"
+        ),
         ("listeners=SASL_PLAINTEXT://:1", "has the unsupported mechanism GSSAPI"),
         ("advertised.listeners=PLAINTEXT://0.0.0.0:9092", "nonroutable meta-address"),
         ("advertised.listeners=OTHER://a:1", "OTHER is not defined in listeners"),

@@ -40,7 +40,11 @@ enum CertCommand {
         Command(
             path: ["cert", "show"], summary: "Show the certificates in a file",
             arguments: [Argument("file", "Certificate file: PEM, DER, PKCS#7 or PKCS#12")],
-            flags: [Flag("key-password-file", .file, "Decrypt a PKCS#12 store with the password in this file")],
+            flags: [
+                Flag(
+                    "key-password-file", .file,
+                    "Decrypt a PKCS#12 store with the password in this file")
+            ],
             run: show),
         CertRenewCommand.command,
     ]

@@ -77,7 +77,8 @@ extension Invocation {
     }
 
     private static func refuseKeyMaterial(in flags: ConnectionFlags) throws(ClientError) {
-        for name in ConnectionFlags.names where flags.values[name].map(SecretText.isKeyMaterial) == true {
+        for name in ConnectionFlags.names
+        where flags.values[name].map(SecretText.isKeyMaterial) == true {
             throw .settings(
                 "--\(name) or \(ConnectionFlags.variable(for: name)) contains a key or "
                     + "certificate (not shown): save it in a file and give the file's path")

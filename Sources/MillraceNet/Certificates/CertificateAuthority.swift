@@ -149,8 +149,8 @@ package final class CertificateAuthority {
             && ASN1_TIME_set(X509_getm_notAfter(copy), Int(validity.upperBound)) != nil
             && X509_set_issuer_name(copy, X509_get_subject_name(own)) == 1
             && (fresh == nil || X509_set_pubkey(copy, fresh) == 1)
-        for (identifier, value) in [(NID_subject_key_identifier, "hash"), (NID_authority_key_identifier, "keyid")]
-        where isDone {
+        let keyIDs = [(NID_subject_key_identifier, "hash"), (NID_authority_key_identifier, "keyid")]
+        for (identifier, value) in keyIDs where isDone {
             let index = X509_get_ext_by_NID(copy, identifier, -1)
             if index >= 0 { X509_EXTENSION_free(X509_delete_ext(copy, index)) }
             isDone = millrace_x509_add_extension(copy, own, identifier, value) == 1

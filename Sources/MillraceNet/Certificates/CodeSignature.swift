@@ -15,7 +15,8 @@ package struct CodeSignature: Sendable, Equatable {
     /// - Throws: why no worker would accept the signature.
     package init(of text: [UInt8], certificate: String, key: String) throws(NetError) {
         try self.init(
-            of: text, by: try Identity(certificate: .file(certificate), key: .file(key), passwords: []))
+            of: text,
+            by: try Identity(certificate: .file(certificate), key: .file(key), passwords: []))
     }
 
     /// Signs a text with a client's certificate; nil if it has none that is valid for signing.
@@ -34,7 +35,8 @@ package struct CodeSignature: Sendable, Equatable {
             throw .tls("cannot sign with the key of \(identity.name): \(TLSErrors.take())")
         }
         // Signatures are published, and the certificate file may also contain the private key.
-        certificates = (identity.path + identity.alternatives).flatMap { CertificateAuthority.pem(certificate: $0) }
+        let chain = identity.path + identity.alternatives
+        certificates = chain.flatMap { CertificateAuthority.pem(certificate: $0) }
         signature = Array(made[..<count])
     }
 
@@ -74,7 +76,9 @@ package struct CodeSignature: Sendable, Equatable {
     package static func isCertified(_ certificate: String) throws(NetError) -> Bool {
         let chain = try KeyMaterial(.file(certificate), as: .certificate)
         defer { withExtendedLifetime(chain) {} }
-        return chain.certificates.contains { X509_check_ca($0) == 0 && millrace_x509_signs_code($0) == 1 }
+        return chain.certificates.contains {
+            X509_check_ca($0) == 0 && millrace_x509_signs_code($0) == 1
+        }
     }
 
     private static func checkUsage(_ certificate: OpaquePointer) throws(NetError) {

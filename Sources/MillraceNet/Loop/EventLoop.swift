@@ -374,7 +374,8 @@ extension EventLoop {
                 "reloaded TLS certificates from changed files",
                 [
                     "listener": .text(name), "subject": .text(context.certificate?.subject ?? ""),
-                    "valid_until": .text(context.chain.map { UTCText.of(seconds: $0.expiry) } ?? ""),
+                    "valid_until": .text(
+                        context.chain.map { UTCText.of(seconds: $0.expiry) } ?? ""),
                 ])
             holder.warnAboutChain(of: name, log)
         case .failed(let error):

@@ -57,7 +57,8 @@ enum PEM {
             if count == 0 { return bytes }
             bytes.append(contentsOf: piece[..<count])
         }
-        throw .tls("\(path) is too large for a certificate or key file: the limit is \(bytesMax) bytes")
+        throw .tls(
+            "\(path) is too large for a certificate or key file: the limit is \(bytesMax) bytes")
     }
 
     /// Breaks the base64 of each block at 64 columns. Blocks with headers stay as they are.

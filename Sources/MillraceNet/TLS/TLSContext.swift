@@ -100,7 +100,9 @@ package final class TLSContext: @unchecked Sendable {
 
     // MARK: our certificate
 
-    private static func identity(_ settings: TLSSettings, _ role: Role) throws(NetError) -> Identity? {
+    private static func identity(
+        _ settings: TLSSettings, _ role: Role
+    ) throws(NetError) -> Identity? {
         if let identity = try Identity.of(settings) { return identity }
         guard settings.certificateChain == nil else {
             throw .tls(

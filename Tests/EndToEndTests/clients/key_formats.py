@@ -188,7 +188,7 @@ def check_renewal():
     shutil.copy("node.crt", "cluster/foreign.crt")
     before, keys = contents("*"), contents("*.key")
     own = {path: purpose(path) for path in contents("*.crt") if not path.endswith(("/ca.crt", "foreign.crt"))}
-    assert {"cluster/a/node.crt", "cluster/submitter.crt"} <= own.keys()
+    assert {"cluster/a/node.crt", "cluster/w/worker.crt", "cluster/submitter.crt", "cluster/admin.crt"} <= own.keys()
     assert "foreign.crt was issued by another CA" in run("cert", "renew", "--dir", "cluster", "--dry-run")
     assert contents("*") == before
     report = run("cert", "renew", "--dir", "cluster", "--days", "1000", "-o", "json")
@@ -213,7 +213,7 @@ def check_renewal():
 
 made = subprocess.run(["bash", "-ec", MATERIAL], capture_output=True, text=True)
 assert made.returncode == 0, made.stderr
-run("cluster", "init", "--dir", "cluster", "--host", "a=127.0.0.1", "--worker", "w=127.0.0.2")
+run("cluster", "init", "--secure", "--out", "cluster", "--host", "a=127.0.0.1", "--worker", "w=127.0.0.2")
 probes = {name: socket.create_server(("127.0.0.1", 0)) for name in ("STORE", "FILES", "OWN", "LOGIN", "HTTP")}
 ports = {name: probe.getsockname()[1] for name, probe in probes.items()}
 for probe in probes.values():
@@ -222,7 +222,9 @@ check_refused_starts()
 with open("node.log", "w") as output:
     node = subprocess.Popen([MILLRACE, *server()], stdout=output, stderr=output)
 try:
-    topics("FILES", "--ca root.crt")
+    wait_for("the node", lambda: subprocess.run(
+        [MILLRACE, "topic", "list", "-b", f"127.0.0.1:{ports['FILES']}", "--ca", "root.crt"],
+        capture_output=True).returncode == 0)
     # Only the listener with the cluster directory's certificate has a CA outside the trust store.
     warned = [json.loads(line)["listener"] for line in log().splitlines() if "net.certificate.chain" in line]
     assert warned == ["OWN"], log()
