@@ -85,7 +85,8 @@ private struct MappingRule: Sendable {
             throw MappingRuleError(
                 source,
                 "the pattern is malformed or too large, or it uses lookaround, backreferences, "
-                    + #"possessive quantifiers, \p classes or nested classes, which are not supported"#
+                    + #"possessive quantifiers, \p classes or nested classes, "#
+                    + "which are not supported"
             )
         }
         (self.pattern, self.option) = (regex, option)

@@ -8,6 +8,10 @@ package struct LocalNode: Sendable {
         package struct Bootstrap: Decodable, Sendable {
             package var plaintext: String
             package var tls: String?
+            package var saslPlaintext: String?
+        }
+        package struct User: Decodable, Sendable {
+            package var passwordFile: String
         }
         package struct Node: Decodable, Sendable {
             package var id: Int32
@@ -21,6 +25,8 @@ package struct LocalNode: Sendable {
         package var bootstrap: Bootstrap
         package var ca: String?
         package var nodes: [Node]
+        /// Nil without `--secure`.
+        package var users: [String: User]?
     }
 
     package var folder: URL
@@ -38,11 +44,13 @@ package struct LocalNode: Sendable {
     ///   - nodes: of the cluster that it is the first node of.
     ///   - workers: of the cluster.
     package static func start(
-        tls: Bool = true, nodes: Int = 1, workers: Int = 0, config: [String] = []
+        tls: Bool = true, secure: Bool = false, nodes: Int = 1, workers: Int = 0,
+        config: [String] = []
     ) async throws -> LocalNode {
         let folder = try Program.temporaryFolder("node")
         var arguments = ["local", "up", "--dir", folder.path, "--nodes", "\(nodes)", "-o", "json"]
         if tls { arguments.append("--tls") }
+        if secure { arguments.append("--secure") }
         if workers > 0 { arguments += ["--workers", "\(workers)"] }
         for setting in config { arguments += ["--config", setting] }
         let result = try await Program.run(Program.millrace, arguments, timeout: .seconds(60))
@@ -82,13 +90,14 @@ package struct LocalNode: Sendable {
 /// Gives a suite one node for all its tests.
 package struct LocalNodeTrait: SuiteTrait, TestTrait, TestScoping {
     package var tls: Bool
+    package var secure: Bool
     package var config: [String]
 
     @concurrent package func provideScope(
         for test: Test, testCase: Test.Case?,
         performing function: @Sendable @concurrent () async throws -> Void
     ) async throws {
-        let node = try await LocalNode.start(tls: tls, config: config)
+        let node = try await LocalNode.start(tls: tls, secure: secure, config: config)
         do {
             try await LocalNode.$current.withValue(node) { try await function() }
         } catch {
@@ -101,7 +110,7 @@ package struct LocalNodeTrait: SuiteTrait, TestTrait, TestScoping {
 
 extension Trait where Self == LocalNodeTrait {
     /// One node for the suite, with a TLS listener beside the plaintext one.
-    package static func localNode(tls: Bool = true, config: [String] = []) -> Self {
-        LocalNodeTrait(tls: tls, config: config)
+    package static func localNode(tls: Bool = true, secure: Bool = false, config: [String] = []) -> Self {
+        LocalNodeTrait(tls: tls, secure: secure, config: config)
     }
 }

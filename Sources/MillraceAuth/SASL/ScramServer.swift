@@ -109,7 +109,7 @@ package struct ScramServer: Sendable {
             proof.count == hash.length
         else { throw failure("the final SCRAM message is malformed") }
         // Kafka ignores this attribute, so a client may omit its authorization id from it.
-        guard binding == header || binding == Array("n,,".utf8) else {
+        guard binding == header || binding == header.prefix(1) + Array(",,".utf8) else {
             throw failure("the SCRAM channel binding differs from the first message")
         }
         guard finalNonce.elementsEqual(nonce) else {

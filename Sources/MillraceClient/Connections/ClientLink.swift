@@ -4,8 +4,8 @@ internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceProtocol
 
-/// A connection to a broker. It negotiates versions, logs in, and then matches responses to requests
-/// in order. Use it only on its loop's thread.
+/// A connection to a broker. It negotiates versions, logs in, and then matches responses to
+/// requests in order. Use it only on its loop's thread.
 final class ClientLink: ConnectionHandler {
     /// An answer's body in its frame, valid during the call.
     struct Answer {
@@ -199,7 +199,7 @@ final class ClientLink: ConnectionHandler {
         let why = why(Self.text(of: reason))
         let lost = inFlight.map(\.request)
         inFlight.removeAll()
-        if !isClosed, reason != .stopped, session?.hasLoggedIn == true, session?.isLoggingIn == true {
+        if let session, session.hasLoggedIn, session.isLoggingIn, !isClosed, reason != .stopped {
             // The waiting requests are unsent. A new connection accepts another principal too.
             return connect(timeout: settings.connectTimeout)
         }
@@ -300,10 +300,10 @@ extension ClientLink {
                 guard let response = try? SaslHandshakeResponse(from: &reader, version: 1),
                     ErrorCode(rawValue: response.errorCode) == .unsupportedSaslMechanism
                 else { return close("the listener does not use SASL") }
-                let mechanisms = ClientSession.printable(response.mechanisms.joined(separator: ", "))
+                let names = ClientSession.printable(response.mechanisms.joined(separator: ", "))
                 fail(
                     .illegalSaslState,
-                    "the listener at \(address) requires SASL (\(mechanisms)); give credentials "
+                    "the listener at \(address) requires SASL (\(names)); give credentials "
                         + "with --sasl-user and --sasl-password-file, or ClientSettings.sasl")
             })
     }

@@ -18,6 +18,13 @@ extension ProducerCore {
         for topic in metadata.wantedTopics { fail(topic, error, at: now, into: &effects) }
     }
 
+    /// Explains a failed InitProducerId. The broker denies it if no topic is writable.
+    func idError(_ code: ErrorCode) -> ClientError {
+        let topics = metadata.wantedTopics.prefix(5).joined(separator: ", ")
+        let remedy = code == .clusterAuthorizationFailed ? "; grant Write on \(topics)" : ""
+        return .refused(code, "cannot get a producer id\(remedy)")
+    }
+
     private mutating func fail(
         _ topic: String, _ error: ClientError, at now: Instant, into effects: inout [Effect]
     ) {

@@ -486,8 +486,7 @@ package struct ProducerCore {
             guard token == idToken else { return }
             let error = ErrorCode(rawValue: answer.errorCode)
             guard error == .none, answer.producerId >= 0 else {
-                let hint = error == .clusterAuthorizationFailed ? "; grant Write on the topic" : ""
-                return noID(.refused(error, "cannot get a producer id\(hint)"), at: now, into: &effects)
+                return noID(idError(error), at: now, into: &effects)
             }
             idToken = nil
             idAttempts = 0

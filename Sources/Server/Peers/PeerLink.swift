@@ -120,7 +120,9 @@ final class PeerLink: ConnectionHandler {
     func opened(_ connection: Connection) {}
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
-        if session.isLoggingIn { return continueLogin(UnsafeRawBufferPointer(frame), on: connection) }
+        if session.isLoggingIn {
+            return continueLogin(UnsafeRawBufferPointer(frame), on: connection)
+        }
         guard frame.count >= 4, let call = calls.first,
             Int32(bigEndian: frame.loadUnaligned(as: Int32.self)) == call.correlation
         else { return connection.close("received an unexpected response") }
