@@ -18,10 +18,11 @@ extension LoginFixture {
     static let claims = #"{"sub":"ann","exp":2000,"aud":"mr","iss":"idp"}"#
     private var fixture = LoginFixture()
 
-    @Test(arguments: [
-        (nil, ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]), ("P-256", ["ES256"]),
-        ("P-384", ["ES384"]), ("P-521", ["ES512"]),
-    ] as [(String?, [String])])
+    @Test(
+        arguments: [
+            (nil, ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"]), ("P-256", ["ES256"]),
+            ("P-384", ["ES384"]), ("P-521", ["ES512"]),
+        ] as [(String?, [String])])
     mutating func verifiesSignaturesOfOpenSSL(curve: String?, algorithms: [String]) async throws {
         let signer = try await OpenSSLSigner(curve: curve)
         try fixture.trust(signer.members)
@@ -49,7 +50,8 @@ extension LoginFixture {
             ("ann", #"\u0061\ud83d\ude00\/"#, nil), ("ann", #"a","sub":"b"#, "unique names"),
         ]
         for (old, new, cause) in cases {
-            let token = try await signer.token("ES256", claims: Self.claims.replacing(old, with: new))
+            let token = try await signer.token(
+                "ES256", claims: Self.claims.replacing(old, with: new))
             let outcome = try fixture.login(bearer: token)
             if let cause {
                 #expect(outcome?.failure?.cause.contains(cause) == true, "\(old) → \(new)")
@@ -90,7 +92,8 @@ extension LoginFixture {
         for name in ["ann", "bob"] {
             var server = SASLServer(mechanism: .oauthBearer)
             let message = "n,a=\(name),\u{1}auth=bearer \(token)\u{1}trace=1\u{1}\u{1}"
-            #expect((fixture.step(&server, message.bytes).outcome?.identity != nil) == (name == "ann"))
+            #expect(
+                (fixture.step(&server, message.bytes).outcome?.identity != nil) == (name == "ann"))
         }
     }
 

@@ -14,7 +14,8 @@ struct LoginFixture: CredentialStore {
 
     init() { add("user", "pencil") }
 
-    mutating func add(_ user: String, _ password: String, hashes: [ScramHash] = ScramHash.allCases) {
+    mutating func add(_ user: String, _ password: String, hashes: [ScramHash] = ScramHash.allCases)
+    {
         for hash in hashes {
             users[user, default: [:]][hash] = ScramCredential(password: password, hash: hash)
         }
@@ -61,7 +62,9 @@ extension SASLStep {
 }
 
 extension SASLOutcome {
-    var identity: SASLIdentity? { if case .success(let identity, _) = self { identity } else { nil } }
+    var identity: SASLIdentity? {
+        if case .success(let identity, _) = self { identity } else { nil }
+    }
     var failure: SASLFailure? { if case .failure(let failure) = self { failure } else { nil } }
 }
 

@@ -33,7 +33,8 @@ import Testing
             fuzzTokens(&mutator, seed: seed)
             let (rules, subject, _) = PrincipalMapperTests.cases[round % 14]
             do throws(MappingRuleError) {
-                let mapper = try PrincipalMapper(rules: mutator.mutate(rules.bytes).text + ",DEFAULT")
+                let mapper = try PrincipalMapper(
+                    rules: mutator.mutate(rules.bytes).text + ",DEFAULT")
                 for name in [subject, mutator.mutate(subject.bytes).text] {
                     _ = mapper.name(for: name)
                 }
@@ -45,7 +46,8 @@ import Testing
         // A failed PLAIN login derives two keys, so there are fewer of them.
         let mechanism: SASLMechanism = round % 20 == 0 ? .plain : .scramSHA256
         var isChanged = false
-        let outcome = try? fixture.login(mechanism, "user", "pencil", keys: keys) { index, message in
+        let outcome = try? fixture.login(mechanism, "user", "pencil", keys: keys) {
+            index, message in
             guard index == round % 2 else { return message }
             let mutated = mutator.mutate(message)
             // The proof's last Base64 digit has several spellings.
@@ -99,7 +101,8 @@ private struct Mutator {
             case 4: bytes.removeSubrange(start...)
             default:
                 let count = Int.random(in: 1...40, using: &random)
-                bytes.insert(contentsOf: repeatElement(bytes[start..<end], count: count).joined(), at: start)
+                bytes.insert(
+                    contentsOf: repeatElement(bytes[start..<end], count: count).joined(), at: start)
             }
         }
         return bytes

@@ -90,7 +90,8 @@ import Testing
     ])
     func plainFailuresHaveKafkasText(message: String, text: String) {
         var server = SASLServer(mechanism: .plain)
-        #expect(fixture.step(&server, message.bytes).outcome?.failure?.message.hasSuffix(text) == true)
+        #expect(
+            fixture.step(&server, message.bytes).outcome?.failure?.message.hasSuffix(text) == true)
         #expect(fixture.step(&server, "\0listed\0pw".bytes).outcome?.failure != nil)
     }
 
@@ -110,7 +111,8 @@ import Testing
     @Test mutating func delegationTokenLogsInAsItsOwnerWhileValid() throws {
         let password = LoginFixture.tokenPassword
         let outcome = try fixture.login(.scramSHA512, "t1", password, isToken: true)
-        let owner = SASLIdentity(principal: Principal(user: "owner"), tokenID: "t1", expiresAt: 2000)
+        let owner = SASLIdentity(
+            principal: Principal(user: "owner"), tokenID: "t1", expiresAt: 2000)
         #expect(outcome?.identity == owner)
         #expect(try fixture.login(.scramSHA512, "t1", password)?.failure != nil)
         #expect(try fixture.login(.scramSHA512, "t1", "x", isToken: true)?.failure != nil)
@@ -135,7 +137,9 @@ import Testing
         var client = SASLClient(
             SASLLogin(mechanism: .scramSHA256, user: "user", secret: "pencil"), nonce: "abc".bytes)
         for message in messages.dropLast() { #expect(try client.step(message.bytes) != nil) }
-        #expect(throws: SASLClientError.self) { try client.step(messages[messages.count - 1].bytes) }
+        #expect(throws: SASLClientError.self) {
+            try client.step(messages[messages.count - 1].bytes)
+        }
     }
 
     @Test mutating func keyIsDerivedOncePerPasswordAndSalt() throws {

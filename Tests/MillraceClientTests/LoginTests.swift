@@ -110,14 +110,17 @@ struct LoginTests {
     @Test func mismatchWithTheListenerIsExplained() async throws {
         var plaintext = try settings(as: "app")
         let description = try node().description
-        plaintext.bootstrap = try ClientSettings(bootstrap: description.bootstrap.plaintext).bootstrap
+        plaintext.bootstrap = try ClientSettings(bootstrap: description.bootstrap.plaintext)
+            .bootstrap
         for (settings, text) in [
             (try settings(nil), "requires SASL"), (plaintext, "does not use SASL"),
             (try settings(.bearerToken(.text("x"))), "does not enable OAUTHBEARER"),
             (try settings(.delegationToken(file: "/missing/token")), "/missing/token"),
         ] {
             let admin = try await Admin.open(settings)
-            let error = await #expect(throws: ClientError.self) { try await admin.describeCluster() }
+            let error = await #expect(throws: ClientError.self) {
+                try await admin.describeCluster()
+            }
             #expect(error?.isAuthenticationFailure == true, "\(text)")
             #expect(error?.description.contains(text) == true, "\(String(describing: error))")
             await admin.close()
@@ -143,7 +146,8 @@ struct LoginTests {
         var writing = ProducerSettings()
         writing.transactionalID = "tx"
         await #expect(
-            throws: ClientError.refused(.transactionalIdAuthorizationFailed, "transactional id 'tx'")
+            throws: ClientError.refused(
+                .transactionalIdAuthorizationFailed, "transactional id 'tx'")
         ) { try await Producer.open(app, writing).beginTransaction() }
 
         try await admin.createAcls([Acl(.allow, "User:app", .all, on: .topic("private"))])
