@@ -164,6 +164,7 @@ package struct JobCommand {
     private func options(_ arguments: Arguments) throws -> JobOptions {
         let values = arguments.values
         var options = JobOptions(client: try client(values))
+        JobLoginVariables.apply(to: &options.client, variable: variable)
         options.lanes = try arguments.number("--lanes", 1...1000).map { Int32($0) }
         if let interval = try arguments.number("--interval", 1...60_000) {
             options.interval = .milliseconds(interval)

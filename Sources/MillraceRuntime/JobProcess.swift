@@ -77,7 +77,17 @@ public final class JobProcess: Sendable {
             failure = try await run(admin)
             await admin.close()
         } catch { failure = "\(error)" }
-        if let failure { throw JobFailure(failure) }
+        guard let failure else { return }
+        let isDenied = failure.contains("_AUTHORIZATION_FAILED")
+        throw JobFailure(isDenied ? "\(failure); \(grantAdvice)" : failure)
+    }
+
+    private var grantAdvice: String {
+        func flags(_ flag: String, _ topics: [String]) -> String {
+            topics.filter { !$0.hasPrefix("\(plan.job).") }.map { " --\(flag) \($0)" }.joined()
+        }
+        return "for a job on a worker, run: millrace acl grant --job \(plan.job)"
+            + flags("input", plan.inputTopics) + flags("output", plan.outputTopics)
     }
 
     /// Runs the job's lanes, again after every upgrade, rescale or savepoint that leaves this

@@ -70,6 +70,9 @@ struct JobSetup {
         guard !names.isEmpty else { return inputs }
         for topic in try await admin.describeTopics(names) {
             let name = topic.name ?? ""
+            if ErrorCode(rawValue: topic.errorCode) == .topicAuthorizationFailed {
+                throw .refused(.topicAuthorizationFailed, "cannot read topic \(name)")
+            }
             guard topic.errorCode == 0, !topic.partitions.isEmpty else {
                 inputs.missing = name
                 continue

@@ -7,6 +7,23 @@ struct LaunchedProcess {
     let process: ChildProcess
     /// Nil for an upgrade check, which opens no connector.
     let secrets: SecretCopies?
+    /// Nil if the process does not log in with a token.
+    let login: (token: JobToken, copy: SecretCopies)?
+
+    static let tokenFileName = "token"
+
+    /// Gives the process its current token and secrets.
+    func refresh(log: Log) {
+        Self.refresh(secrets, of: job, log: log)
+        guard let login else { return }
+        do throws(PoolError) {
+            try login.copy.put(login.token.fileContents, as: Self.tokenFileName)
+        } catch {
+            log.warn(
+                "cannot write a job's new token", code: "worker.token", about: job,
+                ["job": "\(job)", "cause": "\(error)"])
+        }
+    }
 
     /// Brings the process's copies of its secrets up to date, and logs new problems.
     static func refresh(_ secrets: SecretCopies?, of job: String, log: Log) {
@@ -28,7 +45,10 @@ struct JobLauncher {
     let post: @Sendable (WorkerProcess.Event) -> Void
 
     /// Starts a process. Its exit is posted once, also if it cannot start.
-    func start(_ number: Int, _ record: JobRecord, output tail: LogTail) -> LaunchedProcess? {
+    func start(
+        _ number: Int, _ record: JobRecord, token: JobToken?, output tail: LogTail
+    ) -> LaunchedProcess? {
+        var login: (token: JobToken, copy: SecretCopies)?
         let folder: JobFolder
         let secrets: SecretCopies?
         var state: String?
@@ -43,7 +63,13 @@ struct JobLauncher {
             } else {
                 secrets = nil
             }
+            if let token {
+                let copy = try SecretCopies(of: nil, at: "\(path)/login", owner: owner)
+                try copy.put(token.fileContents, as: LaunchedProcess.tokenFileName)
+                login = (token, copy)
+            }
         } catch {
+            token?.revoke()
             JobFolder.remove(path)
             post(.ended(number, "\(error)"))
             return nil
@@ -54,8 +80,13 @@ struct JobLauncher {
         // Executables of older versions reject flags that they do not know.
         plan.environment["MILLRACE_STATE_DIR"] = state
         plan.environment["MILLRACE_SECRETS_DIR"] = secrets?.path
+        if let copy = login?.copy, let jobLogin = JobLogin(settings) {
+            let file = "\(copy.path)/\(LaunchedProcess.tokenFileName)"
+            plan.environment.merge(jobLogin.environment(tokenFile: file)) { $1 }
+        }
         LaunchedProcess.refresh(secrets, of: record.key, log: log)
         let process = ChildProcess(plan, lines: { tail.add($0, of: number) }) { exit in
+            token?.revoke()
             secrets?.remove()
             folder.remove()
             let how = tail.end(of: number, exit, memoryMax: memoryMax)
@@ -68,7 +99,7 @@ struct JobLauncher {
                 post(record.check == nil ? .ended(number, how) : .finished(number, failure: how))
             }
         }
-        return LaunchedProcess(job: record.key, process: process, secrets: secrets)
+        return LaunchedProcess(job: record.key, process: process, secrets: secrets, login: login)
     }
 
     private func plan(_ number: Int, _ record: JobRecord, _ folder: JobFolder) -> ChildPlan {

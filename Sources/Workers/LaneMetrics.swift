@@ -17,6 +17,7 @@ final class LaneMetrics: Sendable {
 
     private struct State {
         var watches: [String: Task<Void, Never>] = [:]
+        var logins: [String: ClientSettings] = [:]
         var lanes: [Lane: LaneStatus] = [:]
         /// Those that this worker runs.
         var processes: Set<String> = []
@@ -30,9 +31,12 @@ final class LaneMetrics: Sendable {
         (self.client, self.registry) = (client, registry)
     }
 
-    /// - Parameter processes: ids of those that run here now, by job.
-    func follow(_ processes: [String: [Int32]]) {
+    /// - Parameters:
+    ///   - processes: ids of those that run here now, by job.
+    ///   - logins: the connection settings of the jobs that run as their own principal.
+    func follow(_ processes: [String: [Int32]], as logins: [String: ClientSettings]) {
         state.withLock { state in
+            state.logins = logins
             state.processes = Set(processes.values.joined().map(StatusWriter.name(ofProcess:)))
             for (job, watch) in state.watches where processes[job] == nil {
                 watch.cancel()
@@ -40,10 +44,11 @@ final class LaneMetrics: Sendable {
                 state.lanes = state.lanes.filter { $0.key.job != job }
             }
             for job in processes.keys where state.watches[job] == nil {
-                let watch = TopicWatch(topic: JobTopics(job).status, client: client, log: nil) {
+                var watch = TopicWatch(topic: JobTopics(job).status, client: client, log: nil) {
                     [weak self] news in self?.take(news, of: job)
                 }
-                state.watches[job] = Task { await watch.run() }
+                watch.currentClient = { [weak self] in self?.state.withLock { $0.logins[job] } }
+                state.watches[job] = Task { [watch] in await watch.run() }
             }
         }
     }

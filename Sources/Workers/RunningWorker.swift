@@ -23,6 +23,9 @@ struct RunningWorker {
     private var joinAt: Instant?
     private var round = 0
     private var children: [Int: LaunchedProcess] = [:]
+    private let jobLogin: JobLogin?
+    /// Processes that wait for their token.
+    private var starting: [Int: JobRecord] = [:]
     private var refreshSecretsAt = Instant.zero
     private var tails: [String: LogTail] = [:]
     /// By job; those that can be read.
@@ -46,6 +49,7 @@ struct RunningWorker {
         launcher = JobLauncher(
             settings: settings, user: user, executables: executables,
             states: StateDirectories(path: "\(settings.directory)/state"), log: log, post: post)
+        jobLogin = JobLogin(settings)
         core = WorkerCore(name: identity)
         reports = JobReports(worker: identity)
     }
@@ -109,6 +113,7 @@ struct RunningWorker {
             return await step(.workers(living))
         case .workers: break
         case .fetched(let hash, let problem): return await step(.fetched(hash, problem))
+        case .token(let number, let result): received(result, for: number)
         case .ended(let number, let how):
             children[number] = nil
             removeUnusedFiles()
@@ -151,7 +156,12 @@ struct RunningWorker {
         let running = children.values.filter { !JobRecord.isCheckKey($0.job) }.compactMap { child in
             child.process.id.map { (child.job, $0) }
         }
-        lanes.follow(Dictionary(grouping: running, by: \.0).mapValues { $0.map(\.1) })
+        // The worker itself has no access to a job's status topic.
+        var logins: [String: ClientSettings] = [:]
+        for (_, child) in children.sorted(by: { $0.key < $1.key }) {
+            logins[child.job] = child.login.flatMap { jobLogin?.client(client, token: $0.token) }
+        }
+        lanes.follow(Dictionary(grouping: running, by: \.0).mapValues { $0.map(\.1) }, as: logins)
         let due = reports.records(
             states, at: now.instant, now.timestamp, submitted: { records[$0]?.submitted },
             lines: { tails[$0]?.takeChanged() })
@@ -165,9 +175,7 @@ struct RunningWorker {
     private mutating func refreshSecrets(at now: Instant) {
         guard now >= refreshSecretsAt else { return }
         refreshSecretsAt = now + .seconds(1)
-        for child in children.values {
-            LaunchedProcess.refresh(child.secrets, of: child.job, log: log)
-        }
+        for child in children.values { child.refresh(log: log) }
     }
 
     /// Removes the state directories of cancelled jobs once their processes have exited.
@@ -246,8 +254,10 @@ struct RunningWorker {
         for effect in effects {
             switch effect {
             case .fetch(let record): fetch(record)
-            case .start(let number, let record): start(number, record)
-            case .end(let number): children[number]?.process.send(SIGTERM)
+            case .start(let number, let record): prepare(number, record)
+            case .end(let number):
+                if starting.removeValue(forKey: number) != nil { post(.ended(number, "stopped")) }
+                children[number]?.process.send(SIGTERM)
             case .kill(let number): children[number]?.process.send(SIGKILL)
             case .discard(let hash): unlink(executables.file(hash))
             case .stopped: return true
@@ -261,12 +271,38 @@ struct RunningWorker {
         Task { post(.fetched(record.executable, await executables.fetch(record, client))) }
     }
 
-    private mutating func start(_ number: Int, _ record: JobRecord) {
+    /// Starts a process, after creating its token if it needs one.
+    private mutating func prepare(_ number: Int, _ record: JobRecord) {
+        guard jobLogin?.applies(to: record) == true else { return start(number, record, nil) }
+        starting[number] = record
+        let (admin, log, post) = (admin, log, post)
+        Task {
+            do throws(PoolError) {
+                let token = try await JobToken(job: record.name, admin: admin, log: log)
+                post(.token(number, .success(token)))
+            } catch { post(.token(number, .failure(error))) }
+        }
+    }
+
+    private mutating func received(_ result: Result<JobToken, PoolError>, for number: Int) {
+        switch (starting.removeValue(forKey: number), result) {
+        case (let record?, .success(let token)): start(number, record, token)
+        case (nil, .success(let token)): token.revoke()
+        case (let record?, .failure(let error)):
+            log.warn(
+                "cannot start a job without a token", code: "worker.token", about: record.key,
+                ["job": "\(record.key)", "cause": "\(error)"])
+            post(.ended(number, "\(error)"))
+        case (nil, .failure): break
+        }
+    }
+
+    private mutating func start(_ number: Int, _ record: JobRecord, _ token: JobToken?) {
         // The output of a check is its result, so each check starts with an empty tail.
         let tail =
             record.check == nil
             ? tails[record.key] ?? LogTail() : LogTail(bytesPerLine: LogTail.longLineBytesMax)
         tails[record.key] = tail
-        children[number] = launcher.start(number, record, output: tail)
+        children[number] = launcher.start(number, record, token: token, output: tail)
     }
 }

@@ -21,16 +21,17 @@ package final class SecretCopies: Sendable {
 
     /// The directory of the copies.
     package let path: String
-    private let source: String
+    private let source: String?
     private let owner: (user: UInt32, group: UInt32)?
     private let state: Mutex<State>
 
     /// Creates an empty directory at `path`.
     /// - Parameters:
     ///   - source: the directory with one file per secret. It does not have to exist.
+    ///     Nil if the secrets come from `put`.
     ///   - owner: the user and group of jobs; nil for the worker's own.
     package init(
-        of source: String, at path: String, owner: (user: UInt32, group: UInt32)? = nil
+        of source: String?, at path: String, owner: (user: UInt32, group: UInt32)? = nil
     ) throws(PoolError) {
         let flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC
         let directory = mkdir(path, 0o700) == 0 ? open(path, flags) : -1
@@ -53,12 +54,12 @@ package final class SecretCopies: Sendable {
     /// - Returns: the problems that the previous call did not have.
     package func refresh() -> [String] {
         state.withLock { state in
-            guard let directory = state.directory else { return [] }
+            guard let directory = state.directory, let source else { return [] }
             var problems: Set<String> = []
             do throws(PoolError) {
-                for name in Set(try names()).union(state.values.keys) {
+                for name in Set(try names(in: source)).union(state.values.keys) {
                     do throws(PoolError) {
-                        let value = try read(name)
+                        let value = try read("\(source)/\(name)")
                         guard value != state.values[name] else { continue }
                         try write(value, to: name, in: directory)
                         state.values[name] = value
@@ -67,6 +68,15 @@ package final class SecretCopies: Sendable {
             } catch { problems.insert(error.description) }
             defer { state.problems = problems }
             return problems.subtracting(state.problems).sorted()
+        }
+    }
+
+    /// Writes a secret that the worker holds in memory, unless the copy is current.
+    func put(_ value: [UInt8], as name: String) throws(PoolError) {
+        try state.withLock { state throws(PoolError) in
+            guard let directory = state.directory, value != state.values[name] else { return }
+            try write(value, to: name, in: directory)
+            state.values[name] = value
         }
     }
 
@@ -81,7 +91,7 @@ package final class SecretCopies: Sendable {
     }
 
     /// Skips names that start with a dot, such as the `..data` of a Kubernetes volume.
-    private func names() throws(PoolError) -> [String] {
+    private func names(in source: String) throws(PoolError) -> [String] {
         guard let stream = opendir(source) else {
             if errno == ENOENT { return [] }
             throw Self.failure("read", source)
@@ -101,8 +111,7 @@ package final class SecretCopies: Sendable {
     }
 
     /// - Returns: nil if the secret does not exist or is not a regular file.
-    private func read(_ name: String) throws(PoolError) -> [UInt8]? {
-        let file = "\(source)/\(name)"
+    private func read(_ file: String) throws(PoolError) -> [UInt8]? {
         var status = stat()
         let exists = stat(file, &status) == 0
         if exists, status.st_mode & S_IFMT != S_IFREG { return nil }

@@ -17,6 +17,8 @@ struct TopicWatch: Sendable {
     /// Nil: nobody needs to know that it cannot be read.
     let log: Log?
     let tell: @Sendable (News) -> Void
+    /// Overrides `client` for each attempt, for credentials that change.
+    var currentClient: (@Sendable () -> ClientSettings?)?
 
     /// Follows it until the task is cancelled.
     func run() async {
@@ -33,6 +35,7 @@ struct TopicWatch: Sendable {
     }
 
     private func follow() async throws(ClientError) {
+        let client = currentClient?() ?? client
         let reading = try await TopicReading(topic, client, isFollowed: true)
         do throws(ClientError) {
             var all: [String: [UInt8]] = [:]

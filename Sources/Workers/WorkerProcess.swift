@@ -13,6 +13,8 @@ package final class WorkerProcess: Sendable {
         /// Who lives, as asked in the n-th round.
         case workers(Int, [String])
         case fetched(String, PoolError?)
+        /// The token of a process that is about to start.
+        case token(Int, Result<JobToken, PoolError>)
         case ended(Int, String)
         case finished(Int, failure: String?)
         /// An attempt to mark this job as finished is over.

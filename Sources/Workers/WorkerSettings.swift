@@ -25,6 +25,8 @@ package struct WorkerSettings: Sendable {
     package var trustStore: TrustStore?
     /// What jobs are given to speak to the brokers.
     package var ofJobs: Files
+    /// SASL listeners on which jobs log in with delegation tokens.
+    package var jobBootstrap: String?
     package var hasTLS: Bool { security.tls != nil }
     package var allowsUnsigned: Bool
     /// Whose rights jobs have; nil: nobody was named.
@@ -84,7 +86,16 @@ package struct WorkerSettings: Sendable {
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         logFormat = ["text": .text, "json": .json][text("millrace.log.format") ?? ""]
         self.warnings = warnings
+        jobBootstrap = try Self.jobBootstrap(text("millrace.worker.job.bootstrap.servers"), security)
         try checkSecurity(hasJobAuthority: ofJobs.authority != text("millrace.ssl.ca.file"))
+        if ofJobs.authority == nil, text("ssl.truststore.password") == nil {
+            ofJobs.authority = text("ssl.truststore.location") ?? properties["ssl.ca.location"]
+        }
+        if hasTLS, ofJobs.authority == nil, trustStore != nil {
+            self.warnings.append(
+                "jobs cannot read the worker's trust store and trust the system's CAs instead: "
+                    + "set millrace.worker.job.ca.file")
+        }
         for key in values.keys.sorted() where key.hasSuffix(".file") || key.hasSuffix(".dir") {
             if let warning = try PathSyntax.check(text(key) ?? "", key: key) {
                 self.warnings.append(warning)
@@ -118,6 +129,22 @@ package struct WorkerSettings: Sendable {
             let security = try ClientSecurity(properties: properties.values)
             return (security, security.tls?.trustStore ?? trustStore)
         } catch { throw ConfigError(error.description) }
+    }
+
+    private static func jobBootstrap(_ text: String?, _ security: ClientSecurity)
+        throws(ConfigError) -> String?
+    {
+        guard let text else { return nil }
+        let key = "millrace.worker.job.bootstrap.servers"
+        guard let servers = try? BootstrapServers(text),
+            (try? ClientSettings(bootstrap: servers.addresses)) != nil
+        else { throw ConfigError("\(key): '\(text)' is not a list of host:port") }
+        if servers.requiresTLS, security.tls == nil {
+            throw ConfigError(
+                "\(key) asks for TLS, but jobs use it only if the worker does: set "
+                    + "security.protocol to SSL or SASL_SSL")
+        }
+        return servers.addresses
     }
 
     /// Rejects settings for jobs that are incomplete or would have no effect.
@@ -275,7 +302,7 @@ package enum WorkerKeys {
           when two consecutive checks find it unused.
         millrace.worker.job.bootstrap.servers|string||read-only|-|medium
           SASL listeners on which jobs log in with their delegation tokens, as a comma-separated
-          list of `host:port`.
+          list of `host:port`. If the worker itself uses SASL, the default is `bootstrap.servers`.
         millrace.worker.job.ca.file|string||read-only|-|medium
           PEM file with the CA certificates that jobs use to verify brokers. The default is
           `millrace.ssl.ca.file`.

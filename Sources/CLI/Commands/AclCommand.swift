@@ -57,7 +57,7 @@ enum AclCommand {
                 Flag("worker", .text("PRINCIPAL"), repeated: true, "Let this principal run jobs"),
                 Flag(
                     "submitter", .text("PRINCIPAL"), repeated: true,
-                    "Let this principal submit and manage jobs"),
+                    "Let this principal submit jobs; with --job, also inspect and upgrade that job"),
                 Flag(
                     "format", short: "o", .choice(["text", "json"]),
                     "Select the output format (default: text)"),
@@ -178,7 +178,9 @@ enum AclCommand {
             acls += Grants.worker(try AclFlags.principal(text, flag: "worker"))
         }
         for text in invocation.all("submitter") {
-            acls += Grants.submitter(try AclFlags.principal(text, flag: "submitter"))
+            let submitter = try AclFlags.principal(text, flag: "submitter")
+            acls += Grants.submitter(submitter)
+            acls += invocation.text("job").map { Grants.manager(submitter, ofJob: $0) } ?? []
         }
         let (inputs, outputs) = (invocation.all("input"), invocation.all("output"))
         if let job = invocation.text("job") {

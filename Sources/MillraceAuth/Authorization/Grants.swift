@@ -12,17 +12,27 @@ package enum Grants {
     /// A job owns the topics that start with `NAME.`, its group and its transactional ids.
     package static func job(_ name: String, inputs: [String], outputs: [String]) -> [Acl] {
         let job = principal(ofJob: name)
-        return allow(job, [.create, .read, .write, .delete], .topic("\(name)."), .prefixed)
+        let own: [AclOperation] = [.create, .read, .write, .delete, .alterConfigs]
+        return allow(job, own, .topic("\(name)."), .prefixed)
             + allow(job, [.read], .group(name))
             + allow(job, [.write], .transactionalID("\(name)/"), .prefixed)
             + inputs.flatMap { allow(job, [.read], .topic($0)) }
-            + outputs.flatMap { allow(job, [.write], .topic($0)) }
+            + outputs.flatMap { allow(job, [.create, .write, .describeConfigs], .topic($0)) }
+    }
+
+    /// What a submitter needs to describe, upgrade, rescale and delete one job.
+    package static func manager(_ principal: Principal, ofJob name: String) -> [Acl] {
+        allow(principal, [.read, .write, .delete], .topic("\(name)."), .prefixed)
+            + allow(principal, [.describe], .group(name))
     }
 
     package static func worker(_ worker: Principal) -> [Acl] {
         allow(worker, [.create, .read], .topic(poolPrefix), .prefixed)
             + allow(worker, [.write], .topic("__millrace_status"))
             + allow(worker, [.write], .topic("__millrace_executables"))
+            // A worker records there that a job has finished.
+            + allow(worker, [.write], .topic("__millrace_jobs"))
+            + allow(worker, [.write], .transactionalID("__millrace_jobs/"), .prefixed)
             + allow(worker, [.read], workerGroup)
             + allow(worker, [.createTokens], Resource(.user, "User:\(jobUserPrefix)"), .prefixed)
     }

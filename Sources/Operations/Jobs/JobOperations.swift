@@ -70,7 +70,12 @@ extension ClusterOperations {
         if case .failure(let error) = job.record {
             throw OperationError("cannot read the definition of job \(job.name): \(error)")
         }
-        return JobDescription(job, lanes: try await Self.lanes(of: name, in: pool))
+        do throws(OperationError) {
+            return JobDescription(job, lanes: try await Self.lanes(of: name, in: pool))
+        } catch {
+            guard error.kind == .denied else { throw error }
+            return JobDescription(job, lanes: [], lanesError: error.message)
+        }
     }
 
     /// Returns a submitted job without its lanes.
