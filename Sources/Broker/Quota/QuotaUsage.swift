@@ -7,6 +7,7 @@ internal import Settings
 struct SampledRate {
     private var samples: [(start: Instant, amount: Double)] = []
     private let sampleLength: Duration
+    private let sampleSeconds: Double
     /// A sample is dropped at this age.
     private let length: Duration
     /// The measured window is never shorter, so that a first request is not a burst.
@@ -14,6 +15,7 @@ struct SampledRate {
 
     init(_ window: SecuritySettings.QuotaWindow) {
         sampleLength = window.sampleLength
+        sampleSeconds = window.sampleLength / .seconds(1)
         length = window.length
         secondsMin = window.measuredSecondsMin
     }
@@ -38,7 +40,10 @@ struct SampledRate {
     /// - Parameter extra: an amount that counts as if it had been added.
     func delay(limit: Double, adding extra: Double = 0, at now: Instant) -> Double {
         let total = samples.reduce(extra) { $0 + $1.amount }
-        let measured = max(secondsMin, samples.first.map { now.seconds(since: $0.start) } ?? 0)
+        // A young window is padded with whole samples, so the current one counts as it passes.
+        let elapsed = max(0, samples.first.map { now.seconds(since: $0.start) } ?? 0)
+        let partial = elapsed.truncatingRemainder(dividingBy: sampleSeconds)
+        let measured = max(elapsed, secondsMin + partial)
         return max(0, total / limit - measured)
     }
 

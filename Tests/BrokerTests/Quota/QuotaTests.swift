@@ -50,6 +50,15 @@ import Testing
         #expect(try client.produce(bytes: 4000) == 0)
     }
 
+    @Test func currentSampleExtendsTheWindow() throws {
+        let harness = try harness()
+        harness.setQuota(app, .producerByteRate, 500)
+        let client = QuotaClient(harness)
+        try client.produce(bytes: 5000)
+        harness.pass(.milliseconds(3250))
+        #expect(try client.produce(bytes: 1000) == 12_000 - 10_250)
+    }
+
     @Test func producerAchievesItsQuota() throws {
         let harness = try harness()
         harness.setQuota(app, .producerByteRate, 10_000)

@@ -103,16 +103,16 @@ def check_producers():
 
 
 def check_consumer():
-    """Three batches fit the window. The consumer reads the fourth after a throttled fetch."""
-    quota("set", "--client-id", "reader", "consumer_byte_rate=400KB")
+    """Two batches fit the window. The consumer reads the others after a throttled fetch."""
+    quota("set", "--client-id", "reader", "consumer_byte_rate=300KB")
     times, offsets = Throttles(), []
     consumer = Consumer(cluster.librdkafka(client_id="reader", group_id="g", enable_auto_commit=False), throttle_cb=times)
     consumer.assign([TopicPartition("t", 0, 0)])
     until("four records", lambda: offsets.extend(record.offset() for record in consumer.consume(4, 0.05)) or len(offsets) == 4)
     consumer.close()
     assert offsets == [0, 1, 2, 3], offsets
-    # The fourth batch has 250 kB, which take 0.625 s.
-    assert times and max(times) <= 0.63, times
+    # A capped fetch of 600 kB and the remaining 500 kB take 3.67 s, and the window has at least 2 s.
+    assert times and max(times) < 1.7, times
 
 
 def check_request_time():
