@@ -98,7 +98,15 @@ struct TopicReading {
     static func newest(
         of topic: String, _ client: ClientSettings, _ admin: Admin
     ) async throws(ClientError) -> [String: [UInt8]]? {
-        guard try await admin.describeTopics([topic]).first?.errorCode == 0 else { return nil }
+        let code = try await admin.describeTopics([topic]).first.map {
+            ErrorCode(rawValue: $0.errorCode)
+        }
+        if code == .topicAuthorizationFailed {
+            throw .refused(
+                .topicAuthorizationFailed,
+                "cannot read topic \(topic); see millrace acl grant --submitter")
+        }
+        guard code == ErrorCode.none else { return nil }
         try await waitForEnd(of: NamedPartition(topic, 0), client, admin)
         let reading = try await TopicReading(topic, client)
         var values: [String: [UInt8]] = [:]

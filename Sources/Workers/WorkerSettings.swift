@@ -86,7 +86,8 @@ package struct WorkerSettings: Sendable {
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         logFormat = ["text": .text, "json": .json][text("millrace.log.format") ?? ""]
         self.warnings = warnings
-        jobBootstrap = try Self.jobBootstrap(text("millrace.worker.job.bootstrap.servers"), security)
+        jobBootstrap = try Self.jobBootstrap(
+            text("millrace.worker.job.bootstrap.servers"), security)
         try checkSecurity(hasJobAuthority: ofJobs.authority != text("millrace.ssl.ca.file"))
         if ofJobs.authority == nil, text("ssl.truststore.password") == nil {
             ofJobs.authority = text("ssl.truststore.location") ?? properties["ssl.ca.location"]
