@@ -7,6 +7,9 @@ package import MillraceNet
 ///
 /// It verifies the server's certificate and name. It uses no proxy and follows no redirect.
 package final class HTTPSDownload {
+    /// `SSL_OP_IGNORE_UNEXPECTED_EOF`, a macro that Swift does not import.
+    private static let ignoreUnexpectedEOF: UInt64 = 1 << 7
+
     private let base: OpaquePointer
     private var status: Int32 = 0
     private var body: [UInt8] = []
@@ -84,6 +87,7 @@ package final class HTTPSDownload {
         else { throw .system("evhttp_connection_new", ENOMEM) }
         defer { evhttp_connection_free(connection) }
         // Many servers end a response by closing the socket without a TLS alert.
+        SSL_set_options(ssl, Self.ignoreUnexpectedEOF)
         bufferevent_openssl_set_allow_dirty_shutdown(stream, 1)
         evhttp_connection_set_max_body_size(connection, bytesMax)
         evhttp_connection_set_max_headers_size(connection, 64 << 10)
