@@ -106,7 +106,8 @@ struct NodeSecurityEdit {
             return try SettingsLoader.settings(
                 from: ServerConfig(file: (file.path, file.text), environment: [:], overrides: []))
         } catch {
-            throw CommandError(error.description)
+            let text = error.description
+            throw CommandError(text.hasPrefix(file.path) ? text : "\(file.path): \(text)")
         }
     }
 }

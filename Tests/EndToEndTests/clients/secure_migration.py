@@ -1,6 +1,6 @@
 """Follows docs/operations/secure-existing-cluster.md on hosts of deploy/lab, with producers and a job running.
 
-unshare --net secure_migration.py --millrace PATH --dir DIR [--init-with OLD_MILLRACE]
+unshare --net secure_migration.py --millrace PATH --dir DIR
 """
 
 import argparse
@@ -16,7 +16,6 @@ from words import Words
 parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True)
-parser.add_argument("--init-with", default="millrace", help="the executable that writes the cluster directory")
 options = parser.parse_args()
 hosts = Hosts(options.millrace, options.dir, NODES, WORKERS)
 begin = time.monotonic()
@@ -33,7 +32,7 @@ def warnings():
 def start_open_cluster():
     flags = [f"--host={name}={address}" for name, address in NODES.items()]
     flags += [f"--worker={name}={address}" for name, address in WORKERS.items()]
-    hosts.run(options.init_with, "cluster", "init", "--out", "cluster", *flags)
+    hosts.run("millrace", "cluster", "init", "--out", "cluster", *flags)
     hosts.install("a", "--new-cluster")
     for name in ["b", "c", *WORKERS]:
         hosts.install(name)
