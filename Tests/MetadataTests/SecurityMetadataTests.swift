@@ -7,7 +7,8 @@ import Testing
 
 /// Replay and snapshots of ACLs, SCRAM credentials, quotas and delegation tokens.
 struct SecurityMetadataTests {
-    private let (composed, decomposed) = ("zo\u{EB}", "zoe\u{308}")
+    private let composed = "zo\u{EB}"
+    private let decomposed = "zoe\u{308}"
     private let acl = Acl(.deny, "User:a", .read, on: .topic("t"), pattern: .prefixed, host: "::1")
     private let id = Uuid(high: 1, low: 2)
     private let token = DelegationToken(
