@@ -68,7 +68,7 @@ final class ShardHarness {
     /// - Parameter files: of a node that was killed; nil begins with an empty directory.
     init(
         shards count: Int = 1, settings text: [String] = [], files: MemoryFileSystem? = nil,
-        breaking rules: BrokenRules = BrokenRules()
+        breaking rules: BrokenRules = BrokenRules(), log: Log = .disabled
     ) throws {
         settings = try NodeSettings(
             ServerConfig(
@@ -96,7 +96,7 @@ final class ShardHarness {
                     shardIdentity,
                     metrics: metrics.shard(
                         apis: HandlerTable.all.map { ($0.api.rawValue, $0.api.name) }),
-                    files: OpenFileCache(capacity: 64), log: .disabled, now: now,
+                    files: OpenFileCache(capacity: 64), log: log, now: now,
                     makeRandom: { [seeds] in seeds.next() }))
         }
         tell(0, .opened(connection, ConnectionInfo(listener: "PLAINTEXT", clientHost: "/test")))
@@ -166,10 +166,11 @@ final class ShardHarness {
     }
 
     /// The client goes away, and another comes.
-    func reconnect() {
+    func reconnect(as caller: Caller? = nil) {
         tell(0, .closed(connection))
         connection.generation += 1
-        tell(0, .opened(connection, ConnectionInfo(listener: "PLAINTEXT", clientHost: "/test")))
+        let info = ConnectionInfo(listener: "PLAINTEXT", clientHost: "/test", caller: caller)
+        tell(0, .opened(connection, info))
     }
 
     private func afterSync(
@@ -255,9 +256,7 @@ final class ShardHarness {
             note(.partition(record))
         }
         let update = MetadataUpdate(
-            view: MetadataView(
-                image: image, clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
-                fixed: settings.config),
+            view: view,
             deleted: [],
             changed: [
                 TopicUpdate(
@@ -271,6 +270,19 @@ final class ShardHarness {
             ], brokerConfigChanged: false)
         for shard in chosen ?? shards.indices { tell(shard, .message(.metadata(update))) }
         return id
+    }
+
+    var view: MetadataView {
+        MetadataView(
+            image: image, clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
+            fixed: settings.config, policy: settings.security.authorization)
+    }
+
+    /// Publishes changes of ACLs, credentials, quotas or tokens to every shard.
+    func publish(_ records: [SecurityRecord]) {
+        for record in records { note(.security(record)) }
+        let update = MetadataUpdate(view: view, deleted: [], changed: [], brokerConfigChanged: false)
+        for shard in shards.indices { tell(shard, .message(.metadata(update))) }
     }
 
     /// Puts a record into the published image.
@@ -307,9 +319,7 @@ final class ShardHarness {
         (record.name, record.value) = (name, value)
         try image.apply(.config(record), at: image.end, into: &delta)
         let update = MetadataUpdate(
-            view: MetadataView(
-                image: image, clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
-                fixed: settings.config),
+            view: view,
             deleted: [], changed: [], brokerConfigChanged: true)
         for shard in shards.indices { tell(shard, .message(.metadata(update))) }
     }
@@ -332,9 +342,7 @@ final class ShardHarness {
             note(.removeTopic(record))
         }
         let update = MetadataUpdate(
-            view: MetadataView(
-                image: image, clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
-                fixed: settings.config),
+            view: view,
             deleted: [id], changed: [], brokerConfigChanged: false)
         for shard in chosen ?? shards.indices { tell(shard, .message(.metadata(update))) }
     }
