@@ -86,7 +86,7 @@ struct AccessRule<Request: Message>: Sendable {
         guard let evaluate, shard.access.restricts(context) else { return true }
         switch evaluate(&request, AccessCheck(shard: shard, context: context)) {
         case .serve: break
-        case .amend(let amendment): shard.access.amendments[context.token] = amendment
+        case .amend(let amendment): shard.access.amendResponse(to: context.token, with: amendment)
         case .refuse(let response, let code):
             shard.answer(response, code.rawValue, context)
             return false

@@ -3,12 +3,20 @@ internal import MillraceProtocol
 
 /// A shard's authorizer, with cached decisions for the hot paths (Produce and Fetch).
 final class ShardAccess {
+    /// Identifies a request that waits for its response.
+    private struct Pending: Hashable {
+        let connection: ConnectionKey
+        let sequence: UInt64
+
+        init(_ token: ReplyToken) { (connection, sequence) = (token.connection, token.sequence) }
+    }
+
     /// The authorizer of the latest metadata. Before the first update it admits only super users.
     private(set) var authorizer: Authorizer
     /// False if the node has no authorizer: every request is allowed.
     private(set) var isEnabled: Bool
     /// Pending edits of responses; see `AccessVerdict.amend`.
-    var amendments: [ReplyToken: AccessVerdict.Amendment] = [:]
+    private var amendments: [Pending: AccessVerdict.Amendment] = [:]
     /// Indexed by connection slot.
     private var caches: [DecisionCache?] = []
 
@@ -49,7 +57,11 @@ final class ShardAccess {
 
     /// Returns the edited response, or nil if the request's rule does not edit it.
     func amended(_ response: some Message, to token: ReplyToken) -> (any Message)? {
-        amendments.removeValue(forKey: token)?(response)
+        amendments.isEmpty ? nil : amendments.removeValue(forKey: Pending(token))?(response)
+    }
+
+    func amendResponse(to token: ReplyToken, with amendment: @escaping AccessVerdict.Amendment) {
+        amendments[Pending(token)] = amendment
     }
 }
 

@@ -140,7 +140,7 @@ extension Shard {
 
     /// Answers a request. Answers of a connection leave in the order of its requests.
     package func reply(_ token: ReplyToken, _ body: some Message, slices: [LogSlice] = []) {
-        if !access.amendments.isEmpty, let amended = access.amended(body, to: token) {
+        if let amended = access.amended(body, to: token) {
             return reply(token, amended, slices: slices)
         }
         send(token, Reply(body, to: token, slices: slices, writer: &writer))

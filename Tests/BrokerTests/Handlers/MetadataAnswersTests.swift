@@ -48,7 +48,8 @@ private struct FewBrokers: ClusterSeen {
         var request = MetadataRequest()
         request.topics = topics
         return MetadataAnswer(
-            request, version: version, cluster: FewBrokers(), permissions: everything, createsTopics: creates)
+            request, version: version, cluster: FewBrokers(), permissions: everything,
+            createsTopics: creates)
     }
 
     private func topic(_ name: String?, _ id: Uuid = .zero) -> MetadataRequest.Topic {
@@ -80,7 +81,8 @@ private struct FewBrokers: ClusterSeen {
         var request = MetadataRequest()
         request.topics = [topic("a")]
         let answer = MetadataAnswer(
-            request, version: 12, cluster: FewBrokers(hasOther: true), permissions: everything, createsTopics: false,
+            request, version: 12, cluster: FewBrokers(hasOther: true), permissions: everything,
+            createsTopics: false,
             lately: [NodeID(2)]
         ).response
         #expect(answer.brokers.map(\.nodeId) == [1, 2, 3])
@@ -120,7 +122,9 @@ private struct FewBrokers: ClusterSeen {
             (start.topicName, start.partitionIndex) = cursor
             request.cursor = start
         }
-        return TopicPartitionsAnswer(request, cluster: FewBrokers(), permissions: everything, limit: 2000).response
+        return TopicPartitionsAnswer(
+            request, cluster: FewBrokers(), permissions: everything, limit: 2000
+        ).response
     }
 
     @Test func partitionsComeInPagesThatTheCursorJoins() {

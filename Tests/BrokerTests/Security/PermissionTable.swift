@@ -29,13 +29,14 @@ struct PermissionRow: Sendable, CustomTestStringConvertible {
     let run: @Sendable (SecuredNode, Int16) throws -> Outcome
 
     var testDescription: String {
-        "\(api.name) " + needs.map { "\($0.permission.operation) \($0.permission.resource)" }
+        "\(api.name) "
+            + needs.map { "\($0.permission.operation) \($0.permission.resource)" }
             .joined(separator: ", ")
     }
 
     /// - Parameter lists: for a listing, whether the response includes the resource.
     init<Request: Message, Response: Message>(
-        _ api: ApiKey, _ versions: ClosedRange<Int16> = 0...99, _: Response.Type, _ needs: [Need],
+        _ api: ApiKey, versions: ClosedRange<Int16> = 0...99, _: Response.Type, _ needs: [Need],
         lists: (@Sendable (Response) -> Bool)? = nil,
         request: @escaping @Sendable (Int16) -> Request
     ) {
@@ -53,8 +54,6 @@ struct PermissionRow: Sendable, CustomTestStringConvertible {
         }
     }
 }
-
-private typealias Row = PermissionRow
 
 extension PermissionRow.Need {
     fileprivate init(
@@ -84,19 +83,21 @@ extension PermissionRow.Need {
 }
 
 extension PermissionRow {
-    static let all =
+    private typealias Row = PermissionRow
+
+    static let all: [PermissionRow] =
         records + metadata + groups + offsets + transactions + topics + configs + cluster + security
 
     private static let records: [Row] = [
         Row(.produce, ProduceResponse.self, [.topic(.write)]) { _ in Sample.produce() },
-        Row(.produce, 3...12, ProduceResponse.self, [.topic(.write, "missing")]) { _ in
+        Row(.produce, versions: 3...12, ProduceResponse.self, [.topic(.write, "missing")]) { _ in
             Sample.produce(["missing"])
         },
         Row(.produce, ProduceResponse.self, [.transaction(.write), .topic(.write)]) { _ in
             Sample.produce(in: "x")
         },
         Row(.fetch, FetchResponse.self, [.topic(.read)]) { _ in Sample.fetch() },
-        Row(.fetch, 4...12, FetchResponse.self, [.topic(.read, "missing")]) { _ in
+        Row(.fetch, versions: 4...12, FetchResponse.self, [.topic(.read, "missing")]) { _ in
             Sample.fetch(["missing"])
         },
         Row(.fetch, FetchResponse.self, [.topic(.read, "__consumer_offsets")]) { _ in
@@ -148,7 +149,7 @@ extension PermissionRow {
                 DescribeClusterRequest.filled { $0.includeClusterAuthorizedOperations = true }
             }),
         Row(.metadata, MetadataResponse.self, [.topic(.describe)]) { _ in Sample.metadata(["t"]) },
-        Row(.metadata, 12...99, MetadataResponse.self, [.topic(.describe)]) { _ in
+        Row(.metadata, versions: 12...99, MetadataResponse.self, [.topic(.describe)]) { _ in
             MetadataRequest.filled { $0.topics = [.filled { $0.topicId = Sample.id("t") }] }
         },
         Row(.metadata, MetadataResponse.self, [.topic(.describe, "new"), .topic(.create, "new")]) {
@@ -168,20 +169,28 @@ extension PermissionRow {
             .describeTopicPartitions, DescribeTopicPartitionsResponse.self,
             [.listed(.describe, .topic("t"))], lists: { !$0.topics.isEmpty },
             request: { _ in DescribeTopicPartitionsRequest() }),
-        Row(.describeLogDirs, 3...99, DescribeLogDirsResponse.self, [.cluster(.describe)]) { _ in
+        Row(.describeLogDirs, versions: 3...99, DescribeLogDirsResponse.self, [.cluster(.describe)])
+        { _ in
             DescribeLogDirsRequest()
         },
         // These versions have no error code; the list of directories is empty instead.
         Row(
-            .describeLogDirs, 1...2, DescribeLogDirsResponse.self, [.listed(.describe, .cluster)],
+            .describeLogDirs, versions: 1...2, DescribeLogDirsResponse.self,
+            [.listed(.describe, .cluster)],
             lists: { !$0.results.isEmpty }, request: { _ in DescribeLogDirsRequest() }),
         Row(.findCoordinator, FindCoordinatorResponse.self, [.group(.describe)]) {
             Sample.findCoordinator("g", type: 0, $0)
         },
-        Row(.findCoordinator, 1...99, FindCoordinatorResponse.self, [.transaction(.describe)]) {
+        Row(
+            .findCoordinator, versions: 1...99, FindCoordinatorResponse.self,
+            [.transaction(.describe)]
+        ) {
             Sample.findCoordinator("x", type: 1, $0)
         },
-        Row(.findCoordinator, 6...99, FindCoordinatorResponse.self, [.cluster(.clusterAction)]) {
+        Row(
+            .findCoordinator, versions: 6...99, FindCoordinatorResponse.self,
+            [.cluster(.clusterAction)]
+        ) {
             Sample.findCoordinator("share", type: 2, $0)
         },
     ]
@@ -222,7 +231,7 @@ extension PermissionRow {
             Sample.offsetFetch(["t"], $0)
         },
         Row(
-            .offsetFetch, 2...99, OffsetFetchResponse.self,
+            .offsetFetch, versions: 2...99, OffsetFetchResponse.self,
             [.group(.describe), .listed(.describe, .topic("t"))],
             lists: { !$0.topics.isEmpty || $0.groups.contains { !$0.topics.isEmpty } },
             request: { Sample.offsetFetch(nil, $0) }),
@@ -254,11 +263,13 @@ extension PermissionRow {
             Sample.initProducer(nil)
         },
         Row(
-            .addPartitionsToTxn, 0...3, AddPartitionsToTxnResponse.self,
+            .addPartitionsToTxn, versions: 0...3, AddPartitionsToTxnResponse.self,
             [.transaction(.write), .topic(.write)]
         ) { _ in Sample.addPartitions() },
-        Row(.addPartitionsToTxn, 4...99, AddPartitionsToTxnResponse.self, [.cluster(.clusterAction)])
-        { _ in AddPartitionsToTxnRequest() },
+        Row(
+            .addPartitionsToTxn, versions: 4...99, AddPartitionsToTxnResponse.self,
+            [.cluster(.clusterAction)]
+        ) { _ in AddPartitionsToTxnRequest() },
         Row(.addOffsetsToTxn, AddOffsetsToTxnResponse.self, [.transaction(.write), .group(.read)]) {
             _ in AddOffsetsToTxnRequest.filled { ($0.transactionalId, $0.groupId) = ("x", "g") }
         },
@@ -293,7 +304,7 @@ extension PermissionRow {
         + [.topic(.delete), Need.cluster(.delete, error: 29)].map { need in
             Row(.deleteTopics, DeleteTopicsResponse.self, [need]) { Sample.deleteTopics($0) }
         } + [
-            Row(.deleteTopics, 6...99, DeleteTopicsResponse.self, [.topic(.delete)]) {
+            Row(.deleteTopics, versions: 6...99, DeleteTopicsResponse.self, [.topic(.delete)]) {
                 Sample.deleteTopics($0, byID: true)
             },
             Row(.createPartitions, CreatePartitionsResponse.self, [.topic(.alter)]) { _ in
@@ -325,7 +336,8 @@ extension PermissionRow {
                 }
             },
             Row(
-                .incrementalAlterConfigs, IncrementalAlterConfigsResponse.self, [need(.alterConfigs)]
+                .incrementalAlterConfigs, IncrementalAlterConfigsResponse.self,
+                [need(.alterConfigs)]
             ) { _ in
                 IncrementalAlterConfigsRequest.filled {
                     $0.resources = [.filled { ($0.resourceType, $0.resourceName) = (type, name) }]
@@ -357,7 +369,8 @@ extension PermissionRow {
         plain(BrokerRegistrationRequest.self, BrokerRegistrationResponse.self, .clusterAction),
         plain(BrokerHeartbeatRequest.self, BrokerHeartbeatResponse.self, .clusterAction),
         plain(
-            ControllerRegistrationRequest.self, ControllerRegistrationResponse.self, .clusterAction),
+            ControllerRegistrationRequest.self,
+            ControllerRegistrationResponse.self, .clusterAction),
         plain(AlterPartitionRequest.self, AlterPartitionResponse.self, .clusterAction),
         plain(AllocateProducerIdsRequest.self, AllocateProducerIdsResponse.self, .clusterAction),
     ]
@@ -381,11 +394,13 @@ extension PermissionRow {
         plain(
             DescribeUserScramCredentialsRequest.self, DescribeUserScramCredentialsResponse.self,
             .describe),
-        Row(.alterUserScramCredentials, AlterUserScramCredentialsResponse.self, [.cluster(.alter)]) {
+        Row(.alterUserScramCredentials, AlterUserScramCredentialsResponse.self, [.cluster(.alter)])
+        {
             _ in
             AlterUserScramCredentialsRequest.filled { $0.deletions = [.filled { $0.name = "bob" }] }
         },
-        plain(DescribeClientQuotasRequest.self, DescribeClientQuotasResponse.self, .describeConfigs),
+        plain(
+            DescribeClientQuotasRequest.self, DescribeClientQuotasResponse.self, .describeConfigs),
         Row(.alterClientQuotas, AlterClientQuotasResponse.self, [.cluster(.alterConfigs)]) { _ in
             AlterClientQuotasRequest.filled { $0.entries = [.init()] }
         },
@@ -393,7 +408,7 @@ extension PermissionRow {
             CreateDelegationTokenRequest()
         },
         Row(
-            .createDelegationToken, 3...99, CreateDelegationTokenResponse.self,
+            .createDelegationToken, versions: 3...99, CreateDelegationTokenResponse.self,
             [Need(.createTokens, Resource(.user, "User:bob"), 65)]
         ) { _ in
             CreateDelegationTokenRequest.filled {

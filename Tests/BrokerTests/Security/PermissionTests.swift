@@ -44,7 +44,8 @@ import Testing
     }
 
     @Test func referenceListsEveryAPI() throws {
-        let path = URL(filePath: #filePath).appending(path: "../../../../docs/reference").standardized
+        let path = URL(filePath: #filePath).appending(path: "../../../../docs/reference")
+            .standardized
         let page = try String(contentsOf: path.appending(path: "permissions.md"), encoding: .utf8)
         let words = Set(page.split { !$0.isLetter }.map(String.init))
         let missing = Self.served.keys.map(\.name).filter { !words.contains($0) }

@@ -135,7 +135,8 @@ import Testing
         #expect(byName.topics.allSatisfy { $0.topicId == .zero && $0.partitions.isEmpty })
         #expect(node.harness.control.isEmpty, "no topic is created")
         let byID: MetadataResponse = try node.call(
-            MetadataRequest.filled { $0.topics = [.filled { $0.topicId = Sample.id("secret") }] }, 12)
+            MetadataRequest.filled { $0.topics = [.filled { $0.topicId = Sample.id("secret") }] },
+            12)
         #expect(byID.topics.map(\.name) == [nil])
     }
 
@@ -171,7 +172,9 @@ import Testing
         #expect(metadata.topics[0].topicAuthorizedOperations == describe | 1 << 3)
         #expect(metadata.clusterAuthorizedOperations == describe | 1 << 7)
         let groups: DescribeGroupsResponse = try node.call(
-            DescribeGroupsRequest.filled { ($0.groups, $0.includeAuthorizedOperations) = (["g"], true) },
+            DescribeGroupsRequest.filled {
+                ($0.groups, $0.includeAuthorizedOperations) = (["g"], true)
+            },
             5)
         #expect(groups.groups[0].authorizedOperations == describe | 1 << 6)
     }
@@ -189,7 +192,9 @@ import Testing
         #expect((try node.call(Sample.fetch([kelvin]), 12) as FetchResponse).errors == [denied])
         let ends: ListOffsetsResponse = try node.call(Sample.listOffsets([kelvin]), 7)
         #expect(ends.errors == [denied])
-        for (group, errors) in [("cafe\u{301}", [ErrorCode.groupAuthorizationFailed]), ("th\u{E9}", [])] {
+        for (group, errors) in [
+            ("cafe\u{301}", [ErrorCode.groupAuthorizationFailed]), ("th\u{E9}", []),
+        ] {
             let commit: OffsetCommitResponse = try node.call(Sample.offsetCommit(group: group), 8)
             #expect(commit.errors == errors)
         }

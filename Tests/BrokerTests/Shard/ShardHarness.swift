@@ -281,7 +281,8 @@ final class ShardHarness {
     /// Publishes changes of ACLs, credentials, quotas or tokens to every shard.
     func publish(_ records: [SecurityRecord]) {
         for record in records { note(.security(record)) }
-        let update = MetadataUpdate(view: view, deleted: [], changed: [], brokerConfigChanged: false)
+        let update = MetadataUpdate(
+            view: view, deleted: [], changed: [], brokerConfigChanged: false)
         for shard in shards.indices { tell(shard, .message(.metadata(update))) }
     }
 
