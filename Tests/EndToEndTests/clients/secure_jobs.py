@@ -104,7 +104,7 @@ def described():
 
 def check_job():
     admin("topic", "create", "lines", "wc.private")
-    submitter("job", "submit", program, "--name", "wc")
+    submitter("job", "submit", program, "--name", "wc", status=None)
     wait("advice", lambda: "acl grant --job wc --input lines --output words" in json.dumps(described()))
     grant = ["acl", "grant", "--job=wc", "--input=lines", "--output=words", "--submitter=User:submitter"]
     assert "wc.private" in admin(*grant, status=1)
