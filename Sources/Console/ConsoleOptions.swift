@@ -13,25 +13,30 @@ package struct ConsoleOptions: Sendable {
     let listen: Authority
     let tls: MillraceNet.TLSSettings?
     let password: Password?
+    /// Whether each user logs in to the cluster with its own SASL credentials.
+    let usesSASLLogin: Bool
     private let publicURL: Authority?
 
     /// Requires HTTPS and a login for any address other than loopback.
     package init(
         listen: String? = nil, certificate: String? = nil, key: String? = nil,
         keyPassword: String? = nil,
-        publicURL: String? = nil, password: Password? = nil
+        publicURL: String? = nil, password: Password? = nil, usesSASLLogin: Bool = false
     ) throws(OperationError) {
         let text = listen ?? "127.0.0.1:9646"
         guard let address = Authority(text), address.port != nil else {
             throw OperationError(
                 "--listen \(text) is not valid; use HOST:PORT, such as 127.0.0.1:9646", .invalid)
         }
-        (self.listen, self.password) = (address, password)
+        (self.listen, self.password, self.usesSASLLogin) = (address, password, usesSASLLogin)
+        guard password == nil || !usesSASLLogin else {
+            throw OperationError("give either --password-file or --sasl-login, not both", .invalid)
+        }
         tls = try Self.tls(certificate: certificate, key: key, password: keyPassword)
         self.publicURL = try publicURL.map { url throws(OperationError) in try Self.parse(url) }
         let missing: [String] =
             (tls == nil ? ["--http-cert", "--http-key"] : [])
-            + (password == nil ? ["--password-file"] : [])
+            + (password == nil && !usesSASLLogin ? ["--password-file or --sasl-login"] : [])
         guard missing.isEmpty || address.isLoopback && publicURL == nil else {
             let cause = address.isLoopback ? "--public-url" : "--listen \(text) (not loopback)"
             throw OperationError(
@@ -40,6 +45,7 @@ package struct ConsoleOptions: Sendable {
         }
     }
 
+    var requiresLogin: Bool { password != nil || usesSASLLogin }
     var isHTTPS: Bool { tls != nil }
 
     /// The host that browsers may use in addition to the loopback names.

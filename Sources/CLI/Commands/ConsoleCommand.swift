@@ -34,6 +34,7 @@ enum ConsoleCommand {
                 "Decrypt the HTTPS key with the password in this file"),
             Flag("public-url", .text("URL"), "Accept requests for this https:// address"),
             Flag("password-file", .file, "Require a login with the password in this file"),
+            Flag("sasl-login", "Require a login with a cluster user, and connect as that user"),
         ], isClient: true, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -70,7 +71,7 @@ enum ConsoleCommand {
             publicURL: invocation.text("public-url"),
             password: invocation.text("password-file").map { path throws(OperationError) in
                 try Password(file: path)
-            })
+            }, usesSASLLogin: invocation.has("sasl-login"))
         options.allowsWrites = invocation.has("allow-writes")
         options.version = Millrace.version
         let directory = SettingsLoader.environment()["MILLRACE_CONSOLE_ASSETS"]
@@ -80,7 +81,11 @@ enum ConsoleCommand {
 
     /// Checks the connection flags. The client connects on its first request.
     private static func cluster(_ invocation: Invocation) throws(CLIError) -> ClusterOperations {
-        var settings = try invocation.clientSettings()
+        let isPerUser = invocation.has("sasl-login")
+        if isPerUser, let flag = Invocation.loginFlags.first(where: invocation.has) {
+            throw .usage("--sasl-login connects as each user; remove --\(flag)")
+        }
+        var settings = try invocation.clientSettings(isLoginDeferred: isPerUser)
         settings.clientID = "millrace-console"
         settings.requestTimeout = invocation.duration("timeout") ?? .seconds(5)
         settings.connectTimeout = min(.seconds(3), settings.requestTimeout)

@@ -37,8 +37,12 @@ extension Invocation {
         try? blocking { for client in clients { await client.close() } }
     }
 
+    static let loginFlags = ["sasl-user", "sasl-password-file", "sasl-token-file"]
+
     /// Where the cluster is and how it is spoken to.
-    func clientSettings() throws(CLIError) -> ClientSettings {
+    /// - Parameter isLoginDeferred: selects SASL with placeholder credentials, which the caller
+    ///   replaces. Only the mechanism is taken from the flags and files.
+    func clientSettings(isLoginDeferred: Bool = false) throws(CLIError) -> ClientSettings {
         let environment = SettingsLoader.environment()
         let profile = try Profile.load(
             named: text("profile") ?? environment["MILLRACE_PROFILE"], environment)
@@ -63,6 +67,13 @@ extension Invocation {
             if !has("command-config") || has("profile") { flags.fill(from: stored) }
             if !has("command-config") { properties = try flags.properties() }
             try Self.refuseKeyMaterial(in: flags)
+            if isLoginDeferred {
+                for name in Self.loginFlags { flags.values[name] = nil }
+                properties = properties.filter { key, _ in
+                    !key.contains("sasl.") || key.hasPrefix("sasl.mechanism")
+                }
+                (properties["sasl.username"], properties["sasl.password"]) = ("-", "-")
+            }
             let servers = named ?? second ?? profile["bootstrap.server"]
             var settings = try ClientSettings(
                 servers: servers ?? properties["bootstrap.servers"] ?? "localhost:9092",

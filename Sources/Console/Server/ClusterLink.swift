@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceClient
 internal import MillraceClientCore
 internal import Operations
@@ -13,7 +14,28 @@ actor ClusterLink {
     /// Nil while `probe` runs.
     private var probeEnded: ContinuousClock.Instant?
 
-    init(_ operations: ClusterOperations) { self.operations = operations }
+    private let closesClient: Bool
+
+    init(_ operations: ClusterOperations) { (self.operations, closesClient) = (operations, false) }
+
+    /// Connects as a user. The connection closes when the link is released.
+    init(_ shared: ClientSettings, user: String, password: String) async throws(ClientError) {
+        var settings = shared
+        let mechanism = shared.sasl?.mechanism ?? .scramSHA512
+        settings.useSASL(user: user, password: password, mechanism: mechanism)
+        let admin = try await Admin.open(settings)
+        do throws(ClientError) {
+            _ = try await admin.describeCluster()
+        } catch {
+            await admin.close()
+            throw error
+        }
+        (operations, closesClient) = (ClusterOperations(admin: admin, settings: settings), true)
+    }
+
+    deinit {
+        if closesClient { Task { [admin = operations.admin] in await admin.close() } }
+    }
 
     /// Why no broker responds, or nil if one does.
     func outage() async -> APIError? {

@@ -7,16 +7,18 @@ internal import Synchronization
 /// Checks each request on the HTTP thread, and starts a task for those that need the cluster.
 final class Dispatcher: Sendable {
     private let allowsWrites: Bool
+    private let usesSASLLogin: Bool
     private let routes: [String: Route]
     private let requestGuard: RequestGuard
     private let sessions: SessionAPI
     private let assets: Assets
     private let log: Log
     private let streams = TaskLimit(64, of: "event streams", remedy: "close some console tabs")
+    private let logins = TaskLimit(16, of: "logins in progress", remedy: "retry later")
     private let requests = TaskLimit(64, of: "requests in progress", remedy: "retry later")
 
     init(_ options: ConsoleOptions, cluster: ClusterOperations, routes: [Route], log: Log) {
-        (allowsWrites, self.log) = (options.allowsWrites, log)
+        (allowsWrites, usesSASLLogin, self.log) = (options.allowsWrites, options.usesSASLLogin, log)
         self.routes = Dictionary(routes.map { ("/api/\($0.path)", $0) }) { first, _ in first }
         requestGuard = RequestGuard(publicHost: options.publicHost, isHTTPS: options.isHTTPS)
         sessions = SessionAPI(
@@ -31,6 +33,12 @@ final class Dispatcher: Sendable {
             try requestGuard.checkOrigin(of: request)
             if !request.path.hasPrefix("/api/") {
                 exchange.respond(try assets.response(to: request).secured)
+            } else if usesSASLLogin, request.path == SessionAPI.loginPath {
+                _ = try logins.start { [sessions] in
+                    do throws(APIError) {
+                        exchange.respond(try await sessions.logInWithSASL(request).secured)
+                    } catch { exchange.respond(error.response.secured) }
+                }
             } else if let response = try sessions.response(to: request) {
                 exchange.respond(response.secured)
             } else {

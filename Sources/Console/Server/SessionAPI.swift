@@ -1,5 +1,7 @@
 internal import MillraceBase
+internal import MillraceClientCore
 internal import MillraceHTTP
+internal import MillraceProtocol
 internal import Operations
 internal import Synchronization
 
@@ -15,6 +17,7 @@ struct Caller: Sendable {
 
 /// Identifies callers, and serves `/api/session`, `/api/login` and `/api/logout`.
 final class SessionAPI: Sendable {
+    static let loginPath = "/api/login"
     private static let cookiePrefix = "millrace-session"
     private static let loginBytesMax = 8192
     private static let userBytesMax = 256
@@ -28,15 +31,17 @@ final class SessionAPI: Sendable {
 
     init(_ options: ConsoleOptions, cluster: ClusterLink, bootstrap: String, log: Log) {
         (self.options, self.cluster, self.bootstrap, self.log) = (options, cluster, bootstrap, log)
-        logins = Mutex(options.password.map { Logins(password: $0) })
+        logins = Mutex(options.requiresLogin ? Logins(password: options.password) : nil)
     }
 
     func caller(of request: HTTPRequest) throws(APIError) -> Caller {
-        guard options.password != nil else {
+        guard options.requiresLogin else {
             return Caller(user: nil, cluster: cluster, isAuthorized: { true })
         }
         guard let (token, user) = session(of: request) else { throw .loginRequired }
-        return Caller(user: user, cluster: cluster, isAuthorized: { self.user(of: token) != nil })
+        let link = options.usesSASLLogin ? logins.withLock { $0?.cluster(of: token) } : cluster
+        guard let link else { throw .loginRequired }
+        return Caller(user: user, cluster: link, isAuthorized: { self.user(of: token) != nil })
     }
 
     /// Returns nil if the path is not one of the session endpoints.
@@ -46,10 +51,7 @@ final class SessionAPI: Sendable {
             try request.require(isPost: false)
             _ = try Parameters(query: request.query, allowed: [])
             return document(user: session(of: request)?.user)
-        case "/api/login":
-            try request.require(isPost: true)
-            try RequestGuard.checkContentType(of: request)
-            return try logIn(request)
+        case Self.loginPath: return try logIn(request)
         case "/api/logout":
             try request.require(isPost: true)
             try RequestGuard.checkContentType(of: request)
@@ -63,7 +65,11 @@ final class SessionAPI: Sendable {
         }
     }
 
-    private func logIn(_ request: HTTPRequest) throws(APIError) -> HTTPResponse {
+    private func credentials(in request: HTTPRequest) throws(APIError)
+        -> (user: String, password: String)
+    {
+        try request.require(isPost: true)
+        try RequestGuard.checkContentType(of: request)
         guard request.body.count <= Self.loginBytesMax else {
             throw APIError(413, "a login request is limited to \(Self.loginBytesMax) bytes")
         }
@@ -77,6 +83,36 @@ final class SessionAPI: Sendable {
                 "a login requires the strings user (at most \(Self.userBytesMax) bytes) and "
                     + "password")
         }
+        return (user, password)
+    }
+
+    /// Verifies the credentials by connecting to the cluster with them.
+    func logInWithSASL(_ request: HTTPRequest) async throws(APIError) -> HTTPResponse {
+        let (user, password) = try credentials(in: request)
+        let (peer, wrong) = (request.peer, APIError(401, "wrong user name or password"))
+        try logins.withLock { logins throws(APIError) in try logins?.attempt(from: peer, at: .now) }
+        guard !user.isEmpty, !password.isEmpty else { throw wrong }
+        let link: ClusterLink
+        do throws(ClientError) {
+            link = try await ClusterLink(
+                cluster.operations.settings, user: user, password: password)
+        } catch .refused(.saslAuthenticationFailed, _) {
+            log.warn("login failed", ["peer": .text(peer)])
+            throw wrong
+        } catch {
+            logins.withLock { logins -> Void in logins?.withdrawAttempt(from: peer) }
+            log.warn("cannot verify a login", ["peer": .text(peer), "cause": "\(error)"])
+            throw APIError(503, "the cluster cannot verify the login; see the console's log")
+        }
+        let token = logins.withLock { logins in
+            logins?.withdrawAttempt(from: peer)
+            return logins?.start(user: user, cluster: link, at: .now)
+        }
+        return try welcome(user, token: token, request)
+    }
+
+    private func logIn(_ request: HTTPRequest) throws(APIError) -> HTTPResponse {
+        let (user, password) = try credentials(in: request)
         let token: String?
         do throws(APIError) {
             token = try logins.withLock { logins throws(APIError) in
@@ -87,6 +123,12 @@ final class SessionAPI: Sendable {
             if error.status == 401 { log.warn("login failed", ["peer": .text(request.peer)]) }
             throw error
         }
+        return try welcome(user, token: token, request)
+    }
+
+    private func welcome(_ user: String, token: String?, _ request: HTTPRequest) throws(APIError)
+        -> HTTPResponse
+    {
         guard let token else { throw APIError(400, "this console does not require a login") }
         log.info("login", ["user": .text(user), "peer": .text(request.peer)])
         var response = document(user: user)
@@ -97,14 +139,14 @@ final class SessionAPI: Sendable {
 
     /// Reveals nothing about the cluster before a required login.
     private func document(user: String?) -> HTTPResponse {
-        guard user != nil || options.password == nil else {
+        guard user != nil || !options.requiresLogin else {
             return HTTPResponse(
                 json: .object([("allow_writes", false), ("login_required", true), ("user", .null)]))
         }
         return HTTPResponse(
             json: .object([
                 ("allow_writes", .boolean(options.allowsWrites)),
-                ("login_required", .boolean(options.password != nil)), ("user", JSONValue(user)),
+                ("login_required", .boolean(options.requiresLogin)), ("user", JSONValue(user)),
                 ("bootstrap", .text(bootstrap)), ("version", .text(options.version)),
             ]))
     }

@@ -28,22 +28,28 @@ package final class DashboardNameCache: Sendable {
     /// An older scan is dropped, because compaction may have removed tombstones after its offset.
     private static let lifetime = Duration.seconds(60)
 
-    private let scans = Mutex<[Uuid: (scan: Scan, at: ContinuousClock.Instant)]>([:])
+    /// Users do not share scans, because their permissions differ.
+    struct Key: Hashable {
+        let topicID: Uuid
+        let user: [UInt8]?
+    }
+
+    private let scans = Mutex<[Key: (scan: Scan, at: ContinuousClock.Instant)]>([:])
 
     package init() {}
 
     /// The last scan of a topic, or an empty one if it does not fit the topic's current end.
-    func scan(of topicID: Uuid, end: Offset) -> Scan {
+    func scan(of key: Key, end: Offset) -> Scan {
         scans.withLock { scans in
             scans = scans.filter { .now - $0.value.at < Self.lifetime }
-            guard let scan = scans[topicID]?.scan, scan.offset <= end else { return Scan() }
+            guard let scan = scans[key]?.scan, scan.offset <= end else { return Scan() }
             return scan
         }
     }
 
     /// Stores or removes a scan. A topic without an ID cannot be told from its successor.
-    func store(_ scan: Scan?, of topicID: Uuid) {
-        guard topicID != .zero else { return }
-        scans.withLock { $0[topicID] = scan.map { ($0, .now) } }
+    func store(_ scan: Scan?, of key: Key) {
+        guard key.topicID != .zero else { return }
+        scans.withLock { $0[key] = scan.map { ($0, .now) } }
     }
 }

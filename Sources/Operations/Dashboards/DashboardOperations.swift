@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
@@ -39,20 +40,22 @@ extension ClusterOperations {
     ) async throws(OperationError) -> [String] {
         do throws(ClientError) {
             return try await DashboardReader.reading(job, self, leaderWait: .zero) {
-                reader async throws(ClientError) in try await Self.dashboardNames(in: reader, cache)
+                reader async throws(ClientError) in try await dashboardNames(in: reader, cache)
             } ?? []
         } catch { throw OperationError(error, readingDashboardsOf: job) }
     }
 
-    private static func dashboardNames(
+    private func dashboardNames(
         in reader: DashboardReader, _ cache: DashboardNameCache
     ) async throws(ClientError) -> [String] {
-        var scan = cache.scan(of: reader.topicID, end: reader.end)
+        let key = DashboardNameCache.Key(
+            topicID: reader.topicID, user: settings.sasl?.user.map { Array($0.utf8) })
+        var scan = cache.scan(of: key, end: reader.end)
         let start = scan.offset
         var isResumable = false
         defer {
             scan.offset = reader.position ?? start
-            cache.store(isResumable ? scan : nil, of: reader.topicID)
+            cache.store(isResumable ? scan : nil, of: key)
         }
         do throws(ClientError) {
             isResumable = try await reader.load(from: start, skipsRows: true, limit: .seconds(10)) {

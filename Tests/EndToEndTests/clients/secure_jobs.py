@@ -1,4 +1,4 @@
-"""On a secure cluster, users and ACLs are managed by command, and a job runs as its own principal.
+"""On a secure cluster, users and ACLs are managed by command, and jobs and console users have own principals.
 
 Tokens last three seconds here, so the job outlives several of them.
 
@@ -10,6 +10,7 @@ import json
 import pathlib
 import subprocess
 import time
+import urllib.error
 import urllib.request
 
 parser = argparse.ArgumentParser()
@@ -93,6 +94,39 @@ def check_acls():
     assert [acl["permission"] for acl in json.loads(admin("acl", "list", eve, "-o", "json"))] == ["deny"]
 
 
+def check_console():
+    flags = ["-b", cluster["bootstrap"]["sasl_ssl"], f"--ca={cluster['ca']}", "--listen=127.0.0.1:0", "--allow-writes"]
+    console = subprocess.Popen([options.millrace, "console", "--sasl-login", *flags], stdout=subprocess.PIPE, text=True)
+
+    def call(browser, route, body=None):
+        data = None if body is None else json.dumps(body).encode()
+        request = urllib.request.Request(f"{url}/api/{route}", data, {"Content-Type": "application/json"})
+        try:
+            with browser.open(request, timeout=30) as response:
+                return response.status, response.read().decode()
+        except urllib.error.HTTPError as error:
+            return error.code, error.read().decode()
+
+    try:
+        url = console.stdout.readline().strip()
+        browsers = {name: urllib.request.build_opener(urllib.request.HTTPCookieProcessor()) for name in cluster["users"]}
+        for name, browser in browsers.items():
+            assert call(browser, "login", {"user": name, "password": "wrong"})[0] == 401
+            assert call(browser, "topic/list")[0] == 401
+            password = pathlib.Path(cluster["users"][name]["password_file"]).read_text(encoding="utf-8").strip()
+            assert call(browser, "login", {"user": name, "password": password})[0] == 200
+        assert call(browsers["admin"], "topic/create", {"name": "hidden"})[0] == 200
+        assert call(browsers["app"], "topic/create", {"name": "other"})[0] == 403
+        assert call(browsers["app"], "consume?topic=hidden")[0] == 403
+        lists = {name: call(browser, "topic/list") for name, browser in browsers.items()}
+        assert "hidden" in lists["admin"][1] and lists["app"][0] == 200 and "hidden" not in lists["app"][1], lists
+        call(browsers["admin"], "logout", {})
+        assert call(browsers["admin"], "topic/list")[0] == 401
+    finally:
+        console.terminate()
+        console.wait(30)
+
+
 def count_of_fox():
     lines = admin("consume", "words", "-e", "--committed", "-f", "%k %s\\n", status=None).splitlines()
     return max((int(line.split()[1]) for line in lines if "fox" in line), default=0)
@@ -123,7 +157,7 @@ def check_job():
     assert described()["restarts"] == restarts
 
     def metrics():
-        with urllib.request.urlopen(f"http://{cluster['workers'][0]['http']}/metrics", timeout=30) as response:
+        with urllib.request.urlopen(cluster["workers"][0]["metrics_url"], timeout=30) as response:
             return response.read().decode()
 
     wait("lane metrics", lambda: 'lane="0"' in metrics())
@@ -142,6 +176,7 @@ try:
     cluster = json.loads(millrace("local", "up", "--dir", root, "-o", "json", *flags))
     check_users()
     check_acls()
+    check_console()
     check_job()
     print("users, ACLs and a job with tokens: ok")
 finally:
