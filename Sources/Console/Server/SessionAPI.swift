@@ -39,8 +39,8 @@ final class SessionAPI: Sendable {
             return Caller(user: nil, cluster: cluster, isAuthorized: { true })
         }
         guard let (token, user) = session(of: request) else { throw .loginRequired }
-        let link = options.usesSASLLogin ? logins.withLock { $0?.cluster(of: token) } : cluster
-        guard let link else { throw .loginRequired }
+        let own: ClusterLink? = logins.withLock { $0?.cluster(of: token) }
+        guard let link = options.usesSASLLogin ? own : cluster else { throw .loginRequired }
         return Caller(user: user, cluster: link, isAuthorized: { self.user(of: token) != nil })
     }
 

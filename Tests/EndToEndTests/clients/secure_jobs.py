@@ -157,7 +157,9 @@ def check_job():
     assert described()["restarts"] == restarts
 
     def metrics():
-        with urllib.request.urlopen(cluster["workers"][0]["metrics_url"], timeout=30) as response:
+        settings = pathlib.Path(cluster["workers"][0]["config_file"]).read_text(encoding="utf-8")
+        address = settings.split("millrace.http.listener=")[1].split()[0]
+        with urllib.request.urlopen(f"http://{address}/metrics", timeout=30) as response:
             return response.read().decode()
 
     wait("lane metrics", lambda: 'lane="0"' in metrics())
