@@ -60,6 +60,11 @@ enum StorageCommands {
         let made = try LocalCommand.command { () throws(CommandError) in
             try StorageCommand.format(settings, format)
         }
+        if !format.users.isEmpty, !made.contains(where: { $0.path == settings.metadataDirectory }) {
+            Terminal.error(
+                "warning: no users were added, because the directory is already formatted; "
+                    + "run millrace user create")
+        }
         show(made, invocation)
         return .done
     }
