@@ -44,12 +44,15 @@ enum ClusterSecureCommand {
             "\(index + 1). \(step.replacing("\n", with: "\n   "))"
         }
         invocation.report(
-            "\(summary) Next steps:\n\n\(next.joined(separator: "\n"))",
+            summary,
             json: .object([
                 ("directory", .text(cluster.directory)), ("stage", .text(cluster.stage.rawValue)),
                 ("changed_files", .list(cluster.changedFiles.map { .text($0) })),
                 ("next_steps", .list(cluster.nextSteps.map { .text($0) })),
             ]))
+        if invocation.output != .json {
+            Terminal.write("Next steps:\n\n\(next.joined(separator: "\n"))\n")
+        }
         for warning in cluster.warnings { Terminal.warning(warning) }
         return .done
     }

@@ -84,7 +84,7 @@ try:
     assert "broker.duplicate" not in log, "it takes itself for another process"
     follow("Rolling restart")
     follow("Change a host's settings")
-    assert "72" in hosts.run("sh", "-c", "millrace config get broker 2 | grep log.retention.hours")
+    assert "72" in hosts.run("sh", "-c", "millrace config describe broker 2 | grep log.retention.hours")
     acknowledged = load.finish()
     note("rolling restart")
     # These clients trust only the first CA, and would log handshake failures from here on.
