@@ -11,8 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from secured.nodes import Node, running
-from secured.wire import TIMEOUT_SECONDS, Connection, produce_request
-from streaming.processes import run
+from secured.wire import Connection, produce_request
 
 CONNECTIONS = 32
 VALUE_BYTES = 100
@@ -104,36 +103,3 @@ def cpu_time(compared: Sequence[Build], requests: int, rounds: int, work: Path) 
             report("Instructions per one-record Produce (perf)", compared, counts)
         else:
             print("  perf cannot count instructions on this machine")
-
-
-def counted_run(build: Build, node: Node, requests: int) -> tuple[int, int]:
-    """Run a stopped node under valgrind. Return the numbers of requests and of the shard thread's instructions."""
-    output = node.directory / f"callgrind-{requests}"
-    command: list[str | Path] = ["valgrind", "--tool=callgrind", "--separate-threads=yes", f"--callgrind-out-file={output}",
-                                 build.millrace, "server", "--config", node.config]
-    with (node.directory / "valgrind.log").open("ab") as log, subprocess.Popen(command, stderr=log) as server:
-        try:
-            node.wait_until_writable()
-            with ExitStack() as stack:
-                count = produce(connect(node, stack), requests)
-            server.terminate()
-            server.wait(TIMEOUT_SECONDS)
-        finally:
-            server.kill()
-    profiles = [path.read_text(errors="replace") for path in node.directory.glob(f"{output.name}-*")]
-    shard = [profile for profile in profiles if "ProduceRequests" in profile]
-    return count, sum(int(total) for profile in shard for total in re.findall(r"^totals: (\d+)", profile, re.M))
-
-
-def instructions(compared: Sequence[Build], requests: int, work: Path) -> None:
-    """The difference between a long and a short run excludes the start, the logins and the shutdown."""
-    if not shutil.which("valgrind"):
-        print("instructions: skipped because valgrind is not installed")
-        return
-    samples = []
-    for build in compared:
-        with running(build.millrace, work / "instructions", build.acls) as node:
-            run(build.millrace, "local", "stop", "--dir", node.directory)
-            short, long = [counted_run(build, node, count) for count in (CONNECTIONS, CONNECTIONS * 2 + requests)]
-            samples.append([(long[1] - short[1]) / (long[0] - short[0])])
-    report("User-space instructions of the shard per one-record Produce (valgrind)", compared, samples)

@@ -15,7 +15,6 @@ from streaming.processes import run
 
 @dataclass(frozen=True)
 class Node:
-    directory: Path
     config: Path
     pid: int
     address: Address
@@ -66,7 +65,7 @@ def running(millrace: Path, directory: Path, acls: int = 0) -> Iterator[Node]:
         users = {name: User(name, Path(user["password_file"]).read_text().strip())
                  for name, user in (description["users"] if acls else {}).items()}
         process = description["nodes"][0]
-        node = Node(directory, Path(process["config_file"]), process["pid"], (host, int(port)), users.get("app"))
+        node = Node(Path(process["config_file"]), process["pid"], (host, int(port)), users.get("app"))
         with closing(Connection(node.address, users.get("admin"))) as admin:
             admin.create_topic()
             if acls:
