@@ -75,18 +75,16 @@ struct NodeParts {
             wakers.append(waker)
             inboxes.append(Mailbox(waker: waker))
         }
-        let quotas = (clients: ConnectionQuota(), nodes: ConnectionQuota())
-        let limit = limiting(quotas)
-        limit(settings.network.limits)
+        let pools = ConnectionPools(settings, total: Self.connectionsMax)
         let memory = MemoryBudget(limit: settings.network.queuedRequestBytesMax)
         let security = try NodeSecurity(
             settings, clusterID: directory.identity.clusterID, registry: metrics.registry,
             log: sink.logger("auth"))
-        let listening = try listeningSettings(sockets, quotas, memory, security)
+        let listening = try listeningSettings(sockets, pools, memory, security)
         try NodeListenerChecks(settings: settings, security: security, log: sink.logger("net"))
             .run(listening)
         let links = try linkSettings()
-        let configure = networkChange(limit, listening, links)
+        let configure = networkChange(pools, listening, links)
         let controllers = Set(settings.listeners.filter(\.isController).map(\.name))
         let clients = listening.filter { !controllers.contains($0.socket.name) }
         let cluster = ClusterMetrics(metrics.registry, settings)
@@ -224,19 +222,6 @@ struct NodeParts {
         max(64, descriptorsMax / 2 - min(1024, descriptorsMax / 8) - HTTPConnectionLimit.standard)
     }
 
-    /// Clients that take all that they may must not cut the node off from the others: where these
-    /// have a listener of their own, a part is theirs.
-    private var nodeConnectionsMax: Int {
-        // A controller alone has no clients.
-        guard settings.roles.contains(.broker) else { return Self.connectionsMax }
-        guard settings.listeners.contains(where: settings.isForNodesOnly) else { return 0 }
-        // Where nobody can reach the controller there are no other nodes: whoever comes to the
-        // brokers' listener is a client too.
-        return Self.connectionsMax / (settings.controller == nil ? 2 : 4)
-    }
-
-    private var clientConnectionsMax: Int { Self.connectionsMax - nodeConnectionsMax }
-
     private static var descriptorsMax: Int {
         var limit = rlimit()
         guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
@@ -245,27 +230,9 @@ struct NodeParts {
         return Int(clamping: limit.rlim_cur)
     }
 
-    private typealias Quotas = (clients: ConnectionQuota, nodes: ConnectionQuota)
-
-    /// Takes up limits of connections.
-    private func limiting(_ quotas: Quotas) -> @Sendable (ConnectionLimits) -> Void {
-        // Without a descriptor for its own files a node could not go on.
-        let (most, ofNodes) = (clientConnectionsMax, nodeConnectionsMax)
-        let isAlone = settings.controller == nil
-        return { limits in
-            quotas.clients.update(
-                total: min(limits.total, most), perIP: limits.perAddress,
-                overrides: limits.byAddress)
-            // Each shard of each node comes here, and all of a host from one address.
-            quotas.nodes.update(
-                total: ofNodes, perIP: isAlone ? limits.perAddress : .max,
-                overrides: isAlone ? limits.byAddress : [:])
-        }
-    }
-
     /// What is done when the cluster's metadata changes settings of the network.
     private func networkChange(
-        _ limit: @escaping @Sendable (ConnectionLimits) -> Void, _ listening: [Listening],
+        _ pools: ConnectionPools, _ listening: [Listening],
         _ links: LinkSettings
     ) -> @Sendable (DynamicNetwork) -> Void {
         let log = sink.logger("net")
@@ -276,7 +243,7 @@ struct NodeParts {
                 (settings.interBrokerListener, links.brokers),
             ]
         return { network in
-            limit(network.limits)
+            pools.apply(network.limits)
             for (name, holder) in holders {
                 guard let holder, let tls = network.tls[name] else { continue }
                 do throws(NetError) {
@@ -294,7 +261,7 @@ struct NodeParts {
     }
 
     private func listeningSettings(
-        _ sockets: [ListeningSocket], _ quotas: Quotas, _ budget: MemoryBudget,
+        _ sockets: [ListeningSocket], _ pools: ConnectionPools, _ budget: MemoryBudget,
         _ security: NodeSecurity
     ) throws(CommandError) -> [Listening] {
         let network = settings.network
@@ -317,14 +284,14 @@ struct NodeParts {
                 connections.receiveBufferBytes = Int32(clamping: network.receiveBufferBytes)
             }
             connections.budget = budget
-            connections.quota = settings.isForNodesOnly(listener) ? quotas.nodes : quotas.clients
-            if connections.quota === quotas.clients {
+            let pool = pools.pool(of: listener)
+            connections.quota = pool.quota
+            if !settings.isForNodesOnly(listener) {
                 connections.rateLimit = AddressQuota(ledger: ledger)
             }
             connections.counters = counters
             connections.login = security.listeners[listener.name]?.limits(
-                connectionsMax: settings.isForNodesOnly(listener)
-                    ? nodeConnectionsMax : clientConnectionsMax,
+                connectionsMax: pool.capacity,
                 loops: listener.isController ? 1 : shardCount)
             if let tls = listener.tls { connections.tls = try holder(listener, tls) }
             listening.append(Listening(socket: socket, settings: connections))
@@ -389,17 +356,6 @@ struct NodeParts {
                 "millrace.http.listener: \(error.description): "
                     + Self.remedy(for: error, setting: "millrace.http.listener"))
         }
-    }
-}
-
-extension ConnectionLimits {
-    /// The overrides of what are addresses.
-    fileprivate var byAddress: [IPAddress: Int] {
-        var limits: [IPAddress: Int] = [:]
-        for (text, limit) in overrides {
-            if let address = IPAddress(text) { limits[address] = limit }
-        }
-        return limits
     }
 }
 
