@@ -189,7 +189,7 @@ package struct JobCommand {
             return options.stopsAtEnd && Signals.isStopping ? 130 : 0
         } catch {
             log.error("the job failed", ["cause": "\(error)"])
-            return 1
+            return error.isAccessDenied ? 4 : 1
         }
     }
 }

@@ -32,6 +32,15 @@ public struct JobFailure: Error, Sendable, CustomStringConvertible {
     /// One line: what, where, how to mend it.
     public let description: String
     init(_ description: String) { self.description = description }
+
+    /// Whether a broker refused the login or denied a request. Lanes report failures as text.
+    package var isAccessDenied: Bool {
+        let codes = [
+            "_AUTHORIZATION_FAILED", "SASL_AUTHENTICATION_FAILED", "UNSUPPORTED_SASL_MECHANISM",
+            "ILLEGAL_SASL_STATE",
+        ]
+        return codes.contains { description.contains($0) }
+    }
 }
 
 /// One of the processes that run a job. The group of the job's name gives each its lanes; any of

@@ -100,7 +100,7 @@ struct ClientSecurityTests {
 
     @Test(arguments: [String.Encoding.utf8, .utf16, .isoLatin1])
     func aPasswordFileLosesOnlyItsLineEnding(encoding: String.Encoding) throws {
-        try withFile(try #require(" pä#ss \r\n\r\n".data(using: encoding))) { path in
+        try withFile(try #require(" pä#ss \r\n \r\n".data(using: encoding))) { path in
             let password = try ClientFiles.password(at: path)
             #expect(password == " pä#ss ")
         }

@@ -9,7 +9,7 @@ enum UserCommand {
     private static let passwordFlags = [
         Flag(
             "password-file", .file, required: true,
-            "Read the password from the first line of this file"),
+            "Read the password from this one-line file"),
         Flag("iterations", .integer(4096...16384), "Set the PBKDF2 iterations (default: 4096)"),
     ]
 

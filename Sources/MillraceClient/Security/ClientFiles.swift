@@ -35,6 +35,7 @@ package enum ClientFiles {
         var scalars = try text(at: path, what).unicodeScalars[...]
         if scalars.first == "\u{FEFF}" { scalars.removeFirst() }
         let lines = scalars.split { $0 == "\n" || $0 == "\r" }
+            .filter { line in !line.allSatisfy { $0 == " " || $0 == "\t" } }
         guard let line = lines.first else { throw .settings("\(what) \(path) is empty") }
         guard lines.count == 1 else {
             throw .settings("\(what) \(path) has \(lines.count) lines: keep only the secret in it")
