@@ -51,7 +51,7 @@ extension Handler {
         let response = request.response(
             from: shard.view?.image ?? ClusterImage(), for: context.caller,
             authorizer: shard.access.authorizer,
-            secretKey: shard.identity.settings.security.tokens.secretKey)
+            secretKey: shard.identity.settings.security.tokens.secretKey, version: context.version)
         shard.note(context.token, [response.errorCode])
         return response
     }

@@ -118,6 +118,16 @@ extension CreateDelegationTokenRequest: AdminRequest {
     }
 }
 
+extension CreateDelegationTokenResponse {
+    /// Removes the requester for versions before 3, which cannot encode it.
+    package func limited(to version: Int16) -> Self {
+        guard version < 3 else { return self }
+        var response = self
+        (response.tokenRequesterPrincipalType, response.tokenRequesterPrincipalName) = ("", "")
+        return response
+    }
+}
+
 extension RenewDelegationTokenRequest: AdminRequest {
     package func refused(with code: ErrorCode) -> RenewDelegationTokenResponse {
         var response = RenewDelegationTokenResponse()
@@ -182,7 +192,8 @@ extension DescribeDelegationTokenRequest {
 
     /// Lists the tokens that the caller manages or may describe, with their HMACs.
     package func response(
-        from image: ClusterImage, for caller: Caller, authorizer: Authorizer, secretKey: String?
+        from image: ClusterImage, for caller: Caller, authorizer: Authorizer, secretKey: String?,
+        version: Int16
     ) -> Response {
         guard caller.mayUseTokenRequests else {
             return refused(with: .delegationTokenRequestNotAllowed)
@@ -204,18 +215,20 @@ extension DescribeDelegationTokenRequest {
                     || authorizer.allows(
                         caller, .describeTokens, on: Resource(.user, token.owner.description))
             else { continue }
-            response.tokens.append(Response.Token(token, secretKey: secretKey))
+            response.tokens.append(Response.Token(token, secretKey: secretKey, version: version))
         }
         return response
     }
 }
 
 extension DescribeDelegationTokenResponse.Token {
-    fileprivate init(_ token: DelegationToken, secretKey: String) {
+    fileprivate init(_ token: DelegationToken, secretKey: String, version: Int16) {
         self.init()
         (principalType, principalName) = (token.owner.type, token.owner.name)
-        tokenRequesterPrincipalType = token.requester.type
-        tokenRequesterPrincipalName = token.requester.name
+        if version >= 3 {
+            tokenRequesterPrincipalType = token.requester.type
+            tokenRequesterPrincipalName = token.requester.name
+        }
         (issueTimestamp, expiryTimestamp) = (token.issuedAt, token.expiresAt)
         (maxTimestamp, tokenId) = (token.maxExpiry, token.id)
         hmac = DelegationToken.hmac(id: token.id, secretKey: secretKey)

@@ -76,7 +76,8 @@ extension ControllerAPI {
             {
                 return .answer(request.refused(with: .delegationTokenAuthorizationFailed))
             }
-            return .forward(request)
+            let version = access.version
+            return .forward(request, merge: { $0.limited(to: version) })
         },
         decision: { .admin($0, by: $2) },
         errorCode: { $0.errorCode },
