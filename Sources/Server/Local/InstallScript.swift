@@ -61,11 +61,12 @@ enum InstallScript {
                 { echo 'The node is not ready: see journalctl -u millrace' >&2; exit 1; }
             if $rolling && ! timeout 60 sh -c "until millrace cluster health $node; do
                 sleep 0.2; done" >/dev/null 2>&1; then
-                echo 'Wait until millrace cluster health passes before you restart another node.' >&2
+                echo 'Wait for millrace cluster health to pass before the next restart.' >&2
             fi
-            # The ACLs of the workers and the submitter. A secure cluster gets them only while it has
-            # no ACLs, so that installing a host does not restore a revoked permission.
-            if [ -s \#(grantsFile) ] && grep -q '^super.users.*User:ANONYMOUS' server.properties; then
+            # The ACLs of the workers and the submitter. A secure cluster gets them only while it
+            # has no ACLs, so that installing a host does not restore a revoked permission.
+            if [ -s \#(grantsFile) ] &&
+                grep -q '^super.users.*User:ANONYMOUS' server.properties; then
                 xargs -L 1 millrace acl grant $node <\#(grantsFile) >/dev/null 2>&1 ||
                     echo "The workers' ACLs will be created when the last node is installed."
             elif [ -s \#(grantsFile) ]; then

@@ -85,7 +85,7 @@ struct NodeSecurityEdit {
         _ = try Self.settings(of: file)
     }
 
-    /// Removes the super users that `prepare` added for existing clients, and requires certificates.
+    /// Removes the temporary super users of `prepare`, and requires certificates.
     mutating func enforce() throws(CommandError) {
         let noted = file.removeLine(startingWith: Self.temporaryNote)?.split(separator: ";") ?? []
         let removed = [Self.anonymous] + noted.map(String.init)

@@ -72,9 +72,7 @@ try:
     follow(hosts, "Enforce")
     assert warnings() == []
     acknowledged += after.finish()
-    refusal = hosts.run(
-        "sh", "-c", f"! millrace topic list --timeout 3s -b {anonymous.bootstrap} --ca {anonymous.ca} 2>&1"
-    )
+    refusal = hosts.run("sh", "-c", f"! millrace topic list --timeout 3s -b {anonymous.bootstrap} --ca {anonymous.ca} 2>&1")
     assert "certificate" in refusal, refusal
     print(f"{acknowledged} records acknowledged and {words.finish()} words counted: ok")
 finally:

@@ -26,8 +26,9 @@ class Words:
 
     def start(self, cluster):
         self.producer = Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=60_000, linger_ms=5))
-        self.consumer = Consumer(cluster.librdkafka(
-            group_id="word-judge", isolation_level="read_committed", auto_offset_reset="earliest"))
+        self.consumer = Consumer(
+            cluster.librdkafka(group_id="word-judge", isolation_level="read_committed", auto_offset_reset="earliest")
+        )
         self.consumer.subscribe(["words"])
         self.stop = threading.Event()
         self.sender = threading.Thread(target=self.send, daemon=True)
