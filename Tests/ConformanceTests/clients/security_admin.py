@@ -81,7 +81,7 @@ def tokens_work_in_every_version(port):
             connection.sendall(wire.request(api, version, body, 1, "test"))
             size = stream.read(4)
             assert size, f"{api} v{version} closed the connection"
-            response = wire.parse_response(api, version, size + stream.read(int.from_bytes(size, "big")))[1]
+            response = wire.parse_response(api, version, stream.read(int.from_bytes(size, "big")))[1]
             assert response["ErrorCode"] == 0, (api, version, response)
             return response
 
