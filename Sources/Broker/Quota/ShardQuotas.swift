@@ -1,6 +1,6 @@
 internal import Metadata
 internal import MillraceAuth
-internal import MillraceBase
+package import MillraceBase
 internal import MillraceProtocol
 internal import Settings
 
@@ -8,14 +8,15 @@ internal import Settings
 ///
 /// A throttled request gets its response at once, with `throttleTimeMs`. The connection is then
 /// muted for that time, which also slows down clients that ignore the field or get no response.
-final class ShardQuotas {
+package final class ShardQuotas {
     /// False if no user or client id has a quota. Callers skip this class then.
     private(set) var isEnabled = false
-    fileprivate private(set) var limitsRequestTime = false
+    /// Whether the runner must call `chargeRequestTime` after each frame. A shard reads no clock.
+    package private(set) var limitsRequestTime = false
     let mutations = MutationQuota()
     private var rules = QuotaRules()
     /// The request quota of the frame that is being handled.
-    fileprivate var timed: ClientQuotas.Quota?
+    private var timed: ClientQuotas.Quota?
 
     /// Applies changed quotas to the open connections.
     func update(_ view: MetadataView, _ shard: Shard) {
@@ -53,6 +54,12 @@ final class ShardQuotas {
             if bounded > delay { (key, delay) = (.requestPercentage, bounded) }
         }
         return throttle(token.connection, client, key, seconds: delay, shard)
+    }
+
+    /// Charges the time that the latest frame and its effects took.
+    package func chargeRequestTime(_ time: Duration, at now: Instant) {
+        guard let quota = timed.take() else { return }
+        quota.account.charge(time / .milliseconds(10), limit: quota.limit, at: now)
     }
 
     private func bind(
@@ -140,18 +147,6 @@ final class ShardQuotas {
         guard let connection, let mute = connection.throttle.mute.take() else { return }
         shard.upkeep.timers.cancel(mute.timer)
         shard.setPaused(connection, .throttle, false)
-    }
-}
-
-// A shard reads no clock, so its runner measures the time for `request_percentage`.
-extension Shard {
-    /// Whether the runner must call `chargeRequestTime` after each frame.
-    package var measuresRequestTime: Bool { quotas.limitsRequestTime }
-
-    /// Charges the time that the latest frame and its effects took.
-    package func chargeRequestTime(_ time: Duration) {
-        guard let quota = quotas.timed.take() else { return }
-        quota.account.charge(time / .milliseconds(10), limit: quota.limit, at: now.instant)
     }
 }
 

@@ -71,7 +71,7 @@ package final class Shard {
     let metadataRequests = MetadataRequests()
     let queries = PartitionQueries()
     let deletions = RecordDeletions()
-    let quotas = ShardQuotas()
+    package let quotas = ShardQuotas()
     let producerIDs = ProducerIDs()
     let groups: GroupRequests
     let groupCoordinators: CoordinatorRunner<GroupCoordinator>

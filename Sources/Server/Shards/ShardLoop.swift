@@ -93,10 +93,10 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
-        guard shard.measuresRequestTime else { return tell(.frame(Self.key(connection.id), frame)) }
+        guard shard.quotas.limitsRequestTime else { return tell(.frame(Self.key(connection.id), frame)) }
         let start = SystemClock.instant()
         tell(.frame(Self.key(connection.id), frame))
-        shard.chargeRequestTime(SystemClock.instant() - start)
+        shard.quotas.chargeRequestTime(SystemClock.instant() - start, at: loop.now)
     }
 
     func closed(_ connection: Connection, reason: CloseReason) {

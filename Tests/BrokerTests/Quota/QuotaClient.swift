@@ -79,7 +79,7 @@ final class QuotaClient {
     /// Sends an ApiVersions request that takes the shard this long. Returns the throttle time.
     func work(for time: Duration) throws -> Int32 {
         try send(ApiVersionsRequest(), .apiVersions, version: 2)
-        harness.shards[shard].chargeRequestTime(time)
+        harness.shards[shard].quotas.chargeRequestTime(time, at: harness.now.instant)
         let response = try harness.answer(.apiVersions, version: 2, as: ApiVersionsResponse.self)
         return response.body.throttleTimeMs
     }

@@ -140,9 +140,9 @@ import Testing
 
     @Test func requestTimeIsThrottledForAtMostOneSample() throws {
         let harness = try harness()
-        #expect(!harness.shards[0].measuresRequestTime)
+        #expect(!harness.shards[0].quotas.limitsRequestTime)
         harness.setQuota(app, .requestPercentage, 1)
-        #expect(harness.shards[0].measuresRequestTime)
+        #expect(harness.shards[0].quotas.limitsRequestTime)
         let client = QuotaClient(harness)
         #expect(try client.work(for: .milliseconds(105)) == 0)
         #expect(try client.work(for: .seconds(1)) == 500)
