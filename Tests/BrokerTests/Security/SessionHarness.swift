@@ -12,7 +12,8 @@ import Testing
 final class SessionHarness {
     static let tokenKey = "key"
     let node: ShardHarness
-    private let key = ConnectionKey(slot: 1, generation: 1)
+    private let info: ConnectionInfo
+    private var key = ConnectionKey(slot: 1, generation: 1)
     private var image = ClusterImage()
     private var correlation: Int32 = 0
     /// Response frames without their size, oldest first.
@@ -32,9 +33,17 @@ final class SessionHarness {
         security.tokens.secretKey = Self.tokenKey
         let policy = LoginPolicy(
             listener, security, clusterID: "cluster", metrics: LoginMetrics(node.metrics.registry))
+        info = ConnectionInfo(listener: "SASL", clientHost: "/::1", login: policy)
         try publish(
             .credential(user: "alice", .sha256, ScramCredential(password: "secret", hash: .sha256)))
-        tell(.opened(key, ConnectionInfo(listener: "SASL", clientHost: "/::1", login: policy)))
+        tell(.opened(key, info))
+    }
+
+    /// Replaces a closed connection.
+    func reconnect() {
+        tell(.closed(key))
+        (key.generation, isClosed) = (key.generation + 1, false)
+        tell(.opened(key, info))
     }
 
     func publish(_ record: SecurityRecord) throws {

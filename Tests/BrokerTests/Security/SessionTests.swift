@@ -8,14 +8,15 @@ import Testing
 /// Logins, session expiry and re-authentication on a shard.
 struct SessionTests {
     @Test func onlyApiVersionsAndTheHandshakeAreServedBeforeALogin() throws {
+        let harness = try SessionHarness()
         for key in Int16(-1)...100 where key != 17 && key != 18 {
-            let harness = try SessionHarness()
             let version = ApiKey(rawValue: key)?.requestSchema.versions.upperBound ?? 0
             let header = [key, version].flatMap { withUnsafeBytes(of: $0.bigEndian, Array.init) }
             harness.send(frame: header + [UInt8](repeating: 0, count: 64))
             #expect(harness.isClosed && harness.responses.isEmpty, "API \(key)")
-            #expect(harness.metric(#"logins_total{mechanism="none",result="failure"} 1"#))
+            harness.reconnect()
         }
+        #expect(harness.metric(#"logins_total{mechanism="none",result="failure"} 100"#))
     }
 
     @Test func repeatedApiVersionsRequestsCloseTheConnection() throws {
