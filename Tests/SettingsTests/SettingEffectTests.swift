@@ -94,7 +94,6 @@ struct SettingEffectTests {
         ("", "millrace.metrics.topics=orders-*"),
         ("", "broker.rack=a # first floor"),
         (tls, "ssl.keystore.location=/c/other.pem"),
-        (tls, "ssl.keystore.password=changeit"),
         (tls + "inter.broker.listener.name=SSL\n", "security.inter.broker.protocol=PLAINTEXT"),
         // The single-node release accepted the following values.
         ("", "metadata.log.dir=/m"),

@@ -26,7 +26,9 @@ package struct ClientSecurity: Sendable {
         let stated = try properties.securityProtocol()
         try flags.override(&properties)
         let tlsKey = properties.firstSet(
-            of: ClientProperties.identityKeys + ClientProperties.trustKeys)
+            of: ClientProperties.identityKeys + ClientProperties.trustKeys + [
+                "ssl.enabled.protocols", "ssl.cipher.suites",
+            ])
         let saslKey = properties.firstSet(
             of: ClientProperties.loginKeys + ClientProperties.mechanismKeys)
         let usesTLS = flags.asksForTLS || stated?.tls ?? (tlsKey != nil)
