@@ -2,7 +2,7 @@ import MillraceAuth
 import Testing
 
 extension LoginFixture {
-    /// Trusts a key under the id `k`, for the audience `mr` and the issuer `idp`. The time is 1000 s.
+    /// Trusts a key with the id `k`, for the audience `mr` and the issuer `idp`, at time 1000 s.
     mutating func trust(_ members: String, audiences: [String] = ["mr"]) throws {
         let json = #"{"keys":[{"kty":"oct","k":"AAAA","kid":"h"},{"kid":"k",\#(members)}]}"#
         settings.jwt = JWTValidator(

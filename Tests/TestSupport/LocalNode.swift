@@ -110,7 +110,9 @@ package struct LocalNodeTrait: SuiteTrait, TestTrait, TestScoping {
 
 extension Trait where Self == LocalNodeTrait {
     /// One node for the suite, with a TLS listener beside the plaintext one.
-    package static func localNode(tls: Bool = true, secure: Bool = false, config: [String] = []) -> Self {
+    package static func localNode(
+        tls: Bool = true, secure: Bool = false, config: [String] = []
+    ) -> Self {
         LocalNodeTrait(tls: tls, secure: secure, config: config)
     }
 }

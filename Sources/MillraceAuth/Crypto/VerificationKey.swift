@@ -1,30 +1,30 @@
 internal import CMillraceTLS
 
-/// An RSA or elliptic-curve public key. libcrypto allows concurrent verifications with one key.
-final class VerificationKey: @unchecked Sendable {
+/// An RSA or elliptic-curve public key. Each verification loads its own copy into libcrypto, so
+/// threads share nothing.
+struct VerificationKey: Sendable {
+    private enum Material {
+        case rsa(modulus: [UInt8], exponent: [UInt8])
+        case point([UInt8], curve: String)
+    }
+
     /// The size of a coordinate in bytes, by curve.
     private static let curves = ["P-256": 32, "P-384": 48, "P-521": 66]
 
-    private let key: OpaquePointer
+    private let material: Material
+
     /// Nil for RSA.
-    let curve: String?
+    var curve: String? { if case .point(_, let curve) = material { curve } else { nil } }
 
-    private init(_ key: OpaquePointer, curve: String?) { (self.key, self.curve) = (key, curve) }
-
-    deinit { EVP_PKEY_free(key) }
+    private init?(_ material: Material) {
+        self.material = material
+        guard let key = load() else { return nil }
+        EVP_PKEY_free(key)
+    }
 
     /// Returns nil unless the modulus has 2,048 to 8,192 bits and the exponent is odd and above 1.
     static func rsa(modulus: [UInt8], exponent: [UInt8]) -> VerificationKey? {
-        let n = BN_bin2bn(modulus, Int32(modulus.count), nil)
-        let e = BN_bin2bn(exponent, Int32(exponent.count), nil)
-        defer { [n, e].forEach(BN_free) }
-        guard n != nil, e != nil, (2048...8192).contains(BN_num_bits(n)),
-            (2...64).contains(BN_num_bits(e)), BN_is_odd(e) == 1
-        else { return nil }
-        return load(type: "RSA", curve: nil) {
-            OSSL_PARAM_BLD_push_BN($0, constant("n"), n) == 1
-                && OSSL_PARAM_BLD_push_BN($0, constant("e"), e) == 1
-        }
+        VerificationKey(.rsa(modulus: modulus, exponent: exponent))
     }
 
     /// Returns nil for an unsupported curve, or a point that is not on the curve.
@@ -34,10 +34,34 @@ final class VerificationKey: @unchecked Sendable {
         func padded(_ bytes: [UInt8]) -> [UInt8] {
             [UInt8](repeating: 0, count: size - bytes.count) + bytes
         }
-        let point = [4] + padded(x) + padded(y)
-        return curve.withCString { name in
+        return VerificationKey(.point([4] + padded(x) + padded(y), curve: curve))
+    }
+
+    /// Returns an `EVP_PKEY` for the caller to free.
+    private func load() -> OpaquePointer? {
+        switch material {
+        case .rsa(let modulus, let exponent): Self.load(modulus: modulus, exponent: exponent)
+        case .point(let point, let curve): Self.load(point: point, curve: curve)
+        }
+    }
+
+    private static func load(modulus: [UInt8], exponent: [UInt8]) -> OpaquePointer? {
+        let n = BN_bin2bn(modulus, Int32(modulus.count), nil)
+        let e = BN_bin2bn(exponent, Int32(exponent.count), nil)
+        defer { [n, e].forEach(BN_free) }
+        guard n != nil, e != nil, (2048...8192).contains(BN_num_bits(n)),
+            (2...64).contains(BN_num_bits(e)), BN_is_odd(e) == 1
+        else { return nil }
+        return load(type: "RSA") {
+            OSSL_PARAM_BLD_push_BN($0, constant("n"), n) == 1
+                && OSSL_PARAM_BLD_push_BN($0, constant("e"), e) == 1
+        }
+    }
+
+    private static func load(point: [UInt8], curve: String) -> OpaquePointer? {
+        curve.withCString { name in
             point.withUnsafeBytes { point in
-                load(type: "EC", curve: curve) {
+                load(type: "EC") {
                     OSSL_PARAM_BLD_push_utf8_string($0, constant("group"), name, 0) == 1
                         && OSSL_PARAM_BLD_push_octet_string(
                             $0, constant("pub"), point.baseAddress, point.count) == 1
@@ -52,8 +76,8 @@ final class VerificationKey: @unchecked Sendable {
     }
 
     private static func load(
-        type: String, curve: String?, _ addParameters: (OpaquePointer) -> Bool
-    ) -> VerificationKey? {
+        type: String, _ addParameters: (OpaquePointer) -> Bool
+    ) -> OpaquePointer? {
         defer { ERR_clear_error() }
         guard let builder = OSSL_PARAM_BLD_new() else { return nil }
         defer { OSSL_PARAM_BLD_free(builder) }
@@ -66,18 +90,20 @@ final class VerificationKey: @unchecked Sendable {
         var key: OpaquePointer?
         let publicKey = OSSL_KEYMGMT_SELECT_PUBLIC_KEY | OSSL_KEYMGMT_SELECT_DOMAIN_PARAMETERS
         guard EVP_PKEY_fromdata_init(context) == 1,
-            EVP_PKEY_fromdata(context, &key, publicKey, parameters) == 1, let key
+            EVP_PKEY_fromdata(context, &key, publicKey, parameters) == 1
         else { return nil }
-        return VerificationKey(key, curve: curve)
+        return key
     }
 
     /// Whether a signature in the JWS format is valid for the message.
     func verify(_ signature: [UInt8], of message: [UInt8], with algorithm: JWTAlgorithm) -> Bool {
         // The error queue belongs to the thread, which also serves TLS connections.
         defer { ERR_clear_error() }
-        guard algorithm.curve == curve, let encoded = encoded(signature),
-            let context = EVP_MD_CTX_new()
-        else { return false }
+        guard algorithm.curve == curve, let encoded = encoded(signature), let key = load() else {
+            return false
+        }
+        defer { EVP_PKEY_free(key) }
+        guard let context = EVP_MD_CTX_new() else { return false }
         defer { EVP_MD_CTX_free(context) }
         var options: OpaquePointer?
         guard

@@ -29,7 +29,9 @@ extension SASLCredentials {
             return SASLLogin(mechanism: mechanism, user: id, secret: try hmac.read(), isToken: true)
         case .delegationTokenFile(let path):
             let lines = try ClientFiles.text(at: path, "the token file")
-                .split(whereSeparator: \.isNewline).map { String($0).trimmed }
+                .drop { $0 == "\u{FEFF}" }.split(whereSeparator: \.isNewline).map {
+                    String($0).trimmed
+                }
             guard lines.count == 2 else {
                 throw .settings("\(path) must have two lines: the token id and the HMAC in Base64")
             }
