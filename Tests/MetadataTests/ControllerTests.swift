@@ -10,7 +10,7 @@ import Testing
             try MetadataRecord($0.bytes)
         }
         // That cluster was formatted with a SCRAM user, too.
-        let expected = recorded.filter { if case .other = $0 { false } else { true } }
+        let expected = recorded.filter { if case .security = $0 { false } else { true } }
         let controller = Controller(
             settings: ControllerSettings(clusterID: Cluster.id), rules: StubRules())
         let records = controller.activationRecords(

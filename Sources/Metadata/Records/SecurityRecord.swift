@@ -109,7 +109,7 @@ extension UserScramCredentialRecord {
 extension ClientQuotaRecord {
     fileprivate init(_ entity: QuotaEntity, _ key: QuotaKey, _ value: Double?) {
         self.init()
-        self.entity = entity.components.map { type, name in
+        self.entity = entity.components.sorted { $0.type < $1.type }.map { type, name in
             var component = Entity()
             (component.entityType, component.entityName) = (type, name)
             return component
