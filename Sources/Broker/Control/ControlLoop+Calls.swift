@@ -89,7 +89,7 @@ extension ControlLoop {
         guard !missing.isEmpty else { return }
         let request = ControllerRequest(
             identity.controllerSettings.request(forMissing: missing),
-            version: ControllerAPI.createTopics.versions.upperBound, by: caller)
+            version: TopicAPIs.createTopics.versions.upperBound, by: caller)
         guard case .forward(let allowed, _) = security.authorize(request, image: known) else {
             return
         }

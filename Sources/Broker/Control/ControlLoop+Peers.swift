@@ -133,3 +133,13 @@ extension ControlLoop {
         }
     }
 }
+
+extension ControlLoop: SessionHost {
+    var audit: Audit { security.audit }
+    var credentials: ClusterImage? { replay.image }
+    var replyShard: Int { -1 }
+
+    func perform(_ effect: SessionEffect, on key: ConnectionKey) {
+        effects.append(.session(key, effect))
+    }
+}

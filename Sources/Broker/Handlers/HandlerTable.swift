@@ -14,7 +14,12 @@ package enum HandlerTable {
         .describeProducers, .describeTransactions, .listTransactions, .txnOffsetCommit,
         .describeAcls, .describeUserScramCredentials, .describeClientQuotas,
         .describeDelegationToken,
-    ] + Handler.controllerAPIs
+    ] + forwarded
+
+    /// The APIs that a shard passes to the control loop, which authorizes and forwards them.
+    private static let forwarded = ControllerAPI.all.filter { $0.audience == .clients }.map {
+        Handler.forwarded($0.api, $0.versions, decode: $0.decodeRequest)
+    }
 
     /// By API key.
     static let byKey: [Handler?] = {

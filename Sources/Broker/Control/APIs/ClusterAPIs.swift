@@ -4,8 +4,13 @@ internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
-// The APIs with which operators administer the cluster.
-extension ControllerAPI {
+/// The APIs with which operators administer the cluster.
+enum ClusterAPIs {
+    static let all = [
+        electLeaders, updateFeatures, unregisterBroker, describeQuorum, addRaftVoter,
+        removeRaftVoter,
+    ]
+
     static let electLeaders = ControllerAPI(
         .electLeaders, 0...2, servedTo: .clients,
         rule: ControllerRule<ElectLeadersRequest, ElectLeadersResponse>.cluster(.alter),
@@ -19,11 +24,11 @@ extension ControllerAPI {
         },
         changes: { _, response in
             guard response.errorCode == 0 else {
-                return [Change(Resource.cluster.description, response.errorCode)]
+                return [AuditedChange(Resource.cluster.description, response.errorCode)]
             }
             return response.replicaElectionResults.flatMap { topic in
                 topic.partitionResult.map {
-                    Change("Partition:\(topic.topic)-\($0.partitionId)", $0.errorCode)
+                    AuditedChange("Partition:\(topic.topic)-\($0.partitionId)", $0.errorCode)
                 }
             }
         })
@@ -37,7 +42,7 @@ extension ControllerAPI {
         changes: { request, response in
             guard !request.validateOnly else { return [] }
             return request.featureUpdates.map {
-                Change("Feature:\($0.feature)", response.errorCode)
+                AuditedChange("Feature:\($0.feature)", response.errorCode)
             }
         })
 
@@ -47,7 +52,7 @@ extension ControllerAPI {
         decision: { request, _, _ in .unregisterBroker(request) },
         refusal: { refused($2, \.errorCode, \.errorMessage) },
         errorCode: \.errorCode,
-        changes: { [Change("Broker:\($0.brokerId)", $1.errorCode)] })
+        changes: { [AuditedChange("Broker:\($0.brokerId)", $1.errorCode)] })
 
     static let describeQuorum = ControllerAPI(
         .describeQuorum, 0...2, servedTo: .clients,
@@ -63,7 +68,7 @@ extension ControllerAPI {
         decision: nil,
         refusal: { refused($2, \.errorCode, \.errorMessage) },
         errorCode: \.errorCode,
-        changes: { [Change("Voter:\($0.voterId)", $1.errorCode)] })
+        changes: { [AuditedChange("Voter:\($0.voterId)", $1.errorCode)] })
 
     static let removeRaftVoter = ControllerAPI(
         .removeRaftVoter, 0...0, servedTo: .clients,
@@ -71,7 +76,7 @@ extension ControllerAPI {
         decision: nil,
         refusal: { refused($2, \.errorCode, \.errorMessage) },
         errorCode: \.errorCode,
-        changes: { [Change("Voter:\($0.voterId)", $1.errorCode)] })
+        changes: { [AuditedChange("Voter:\($0.voterId)", $1.errorCode)] })
 
     private static func text(of code: ErrorCode) -> String? {
         code == .clusterAuthorizationFailed ? "Cluster authorization failed." : nil

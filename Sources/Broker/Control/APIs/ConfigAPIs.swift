@@ -4,8 +4,10 @@ internal import MillraceAuth
 internal import MillraceProtocol
 internal import Settings
 
-// The APIs that change settings.
-extension ControllerAPI {
+/// The APIs that change settings.
+enum ConfigAPIs {
+    static let all = [alterConfigs, incrementalAlterConfigs]
+
     static let alterConfigs = ControllerAPI(
         .alterConfigs, 0...2, servedTo: .clients,
         rule: ControllerRule<AlterConfigsRequest, AlterConfigsResponse>.custom { request, access in
@@ -72,7 +74,7 @@ extension ControllerAPI {
         }
     }
 
-    private static func change(_ result: some ConfigResult) -> Change {
+    private static func change(_ result: some ConfigResult) -> AuditedChange {
         let type =
             switch ConfigResourceType(rawValue: result.resourceType) {
             case .topic: "Topic"
@@ -83,7 +85,7 @@ extension ControllerAPI {
             case nil: "Unknown"
             }
         let name = result.resourceName.isEmpty ? "<default>" : result.resourceName
-        return Change("\(type):\(name)", result.errorCode)
+        return AuditedChange("\(type):\(name)", result.errorCode)
     }
 }
 

@@ -6,14 +6,8 @@ package import MillraceProtocol
 /// Describes one API that the active controller serves. The shards' handlers, ApiVersions,
 /// forwarding, authorization and the audit trail are all derived from `all`.
 package struct ControllerAPI: Sendable {
-    package static let all: [ControllerAPI] = [
-        .createTopics, .deleteTopics, .createPartitions, .alterConfigs, .incrementalAlterConfigs,
-        .electLeaders, .updateFeatures, .unregisterBroker, .describeQuorum, .addRaftVoter,
-        .removeRaftVoter, .updateRaftVoter, .brokerRegistration, .brokerHeartbeat,
-        .controllerRegistration, .alterPartition, .allocateProducerIDs, .createAcls, .deleteAcls,
-        .alterUserScramCredentials, .alterClientQuotas, .createDelegationToken,
-        .renewDelegationToken, .expireDelegationToken,
-    ]
+    package static let all: [ControllerAPI] =
+        TopicAPIs.all + ConfigAPIs.all + ClusterAPIs.all + NodeAPIs.all + SecurityAPIs.all
 
     /// Where an API is served.
     package enum Audience: Sendable {
@@ -21,16 +15,6 @@ package struct ControllerAPI: Sendable {
         case clients
         /// On controller listeners only, and never inside an Envelope.
         case nodes
-    }
-
-    /// One line of the audit trail. It must contain no secret and no config value.
-    struct Change {
-        var resource: String
-        var result: ErrorCode
-
-        init(_ resource: String, _ errorCode: Int16) {
-            (self.resource, result) = (resource, ErrorCode(rawValue: errorCode))
-        }
     }
 
     typealias Decoder =
@@ -51,7 +35,7 @@ package struct ControllerAPI: Sendable {
     let decision: @Sendable (any Message, _ version: Int16, Caller) -> ControlRequest?
     let refusal: @Sendable (any Message, _ version: Int16, ErrorCode) -> any Message
     let errorCode: @Sendable (any Message) -> ErrorCode
-    let changes: @Sendable (_ request: any Message, _ response: any Message) -> [Change]
+    let changes: @Sendable (_ request: any Message, _ response: any Message) -> [AuditedChange]
 
     /// - Parameters:
     ///   - rule: applied by the broker that receives the request, and again by the controller.
@@ -71,7 +55,7 @@ package struct ControllerAPI: Sendable {
         decision: (@Sendable (Q, _ version: Int16, Caller) -> ControlRequest)?,
         refusal: (@Sendable (Q, _ version: Int16, ErrorCode) -> R)? = nil,
         errorCode: @escaping @Sendable (R) -> Int16,
-        changes: @escaping @Sendable (Q, R) -> [Change]
+        changes: @escaping @Sendable (Q, R) -> [AuditedChange]
     ) {
         precondition(decision != nil || refusal != nil, "\(api.name) needs a refusal")
         let refuse: @Sendable (Q, Int16, ErrorCode) -> R = { request, version, code in
@@ -130,6 +114,16 @@ package struct ControllerAPI: Sendable {
         case .answer(let response): .answer(response)
         case .forward(let rest, let merge): .forward(rest, merge: { merge(cast($0)) })
         }
+    }
+}
+
+/// One line of the audit trail. It must contain no secret and no config value.
+struct AuditedChange {
+    var resource: String
+    var result: ErrorCode
+
+    init(_ resource: String, _ errorCode: Int16) {
+        (self.resource, result) = (resource, ErrorCode(rawValue: errorCode))
     }
 }
 

@@ -3,8 +3,13 @@ internal import Metadata
 internal import MillraceAuth
 internal import MillraceProtocol
 
-// The APIs with which nodes report to the active controller. They are not administrative changes.
-extension ControllerAPI {
+/// The APIs with which nodes report to the active controller. They are not administrative changes.
+enum NodeAPIs {
+    static let all = [
+        brokerRegistration, brokerHeartbeat, controllerRegistration, alterPartition,
+        allocateProducerIDs, updateRaftVoter,
+    ]
+
     static let brokerRegistration = ControllerAPI(
         .brokerRegistration, BrokerRegistrationRequest.schema.versions, servedTo: .nodes,
         rule: ControllerRule<BrokerRegistrationRequest, BrokerRegistrationResponse>.cluster(

@@ -3,8 +3,13 @@ internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
-// The APIs that change ACLs, SCRAM credentials, quotas and delegation tokens.
-extension ControllerAPI {
+/// The APIs that change ACLs, SCRAM credentials, quotas and delegation tokens.
+enum SecurityAPIs {
+    static let all = [
+        createAcls, deleteAcls, alterUserScramCredentials, alterClientQuotas, createDelegationToken,
+        renewDelegationToken, expireDelegationToken,
+    ]
+
     static let createAcls = ControllerAPI(
         .createAcls, 1...3, servedTo: .clients,
         rule: ControllerRule<CreateAclsRequest, CreateAclsResponse>.custom { request, access in
@@ -21,7 +26,9 @@ extension ControllerAPI {
         decision: { .admin($0, by: $2) },
         errorCode: { $0.results.firstError(\.errorCode) },
         changes: { request, response in
-            zip(request.creations, response.results).map { Change(name(of: $0.acl), $1.errorCode) }
+            zip(request.creations, response.results).map {
+                AuditedChange(name(of: $0.acl), $1.errorCode)
+            }
         })
 
     static let deleteAcls = ControllerAPI(
@@ -35,8 +42,8 @@ extension ControllerAPI {
         changes: { _, response in
             response.filterResults.flatMap { result in
                 result.errorCode == 0
-                    ? result.matchingAcls.map { Change(name(of: $0.acl), $0.errorCode) }
-                    : [Change(name(of: nil), result.errorCode)]
+                    ? result.matchingAcls.map { AuditedChange(name(of: $0.acl), $0.errorCode) }
+                    : [AuditedChange(name(of: nil), result.errorCode)]
             }
         })
 
@@ -46,7 +53,9 @@ extension ControllerAPI {
             .cluster(.alter),
         decision: { .admin($0, by: $2) },
         errorCode: { $0.results.firstError(\.errorCode) },
-        changes: { _, response in response.results.map { Change("User:\($0.user)", $0.errorCode) } }
+        changes: { _, response in
+            response.results.map { AuditedChange("User:\($0.user)", $0.errorCode) }
+        }
     )
 
     static let alterClientQuotas = ControllerAPI(
@@ -59,7 +68,7 @@ extension ControllerAPI {
             guard !request.validateOnly else { return [] }
             return zip(request.entries, response.entries).map { entry, result in
                 let entity = QuotaEntity(components: entry.components)
-                return Change("Quota:\(entity?.description ?? "invalid")", result.errorCode)
+                return AuditedChange("Quota:\(entity?.description ?? "invalid")", result.errorCode)
             }
         })
 
@@ -84,18 +93,18 @@ extension ControllerAPI {
         changes: { _, response in
             let owner = "\(response.principalType):\(response.principalName)"
             let token = response.errorCode == 0 ? ":\(response.tokenId),owner=\(owner)" : ""
-            return [Change("DelegationToken" + token, response.errorCode)]
+            return [AuditedChange("DelegationToken" + token, response.errorCode)]
         })
 
     static let renewDelegationToken = ControllerAPI(
         .renewDelegationToken, 1...2, servedTo: .clients,
         rule: tokenRule(RenewDelegationTokenRequest.self), decision: { .admin($0, by: $2) },
-        errorCode: { $0.errorCode }, changes: { [Change("DelegationToken", $1.errorCode)] })
+        errorCode: { $0.errorCode }, changes: { [AuditedChange("DelegationToken", $1.errorCode)] })
 
     static let expireDelegationToken = ControllerAPI(
         .expireDelegationToken, 1...2, servedTo: .clients,
         rule: tokenRule(ExpireDelegationTokenRequest.self), decision: { .admin($0, by: $2) },
-        errorCode: { $0.errorCode }, changes: { [Change("DelegationToken", $1.errorCode)] })
+        errorCode: { $0.errorCode }, changes: { [AuditedChange("DelegationToken", $1.errorCode)] })
 
     /// No ACL applies. The decision admits only the token's owner, requester and renewers.
     private static func tokenRule<Q: AdminRequest>(_: Q.Type) -> ControllerRule<Q, Q.Response> {

@@ -4,8 +4,10 @@ internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 
-// The APIs that create, extend and delete topics.
-extension ControllerAPI {
+/// The APIs that create, extend and delete topics.
+enum TopicAPIs {
+    static let all = [createTopics, deleteTopics, createPartitions]
+
     static let createTopics = ControllerAPI(
         .createTopics, 2...7, servedTo: .clients,
         rule: .custom(TopicRules.create),
@@ -14,7 +16,7 @@ extension ControllerAPI {
         errorCode: { $0.topics.firstError(\.errorCode) },
         changes: { request, response in
             request.validateOnly
-                ? [] : response.topics.map { Change("Topic:\($0.name)", $0.errorCode) }
+                ? [] : response.topics.map { AuditedChange("Topic:\($0.name)", $0.errorCode) }
         })
 
     static let deleteTopics = ControllerAPI(
@@ -25,7 +27,7 @@ extension ControllerAPI {
         errorCode: { $0.responses.firstError(\.errorCode) },
         changes: { _, response in
             response.responses.map {
-                Change("Topic:\($0.name ?? $0.topicId.description)", $0.errorCode)
+                AuditedChange("Topic:\($0.name ?? $0.topicId.description)", $0.errorCode)
             }
         })
 
@@ -37,7 +39,7 @@ extension ControllerAPI {
         errorCode: { $0.results.firstError(\.errorCode) },
         changes: { request, response in
             request.validateOnly
-                ? [] : response.results.map { Change("Topic:\($0.name)", $0.errorCode) }
+                ? [] : response.results.map { AuditedChange("Topic:\($0.name)", $0.errorCode) }
         })
 }
 

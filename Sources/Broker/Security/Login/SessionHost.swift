@@ -58,16 +58,6 @@ extension Shard: SessionHost {
     }
 }
 
-extension ControlLoop: SessionHost {
-    var audit: Audit { Audit(log) }
-    var credentials: ClusterImage? { replay.image }
-    var replyShard: Int { -1 }
-
-    func perform(_ effect: SessionEffect, on key: ConnectionKey) {
-        effects.append(.session(key, effect))
-    }
-}
-
 /// The credentials in the cluster's metadata. There are none before it is known.
 struct StoredCredentials: CredentialStore {
     let image: ClusterImage?
