@@ -1,6 +1,7 @@
 internal import BrokerProtocol
 internal import MillraceBase
 internal import MillraceProtocol
+internal import Settings
 
 /// All APIs that shards serve or forward. ApiVersions lists them.
 package enum HandlerTable {
@@ -145,5 +146,49 @@ extension Handler {
     ) {
         (shard, context, request: ListTransactionsRequest) in
         shard.transactions.list(request, context, shard)
+    }
+}
+
+// Metadata and configuration.
+extension Handler {
+    /// Metadata: the cluster and its topics, from the published image.
+    static let metadata = Handler.deferring(.metadata, 0...13, access: .checkedByHandler) {
+        shard, context, request in
+        shard.metadataRequests.ask(request, context, shard)
+    }
+
+    /// DescribeCluster: the brokers.
+    static let describeCluster = Handler.answering(
+        .describeCluster, 0...2, access: .checkedByHandler
+    ) {
+        shard, context, request -> DescribeClusterResponse in
+        guard let view = shard.view else { return DescribeClusterResponse() }
+        return ClusterAnswer.response(
+            to: request, cluster: view.seen(through: context.connection.listener),
+            permissions: shard.permissions(context))
+    }
+
+    /// DescribeTopicPartitions: partitions with their eligible leaders, in pages.
+    static let describeTopicPartitions = Handler.answering(
+        .describeTopicPartitions, 0...0, access: .checkedByHandler
+    ) {
+        shard, context, request -> DescribeTopicPartitionsResponse in
+        guard let view = shard.view else { return DescribeTopicPartitionsResponse() }
+        return TopicPartitionsAnswer(
+            request, cluster: view.seen(through: context.connection.listener),
+            permissions: shard.permissions(context),
+            limit: shard.identity.settings.describedPartitionsMax
+        ).response
+    }
+
+    /// DescribeConfigs, from the published image and this node's own settings.
+    static let describeConfigs = Handler.answering(
+        .describeConfigs, 1...4, access: .describeConfigs
+    ) {
+        shard, context, request -> DescribeConfigsResponse in
+        guard let view = shard.view else { return DescribeConfigsResponse() }
+        let response = view.describer(loggers: shard.log.sink.levels).answer(request)
+        shard.note(context.token, response.results.lazy.map(\.errorCode))
+        return response
     }
 }

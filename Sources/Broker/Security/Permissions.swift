@@ -50,12 +50,3 @@ extension Authorizer {
         return normalized.elementsEqual(resource.name.utf8)
     }
 }
-
-extension Shard {
-    func permissions(_ context: RequestContext) -> Permissions {
-        let (caller, api) = (context.caller, context.token.api)
-        return Permissions(of: caller, by: access.authorizer) { [audit] operation, resource in
-            audit.denied(caller, api: api, operation, on: resource)
-        }
-    }
-}

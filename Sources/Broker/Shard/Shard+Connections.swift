@@ -188,3 +188,32 @@ extension Shard {
         balance(connection)
     }
 }
+
+// Authorization.
+extension Shard {
+    /// Whether the request's caller may perform the operation. A denial writes `audit.denied`.
+    func allows(_ context: RequestContext, _ operation: AclOperation, _ resource: Resource) -> Bool
+    {
+        allows(context.caller, operation, resource, api: context.token.api)
+    }
+
+    func allows(_ caller: Caller, _ operation: AclOperation, _ resource: Resource, api: ApiKey)
+        -> Bool
+    {
+        if allowsSilently(caller, operation, resource) { return true }
+        audit.denied(caller, api: api, operation, on: resource)
+        return false
+    }
+
+    /// The same without an audit line: for listings, and for the first of two alternatives.
+    func allowsSilently(_ caller: Caller, _ operation: AclOperation, _ resource: Resource) -> Bool {
+        access.authorizer.admits(caller, operation, on: resource)
+    }
+
+    func permissions(_ context: RequestContext) -> Permissions {
+        let (caller, api) = (context.caller, context.token.api)
+        return Permissions(of: caller, by: access.authorizer) { [audit] operation, resource in
+            audit.denied(caller, api: api, operation, on: resource)
+        }
+    }
+}

@@ -1,3 +1,4 @@
+internal import BrokerProtocol
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
@@ -52,4 +53,178 @@ extension AccessRule<DeleteGroupsRequest> {
         refusal: { (response: inout DeleteGroupsResponse, id, code) in
             response.results.append(.with { ($0.groupId, $0.errorCode) = (id, code.rawValue) })
         })
+}
+
+// Authorization rules of the APIs for committed offsets: first the group, then each topic.
+
+extension AccessRule<OffsetCommitRequest> {
+    static let offsetCommit = whole(
+        .read, on: { .group($0.groupId) },
+        refusal: { request, code, _ in
+            OffsetCommitResponse.with { $0.topics = request.topics.map { refused($0, code) } }
+        }
+    ).then(
+        partial(
+            .read, \.topics, resource: { topic, check in check.topic(topic.name, topic.topicId) },
+            refusal: { (response: inout OffsetCommitResponse, topic, code) in
+                response.topics.append(refused(topic, code))
+            }))
+
+    private static func refused(_ topic: Request.Topic, _ code: ErrorCode)
+        -> OffsetCommitResponse.Topic
+    {
+        .with {
+            ($0.name, $0.topicId) = (topic.name, topic.topicId)
+            $0.partitions = topic.partitions.map { partition in
+                .with {
+                    ($0.partitionIndex, $0.errorCode) = (partition.partitionIndex, code.rawValue)
+                }
+            }
+        }
+    }
+}
+
+extension AccessRule<TxnOffsetCommitRequest> {
+    static let txnOffsetCommit = whole(
+        .write, on: { .transactionalID($0.transactionalId) }, refusal: refusal
+    )
+    .then(whole(.read, on: { .group($0.groupId) }, refusal: refusal))
+    .then(
+        partial(
+            .read, \.topics, resource: { topic, _ in .topic(topic.name) },
+            refusal: { (response: inout TxnOffsetCommitResponse, topic, code) in
+                response.topics.append(refused(topic, code))
+            }))
+
+    private static func refusal(_ request: Request, _ code: ErrorCode, _: Int16)
+        -> TxnOffsetCommitResponse
+    {
+        .with { $0.topics = request.topics.map { refused($0, code) } }
+    }
+
+    private static func refused(_ topic: Request.Topic, _ code: ErrorCode)
+        -> TxnOffsetCommitResponse.Topic
+    {
+        .with {
+            $0.name = topic.name
+            $0.partitions = topic.partitions.map { partition in
+                .with {
+                    ($0.partitionIndex, $0.errorCode) = (partition.partitionIndex, code.rawValue)
+                }
+            }
+        }
+    }
+}
+
+extension AccessRule<OffsetDeleteRequest> {
+    static let offsetDelete = whole(
+        .delete, on: { .group($0.groupId) },
+        refusal: { _, code, _ in OffsetDeleteResponse.with { $0.errorCode = code.rawValue } }
+    ).then(
+        partial(
+            .read, \.topics, resource: { topic, _ in .topic(topic.name) },
+            refusal: { (response: inout OffsetDeleteResponse, topic, code) in
+                guard response.errorCode == 0 else { return }
+                response.topics.append(
+                    .with {
+                        $0.name = topic.name
+                        $0.partitions = topic.partitions.map { partition in
+                            .with {
+                                $0.partitionIndex = partition.partitionIndex
+                                $0.errorCode = code.rawValue
+                            }
+                        }
+                    })
+            }))
+}
+
+extension AccessRule<OffsetFetchRequest> {
+    /// A topic without Describe is refused if the request names it, and omitted otherwise.
+    static let offsetFetch = Self { request, check in
+        check.context.version >= 8 ? groups(&request, check) : singleGroup(&request, check)
+    }
+
+    private static func singleGroup(_ request: inout Request, _ check: AccessCheck) -> AccessVerdict
+    {
+        if let code = check.denial(.describe, .group(request.groupId)) {
+            let group = OffsetFetchResponse.Group.with { $0.errorCode = code.rawValue }
+            return .refuse(OffsetHandlers.single(group, request, check.context), code)
+        }
+        guard var topics = request.topics else {
+            return .amending { (response: inout OffsetFetchResponse) in
+                response.topics.removeAll { !check.allowsSilently(.describe, .topic($0.name)) }
+            }
+        }
+        let denied = check.removeDenied(from: &topics) { check.denial(.describe, .topic($0.name)) }
+        request.topics = topics
+        return .amending { (response: inout OffsetFetchResponse) in
+            guard response.errorCode == 0 else { return }
+            response.topics += denied.map { topic, code in
+                .with {
+                    $0.name = topic.name
+                    $0.partitions = topic.partitionIndexes.map { index in
+                        .with {
+                            ($0.partitionIndex, $0.committedOffset) = (index, -1)
+                            ($0.metadata, $0.errorCode) = ("", code.rawValue)
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    private static func groups(_ request: inout Request, _ check: AccessCheck) -> AccessVerdict {
+        let deniedGroups = check.removeDenied(from: &request.groups) {
+            check.denial(.describe, .group($0.groupId))
+        }
+        // One entry per remaining group; nil if the group requests all its topics.
+        let deniedTopics = request.groups.indices.map { index in
+            request.groups[index].topics.map { requested in
+                var topics = requested
+                defer { request.groups[index].topics = topics }
+                return check.removeDenied(from: &topics) { topic in
+                    check.topic(topic.name, topic.topicId).flatMap { check.denial(.describe, $0) }
+                }
+            }
+        }
+        return .amending { (response: inout OffsetFetchResponse) in
+            for (index, denied) in zip(response.groups.indices, deniedTopics)
+            where response.groups[index].errorCode == 0 {
+                if let denied {
+                    response.groups[index].topics += denied.map(refused)
+                    continue
+                }
+                response.groups[index].topics.removeAll { topic in
+                    guard let topic = check.topic(topic.name, topic.topicId) else { return true }
+                    return !check.allowsSilently(.describe, topic)
+                }
+            }
+            response.groups += deniedGroups.map { group, code in
+                .with { ($0.groupId, $0.errorCode) = (group.groupId, code.rawValue) }
+            }
+        }
+    }
+
+    private static func refused(_ topic: Request.Group.Topic, _ code: ErrorCode)
+        -> OffsetFetchResponse.Group.Topic
+    {
+        .with {
+            ($0.name, $0.topicId) = (topic.name, topic.topicId)
+            $0.partitions = topic.partitionIndexes.map { index in
+                .with {
+                    ($0.partitionIndex, $0.committedOffset) = (index, -1)
+                    ($0.metadata, $0.errorCode) = ("", code.rawValue)
+                }
+            }
+        }
+    }
+}
+
+extension AccessCheck {
+    /// OffsetCommit and OffsetFetch use topic ids from version 10. Returns nil for an unknown id.
+    fileprivate func topic(_ name: String, _ id: Uuid) -> Resource? {
+        guard context.version >= 10 else { return .topic(name) }
+        return shard.topics.index(id: TopicID(id)).flatMap { shard.topics[$0] }
+            .map { .topic($0.name) }
+    }
 }
