@@ -93,7 +93,9 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
-        guard shard.quotas.limitsRequestTime else { return tell(.frame(Self.key(connection.id), frame)) }
+        guard shard.quotas.limitsRequestTime else {
+            return tell(.frame(Self.key(connection.id), frame))
+        }
         let start = SystemClock.instant()
         tell(.frame(Self.key(connection.id), frame))
         shard.quotas.chargeRequestTime(SystemClock.instant() - start, at: loop.now)
