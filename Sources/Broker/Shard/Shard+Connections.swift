@@ -1,3 +1,4 @@
+internal import Metadata
 internal import MillraceAuth
 internal import MillraceBase
 package import MillraceProtocol
@@ -215,5 +216,14 @@ extension Shard {
         return Permissions(of: caller, by: access.authorizer) { [audit] operation, resource in
             audit.denied(caller, api: api, operation, on: resource)
         }
+    }
+}
+
+extension Shard: SessionHost {
+    var credentials: ClusterImage? { view?.image }
+    var replyShard: Int { identity.index }
+
+    func perform(_ effect: SessionEffect, on key: ConnectionKey) {
+        effects.append(.session(key, effect))
     }
 }

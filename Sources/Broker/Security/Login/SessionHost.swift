@@ -49,15 +49,6 @@ extension SessionHost {
     }
 }
 
-extension Shard: SessionHost {
-    var credentials: ClusterImage? { view?.image }
-    var replyShard: Int { identity.index }
-
-    func perform(_ effect: SessionEffect, on key: ConnectionKey) {
-        effects.append(.session(key, effect))
-    }
-}
-
 /// The credentials in the cluster's metadata. There are none before it is known.
 struct StoredCredentials: CredentialStore {
     let image: ClusterImage?
