@@ -121,15 +121,17 @@ package final class Partition {
         guard new.partitionEpoch > partitionEpoch else { return }
         let isSameTerm = new.leaderEpoch == leaderEpoch && role(in: new) == role
         let isNext = new.partitionEpoch == partitionEpoch &+ 1
+        let formerMinimum = inSyncMin
         assignment = new
         // Somebody may have left and come back in what was not told one by one.
         let since = isNext ? completeSince ?? now.instant : now.instant
         completeSince = new.replicas.allSatisfy(new.isr.contains) ? since : nil
         if isSameTerm {
-            // The ISR counts together with the minimum of its point in the log.
-            track(.minimumChanged(new.minimum), now, into: &effects)
+            // Neither ISR may commit records under the other's lower minimum.
+            track(.minimumChanged(max(formerMinimum, new.minimum)), now, into: &effects)
             track(.replicasChanged(new.replicas), now, into: &effects)
             track(.isrChanged(to: new.isr, partitionEpoch: new.partitionEpoch), now, into: &effects)
+            track(.minimumChanged(new.minimum), now, into: &effects)
             tellLives()
             return
         }

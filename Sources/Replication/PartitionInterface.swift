@@ -80,17 +80,21 @@ package struct ReplicaAssignment: Hashable, Sendable {
     package var isr: [NodeID]
     /// `min.insync.replicas` of the topic, as it is set.
     package var inSyncMin: Int
+    /// The replicas that a running reassignment adds.
+    package var adding: [NodeID]
 
     package init(
         leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: Int32, replicas: [NodeID],
-        isr: [NodeID], inSyncMin: Int
+        isr: [NodeID], inSyncMin: Int, adding: [NodeID] = []
     ) {
         (self.leader, self.leaderEpoch, self.partitionEpoch) = (leader, leaderEpoch, partitionEpoch)
         (self.replicas, self.isr, self.inSyncMin) = (replicas, isr, inSyncMin)
+        self.adding = adding
     }
 
-    /// Never more than there are replicas.
-    var minimum: Int { max(1, min(inSyncMin, replicas.count)) }
+    /// Never more than there are replicas. An adding replica counts only while it is in the ISR,
+    /// as in the controller's `PartitionImage.countedReplicas`.
+    var minimum: Int { max(1, min(inSyncMin, replicas.count - adding.count { !isr.contains($0) })) }
 }
 
 /// What a follower asks its leader for. An answer counts only while this is still what would be

@@ -76,7 +76,7 @@ struct GoldenTests {
         let node = try await startControlledByAnother()
         let forwarded =
             "^(create|deletetopics|(incremental)?alterconfigs|electleaders|updatefeatures|"
-            + "unregisterbroker)"
+            + "unregisterbroker|reassign|listpartitionreassignments)"
         try await replay("plain", with: node, only: forwarded, atLeast: 32)
         await node.remove()
     }

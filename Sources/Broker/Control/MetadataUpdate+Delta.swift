@@ -46,7 +46,8 @@ extension TopicUpdate {
                 Partition(
                     index: Int32(index), leader: partition.leader,
                     leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch,
-                    replicas: partition.replicas, isr: partition.isr)
+                    replicas: partition.replicas, isr: partition.isr,
+                    adding: partition.addingReplicas, removing: partition.removingReplicas)
             }, overrides: view.topicOverrides(topic.name))
     }
 }

@@ -1,4 +1,5 @@
 package import BrokerProtocol
+internal import Metadata
 package import MillraceBase
 package import MillraceProtocol
 package import Settings
@@ -60,6 +61,8 @@ package struct ConfigChangePreparation {
             if key.type == ConfigResourceType.brokerLogger.rawValue {
                 return changeLoggers(resource, validateOnly: request.validateOnly)
             }
+            // Any broker forwards a cordon, so that a broker that is down can be drained.
+            if names == [ClusterImage.cordonSetting] { return nil }
             return unusable(key) { values in
                 for config in resource.configs {
                     switch Operation(rawValue: config.configOperation) {

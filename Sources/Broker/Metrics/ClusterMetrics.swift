@@ -132,7 +132,7 @@ package final class ClusterMetrics: Sendable {
                 counts.replicas += 1
                 guard partition.leader == settings.nodeID else { continue }
                 counts.led += 1
-                let (inSync, replicas) = (partition.isr.count, partition.replicas.count)
+                let (inSync, replicas) = (partition.isr.count, partition.countedReplicas)
                 if inSync < replicas { counts.underReplicated += 1 }
                 if inSync < min(wanted, replicas) { counts.belowMinimum += 1 }
             }

@@ -11,13 +11,18 @@ package struct TopicUpdate: Sendable {
         package var partitionEpoch: Int32
         package var replicas: [NodeID]
         package var isr: [NodeID]
+        /// The replicas that a running reassignment adds, including those already in the ISR.
+        package var adding: [NodeID]
+        /// The replicas that a running reassignment removes when it completes.
+        package var removing: [NodeID]
 
         package init(
             index: Int32, leader: NodeID, leaderEpoch: LeaderEpoch, partitionEpoch: Int32,
-            replicas: [NodeID], isr: [NodeID]
+            replicas: [NodeID], isr: [NodeID], adding: [NodeID] = [], removing: [NodeID] = []
         ) {
             (self.index, self.leader, self.leaderEpoch) = (index, leader, leaderEpoch)
             (self.partitionEpoch, self.replicas, self.isr) = (partitionEpoch, replicas, isr)
+            (self.adding, self.removing) = (adding, removing)
         }
     }
 

@@ -112,7 +112,7 @@ extension Shard {
         let assignment = ReplicaAssignment(
             leader: partition.leader, leaderEpoch: partition.leaderEpoch,
             partitionEpoch: partition.partitionEpoch, replicas: partition.replicas,
-            isr: partition.isr, inSyncMin: inSyncMin)
+            isr: partition.isr, inSyncMin: inSyncMin, adding: partition.adding)
         let assigned = replicas.assign(
             assignment, to: entry.id, of: topic.name, config, existing: entry.slot, now: now)
         guard let slot = assigned, let replica = replicas[slot],

@@ -235,7 +235,8 @@ package struct ActiveController: Sendable {
     ) {
         guard !decision.records.isEmpty else { return }
         switch request {
-        case .alterPartition, .alterConfigs, .incrementalAlterConfigs: reviewSoon(at: now)
+        case .alterPartition, .reassign, .alterConfigs, .incrementalAlterConfigs:
+            reviewSoon(at: now)
         default: break
         }
     }

@@ -11,6 +11,8 @@ package enum ControlRequest: Equatable, Sendable {
     case alterConfigs(AlterConfigsRequest)
     case incrementalAlterConfigs(IncrementalAlterConfigsRequest)
     case electLeaders(ElectLeadersRequest)
+    /// Its reply is `.admin`.
+    case reassign(AlterPartitionReassignmentsRequest)
     case updateFeatures(UpdateFeaturesRequest)
     case unregisterBroker(UnregisterBrokerRequest)
     case allocateProducerIDs(AllocateProducerIdsRequest)
@@ -50,7 +52,7 @@ extension ControlRequest {
             .registerController, .unregisterBroker, .electLeaders:
             true
         case .createTopics, .deleteTopics, .createPartitions, .alterConfigs,
-            .incrementalAlterConfigs, .updateFeatures, .admin:
+            .incrementalAlterConfigs, .updateFeatures, .reassign, .admin:
             false
         }
     }
@@ -100,6 +102,8 @@ extension ControlRequest {
                 return result
             }
             return .incrementalAlterConfigs(response)
+        case .reassign(let request):
+            return .admin(AdminReply(response: request.refused(with: code)))
         case .admin(let call): return .admin(AdminReply(response: call.request.refused(with: code)))
         default: return refusedWhole(with: code)
         }
@@ -133,7 +137,7 @@ extension ControlRequest {
         case .alterPartition: return .alterPartition(answer(.init(), \.errorCode))
         case .registerController: return .registerController(answer(.init(), \.errorCode))
         case .createTopics, .deleteTopics, .createPartitions, .alterConfigs,
-            .incrementalAlterConfigs, .admin:
+            .incrementalAlterConfigs, .reassign, .admin:
             return .none
         }
     }

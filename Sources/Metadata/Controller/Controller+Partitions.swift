@@ -40,6 +40,10 @@ extension Controller {
                     }
                     let changed = try changeISR(
                         proposal, of: topic, from: leader, &election, context)
+                    // The change stands: it completed a reassignment that removed the leader.
+                    guard changed.replicas.contains(leader) else {
+                        throw Refusal(.newLeaderElected, nil)
+                    }
                     outcome.leaderId = changed.leader.rawValue
                     outcome.leaderEpoch = changed.leaderEpoch.rawValue
                     outcome.isr = changed.isr.map(\.rawValue)

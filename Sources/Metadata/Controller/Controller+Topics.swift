@@ -65,7 +65,7 @@ extension Controller {
                 .policyViolation, "Excessively large number of partitions per request.")
         }
         let placer = ReplicaPlacer(image: context.image)
-        let replicas = topic.partitions.first?.replicas.count ?? 1
+        let replicas = topic.partitions.first?.targetReplicas.count ?? 1
         var partitions: [PartitionImage] = []
         if let assignments = request.assignments {
             for assignment in assignments {

@@ -143,6 +143,7 @@ package struct Controller: Sendable {
         case .heartbeat(let request): return heartbeat(request, context)
         case .alterPartition(let request): return alterPartition(request, context)
         case .electLeaders(let request): return electLeaders(request, context)
+        case .reassign(let request): return reassign(request, context)
         case .unregisterBroker(let request): return unregisterBroker(request, context)
         case .updateFeatures(let request): return updateFeatures(request, context)
         case .registerController(let request): return registerController(request, context)

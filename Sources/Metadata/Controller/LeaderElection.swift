@@ -75,9 +75,10 @@ struct LeaderElection {
     mutating func mend() {
         let active = active
         scan { partition in
-            guard partition.leader != .none, !partition.isr.allSatisfy(active.contains) else {
-                return nil
-            }
+            // A controller of an older release does not complete reassignments.
+            guard partition.leader != .none,
+                !partition.isr.allSatisfy(active.contains) || partition.canCompleteReassignment
+            else { return nil }
             return ISRChange(
                 isr: partition.isr.filter(active.contains),
                 endsTerm: !active.contains(partition.leader))
@@ -96,12 +97,21 @@ struct LeaderElection {
             logEnds: logEnds[id], mutations: settings.mutations)
         let record = election.change(change)
         if election.isContested { contested.append(id) }
-        guard let record else { return partition }
+        guard var record else { return partition }
+        record.directories = record.replicas.map { directories(of: $0, formerly: partition) }
         if election.isUnclean { unclean.append("\(topic.name)-\(index)") }
         append(record, index, of: topic)
         var changed = partition
         changed.apply(record)
         return changed
+    }
+
+    /// The log directory of each replica: an existing replica keeps its directory.
+    private func directories(of replicas: [Int32], formerly partition: PartitionImage) -> [Uuid] {
+        replicas.map { id in
+            zip(partition.replicas, partition.directories).first { $0.0.rawValue == id }?.1
+                ?? ReplicaPlacer(image: image).directory(of: NodeID(id))
+        }
     }
 
     /// Raises the partition epoch, so that no question that was asked before is granted.
@@ -134,7 +144,7 @@ struct LeaderElection {
     private mutating func settle(_ topic: TopicImage, _ minInSync: Int) -> Bool {
         var isKept = false
         for (index, partition) in topic.partitions.enumerated() {
-            if partition.isr.count < min(minInSync, partition.replicas.count) {
+            if !partition.hasEnoughInSync(minInSync: minInSync) {
                 isKept = isKept || Self.isAwaiting(partition)
             } else if !partition.eligibleLeaders.isEmpty {
                 var record = PartitionChangeRecord()

@@ -13,6 +13,8 @@ struct ISRChange {
     var endsTerm = false
     /// Takes the first replica if it may lead.
     var prefersFirst = false
+    /// The new replicas, if a reassignment starts, is replaced or is cancelled.
+    var replicas: ReplicaSet?
 }
 
 /// The rules by which a partition changes: who is in sync, who is eligible, who leads (KIP-966).
@@ -36,7 +38,7 @@ struct PartitionElection {
     private let logEnds: [NodeID: LogEnd]?
     /// Brokers that may lead: neither fenced nor shutting down.
     private let active: Set<NodeID>
-    private let minimum: Int
+    private let minInSync: Int
     private let takesAny: Bool
     private let takesEmpty: Bool
     private let mutations: ControllerMutations
@@ -47,22 +49,55 @@ struct PartitionElection {
     ) {
         (self.partition, self.active, self.mutations) = (partition, active, mutations)
         (self.logEnds, takesEmpty) = (logEnds, rules.takesEmpty)
-        minimum = min(rules.minInSync, partition.replicas.count)
+        minInSync = rules.minInSync
         takesAny = rules.allowsUnclean || mutations.contains(.electAnybody)
     }
 
-    /// Takes another ISR, and finds a leader for it.
+    /// Applies a new ISR, completes the reassignment if possible, and elects a leader.
     ///
     /// - Returns: what changed, without the partition's name; nil if nothing did.
     mutating func change(_ change: ISRChange) -> PartitionChangeRecord? {
         let before = partition
-        let candidates = before.eligibleLeaders + before.isr
         partition.isr = change.isr
-        if change.isr.count >= minimum, !mutations.contains(.keepEligible) {
+        if let replicas = change.replicas { assign(replicas) }
+        completeReassignment()
+        settle(change, since: before)
+        // Electing a replica from outside the ISR may complete the reassignment too.
+        let elected = partition
+        if completeReassignment() { settle(ISRChange(isr: partition.isr), since: elected) }
+        // A record that names the leader begins a new epoch, even if the leader is the same. The
+        // new epoch fences a removed replica.
+        let isNamed =
+            partition.leader != before.leader || change.endsTerm
+            || !before.replicas.allSatisfy(partition.replicas.contains)
+        return record(since: before, isNamed: isNamed)
+    }
+
+    private var hasEnoughInSync: Bool { partition.hasEnoughInSync(minInSync: minInSync) }
+
+    private mutating func assign(_ new: ReplicaSet) {
+        partition.replicas = new.replicas
+        (partition.addingReplicas, partition.removingReplicas) = (new.adding, new.removing)
+        partition.isr = new.replicas.filter(partition.isr.contains)
+    }
+
+    /// Returns whether a reassignment completed.
+    @discardableResult
+    private mutating func completeReassignment() -> Bool {
+        guard partition.canCompleteReassignment else { return false }
+        assign(ReplicaSet(replicas: partition.targetReplicas))
+        return true
+    }
+
+    /// Derives the eligible replicas and the leader from the current replicas and ISR.
+    private mutating func settle(_ change: ISRChange, since before: PartitionImage) {
+        let candidates = before.eligibleLeaders + before.isr
+        let isr = partition.isr
+        if hasEnoughInSync, !mutations.contains(.keepEligible) {
             partition.eligibleLeaders = []
         } else {
             partition.eligibleLeaders = partition.replicas.filter {
-                candidates.contains($0) && !change.isr.contains($0) && $0 != change.lost
+                candidates.contains($0) && !isr.contains($0) && $0 != change.lost
             }
         }
         // To elect it would empty the others. The only replica has nobody to empty.
@@ -77,26 +112,32 @@ struct PartitionElection {
         }
         // The last who surely had everything lost its disk: an operator may give up what was there.
         let isGone =
-            candidates.contains(emptied) && change.isr.isEmpty && partition.eligibleLeaders.isEmpty
+            candidates.contains(emptied) && isr.isEmpty && partition.eligibleLeaders.isEmpty
         partition.lastKnownEligibleLeaders = isGone ? [] : known
         let next = elect(prefersFirst: change.prefersFirst)
-        if partition.isr.count >= minimum || isUnclean {
+        if hasEnoughInSync || isUnclean {
             partition.lastKnownEligibleLeaders = []
         } else if next != .none {
             partition.lastKnownEligibleLeaders.removeAll {
                 partition.isr.contains($0) || partition.eligibleLeaders.contains($0)
             }
         }
-        // A leader that is named begins a new epoch, even if it is the same.
-        let isNamed = next != before.leader || change.endsTerm
-        if isNamed { partition.leader = next }
+        partition.leader = next
         precondition(next == .none || partition.isr.contains(next), "the leader must be in the ISR")
-        return record(since: before, isNamed: isNamed)
     }
 
     private func record(since before: PartitionImage, isNamed: Bool) -> PartitionChangeRecord? {
         var record = PartitionChangeRecord()
         if isNamed { record.leader = partition.leader.rawValue }
+        if partition.replicas != before.replicas {
+            record.replicas = partition.replicas.map(\.rawValue)
+        }
+        if partition.addingReplicas != before.addingReplicas {
+            record.addingReplicas = partition.addingReplicas.map(\.rawValue)
+        }
+        if partition.removingReplicas != before.removingReplicas {
+            record.removingReplicas = partition.removingReplicas.map(\.rawValue)
+        }
         if !Self.isSame(partition.isr, before.isr) { record.isr = partition.isr.map(\.rawValue) }
         if !Self.isSame(partition.eligibleLeaders, before.eligibleLeaders) {
             record.eligibleLeaderReplicas = partition.eligibleLeaders.map(\.rawValue)
@@ -164,7 +205,7 @@ struct PartitionElection {
         if partition.isr.isEmpty {
             partition.isr = [node]
             partition.eligibleLeaders.removeAll { $0 == node }
-            if minimum <= 1 { partition.eligibleLeaders = [] }
+            if hasEnoughInSync { partition.eligibleLeaders = [] }
         }
         return node
     }

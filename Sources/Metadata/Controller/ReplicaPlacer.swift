@@ -12,7 +12,7 @@ struct ReplicaPlacer {
     func place(
         partitions: Int, replicas: Int, using random: inout some RandomNumberGenerator
     ) throws(Refusal) -> [PartitionImage] {
-        let brokers = image.brokers.map(\.value)
+        let brokers = image.brokers.map(\.value).filter { image.acceptsNewReplicas($0.id) }
         let prefix = "Unable to replicate the partition \(replicas) time(s): "
         guard replicas <= brokers.count else {
             throw Refusal(
@@ -79,7 +79,30 @@ struct ReplicaPlacer {
     func assign(
         _ ids: [Int32], partition index: Int32, replicas: Int?
     ) throws(Refusal) -> PartitionImage {
-        let prefix = "The manual partition assignment includes "
+        try validate(ids)
+        if let replicas, replicas != ids.count {
+            throw Refusal(
+                .invalidReplicaAssignment,
+                Self.manualPrefix + "a partition with \(ids.count) replica(s), but this is not "
+                    + "consistent with previous partitions, which have \(replicas) replica(s).")
+        }
+        let made = partition(ids.map(NodeID.init(_:)))
+        guard !made.isr.isEmpty else {
+            throw Refusal(
+                .invalidReplicaAssignment,
+                "All brokers specified in the manual partition assignment for partition \(index) "
+                    + "are fenced or in controlled shutdown.")
+        }
+        return made
+    }
+
+    private static let manualPrefix = "The manual partition assignment includes "
+
+    /// Requires at least one broker, and that each is registered and listed once.
+    ///
+    /// - Parameter existing: the partition's current replicas, which may be cordoned.
+    func validate(_ ids: [Int32], existing: [NodeID] = []) throws(Refusal) {
+        let prefix = Self.manualPrefix
         guard !ids.isEmpty else {
             throw Refusal(.invalidReplicaAssignment, prefix + "an empty replica list.")
         }
@@ -94,22 +117,13 @@ struct ReplicaPlacer {
                 throw Refusal(
                     .invalidReplicaAssignment, prefix + "the broker \(id) more than once.")
             }
+            guard !image.isCordoned(NodeID(id)) || existing.contains(NodeID(id)) else {
+                throw Refusal(
+                    .invalidReplicaAssignment,
+                    prefix + "broker \(id), but all its log directories are cordoned.")
+            }
             previous = id
         }
-        if let replicas, replicas != ids.count {
-            throw Refusal(
-                .invalidReplicaAssignment,
-                prefix + "a partition with \(ids.count) replica(s), but this is not consistent "
-                    + "with previous partitions, which have \(replicas) replica(s).")
-        }
-        let made = partition(ids.map(NodeID.init(_:)))
-        guard !made.isr.isEmpty else {
-            throw Refusal(
-                .invalidReplicaAssignment,
-                "All brokers specified in the manual partition assignment for partition \(index) "
-                    + "are fenced or in controlled shutdown.")
-        }
-        return made
     }
 
     private func partition(_ replicas: [NodeID]) -> PartitionImage {
@@ -122,7 +136,7 @@ struct ReplicaPlacer {
     }
 
     /// The only log directory of a broker; with several the broker chooses and tells.
-    private func directory(of broker: NodeID) -> Uuid {
+    func directory(of broker: NodeID) -> Uuid {
         guard let directories = image.brokers[broker]?.directories, directories.count == 1 else {
             return .zero
         }

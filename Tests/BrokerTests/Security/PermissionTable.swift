@@ -360,6 +360,12 @@ extension PermissionRow {
                 $0.topicPartitions = [.filled { ($0.topic, $0.partitions) = ("t", [0]) }]
             }
         },
+        plain(
+            AlterPartitionReassignmentsRequest.self, AlterPartitionReassignmentsResponse.self,
+            .alter),
+        plain(
+            ListPartitionReassignmentsRequest.self, ListPartitionReassignmentsResponse.self,
+            .describe),
         plain(UpdateFeaturesRequest.self, UpdateFeaturesResponse.self, .alter),
         plain(UnregisterBrokerRequest.self, UnregisterBrokerResponse.self, .alter),
         plain(DescribeQuorumRequest.self, DescribeQuorumResponse.self, .describe),

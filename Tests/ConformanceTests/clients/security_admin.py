@@ -13,7 +13,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 GOLDEN = ROOT / "Tests/Golden"
-UNSUPPORTED_APIS = "ConsumerGroupHeartbeat,ConsumerGroupDescribe,AlterPartitionReassignments,ListPartitionReassignments"
+UNSUPPORTED_APIS = "ConsumerGroupHeartbeat,ConsumerGroupDescribe"
 sys.path.insert(0, str(GOLDEN))
 import kwire  # noqa: E402
 

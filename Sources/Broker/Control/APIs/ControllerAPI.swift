@@ -8,6 +8,7 @@ package import MillraceProtocol
 package struct ControllerAPI: Sendable {
     package static let all: [ControllerAPI] =
         TopicAPIs.all + ConfigAPIs.all + ClusterAPIs.all + NodeAPIs.all + SecurityAPIs.all
+        + ReassignmentAPIs.all
 
     /// Where an API is served.
     package enum Audience: Sendable {
