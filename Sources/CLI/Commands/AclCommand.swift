@@ -57,7 +57,7 @@ enum AclCommand {
                 Flag("worker", .text("PRINCIPAL"), repeated: true, "Let this principal run jobs"),
                 Flag(
                     "submitter", .text("PRINCIPAL"), repeated: true,
-                    "Let this principal submit jobs; with --job, also inspect and upgrade that job"),
+                    "Let this principal submit jobs; with --job, also manage that job"),
                 Flag(
                     "format", short: "o", .choice(["text", "json"]),
                     "Select the output format (default: text)"),
