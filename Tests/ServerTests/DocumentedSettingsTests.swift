@@ -52,7 +52,7 @@ struct DocumentedSettingsTests {
 
     /// Fields that the code reads under another name.
     private static let aliases = [
-        "limits.overrides": "limits.byAddress", "config.segmentMs": "config.rollMs",
+        ".samples": "sampleLength * samples", "config.segmentMs": "config.rollMs",
         "replication.fetchBytesMax": "partitionMaxBytes = Int32(clamping: settings.fetchBytesMax)",
     ]
 

@@ -69,7 +69,8 @@ private struct FewBrokers: ClusterSeen {
         // Whoever knows one address alone would lose the cluster with it.
         #expect(answer.brokers.map(\.nodeId) == [1, 2, 3])
         let two = MetadataAnswer(
-            MetadataRequest(), version: 12, cluster: FewBrokers(hasOther: true), permissions: everything,
+            MetadataRequest(), version: 12, cluster: FewBrokers(hasOther: true),
+            permissions: everything,
             createsTopics: false)
         #expect(two.response.brokers.map(\.nodeId) == [1, 3])
         #expect(answer.topics.first?.partitions.first?.errorCode == 5)
@@ -81,7 +82,8 @@ private struct FewBrokers: ClusterSeen {
         var request = MetadataRequest()
         request.topics = [topic("a")]
         let answer = MetadataAnswer(
-            request, version: 12, cluster: FewBrokers(hasOther: true), permissions: everything,
+            request, version: 12, cluster: FewBrokers(hasOther: true),
+            permissions: everything,
             createsTopics: false,
             lately: [NodeID(2)]
         ).response
