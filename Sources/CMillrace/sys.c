@@ -1,9 +1,11 @@
 #define _GNU_SOURCE
 #include "millrace_sys.h"
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 void millrace_describe_error(int code, char *buffer, size_t size) {
@@ -12,6 +14,12 @@ void millrace_describe_error(int code, char *buffer, size_t size) {
 }
 
 int millrace_sync_file_system(int descriptor) { return syncfs(descriptor); }
+
+int millrace_read_would_block(int descriptor, int64_t position) {
+    char byte;
+    struct iovec vector = {&byte, 1};
+    return preadv2(descriptor, &vector, 1, position, RWF_NOWAIT) < 0 && errno == EAGAIN;
+}
 
 int millrace_spawn_close_from(posix_spawn_file_actions_t *actions, int first) {
     return posix_spawn_file_actions_addclosefrom_np(actions, first);

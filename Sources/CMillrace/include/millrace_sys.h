@@ -14,6 +14,10 @@ void millrace_describe_error(int code, char *buffer, size_t size);
 /// Makes durable all that was written to the file system of a descriptor; 0, or −1 and errno.
 int millrace_sync_file_system(int descriptor);
 
+/// Returns 1 if a file's byte is not in the page cache, and 0 if it is or the file system cannot
+/// report it.
+int millrace_read_would_block(int descriptor, int64_t position);
+
 /// Has a spawned process close all descriptors from `first` on; 0, or an error number.
 int millrace_spawn_close_from(posix_spawn_file_actions_t *actions, int first);
 
