@@ -25,7 +25,9 @@ enum Millrace {
             summary:
                 "Create, inspect, alter and delete topics", commands: TopicCommand.all),
         Noun(
-            name: "partition", summary: "Manage partition leaders", commands: PartitionCommand.all),
+            name: "partition", summary: "Move partitions and elect their leaders",
+            commands: PartitionCommand.all + ReassignCommands.partition),
+        Noun(name: "broker", summary: "Drain and remove brokers", commands: BrokerCommand.all),
         Noun(
             name: "log", summary: "Inspect the log files of a partition",
             commands: LogCommand.all),

@@ -34,14 +34,22 @@ enum TopicCommand {
             arguments: [Argument("name", variadic: true, "Topic names")],
             flags: [dryRun, yes], isClient: true, run: delete),
         Command(
-            path: ["topic", "alter"], summary: "Increase the partition count of a topic",
-            details: "Adding partitions changes which partition each key maps to.",
+            path: ["topic", "alter"], summary: "Change the partition count or the replication factor of a topic",
+            details: """
+                Adding partitions changes which partition each key maps to.
+
+                --replication-factor keeps the leaders and spreads new replicas over the racks.
+                \(MoveFlow.help)
+                """,
             arguments: [Argument("name", "Topic name")],
             flags: [
                 Flag(
-                    "partitions", short: "p", .integer(1...1_000_000), required: true,
-                    "Set the new total number of partitions"), dryRun,
-            ], isClient: true, run: alter),
+                    "partitions", short: "p", .integer(1...1_000_000),
+                    "Set the new total number of partitions"),
+                Flag(
+                    "replication-factor", short: "r", .integer(1...32767),
+                    "Add or remove replicas until each partition has N"),
+            ] + MoveFlow.flags, isClient: true, run: alter),
     ]
 
     static let dryRun = Flag("dry-run", "Show the changes without applying them")
@@ -146,9 +154,15 @@ enum TopicCommand {
     }
 
     private static func alter(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        guard invocation.has("partitions") != invocation.has("replication-factor") else {
+            throw .usage("pass either --partitions or --replication-factor")
+        }
+        let name = invocation.argument(0) ?? ""
+        if let factor = invocation.integer("replication-factor") {
+            return try ReassignCommands.changeReplicationFactor(of: name, to: factor, invocation)
+        }
         let cluster = try invocation.operations()
         let isDry = invocation.has("dry-run")
-        let name = invocation.argument(0) ?? ""
         let count = Int32(clamping: invocation.integer("partitions") ?? 0)
         let changes = try perform { () async throws(OperationError) in
             try await cluster.addPartitions(to: name, count: count, dryRun: isDry)

@@ -55,7 +55,7 @@ extension Admin {
     /// Sets settings of one resource; nil puts one back to its default.
     package func alterConfigs(
         of resource: ConfigResource, _ changes: [(key: String, value: String?)],
-        validateOnly: Bool = false
+        validateOnly: Bool = false, throughAnyBroker: Bool = false
     ) async throws(ClientError) {
         var entry = IncrementalAlterConfigsRequest.Resource()
         entry.resourceType = resource.type
@@ -73,7 +73,7 @@ extension Admin {
         request.validateOnly = validateOnly
         let answer = try await ask(
             request, .incrementalAlterConfigs, as: IncrementalAlterConfigsResponse.self,
-            of: resource.target)
+            of: throughAnyBroker ? .any : resource.target)
         for result in answer.responses { try Self.check(result.errorCode, result.errorMessage) }
     }
 }
