@@ -88,7 +88,9 @@ package enum ConfigReference {
             let isStatic =
                 DynamicSettingsAudit.staticOnly.contains(key.name)
                 || SecurityRequests.loginKeys.contains(key.name)
-            text += "\(cell(key.valid)) | \((isStatic ? .readOnly : key.mutability).rawValue) | "
+            let mutability =
+                ConfigRules.replicationDefaults.contains(key.name) ? .clusterWide : key.mutability
+            text += "\(cell(key.valid)) | \((isStatic ? .readOnly : mutability).rawValue) | "
             text += "\(cell(key.shownDocumentation)) |\n"
         }
         return text

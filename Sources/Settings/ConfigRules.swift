@@ -3,6 +3,12 @@ internal import MillraceBase
 /// Kafka's rules for settings that are written at run time: of topics, brokers, groups and client
 /// metrics subscriptions. Every refusal has Kafka's text.
 package struct ConfigRules: Sendable {
+    /// Read-only in Kafka. Millrace accepts them for all brokers, so that a cluster can grow.
+    static let replicationDefaults: Set = [
+        "default.replication.factor", "offsets.topic.replication.factor",
+        "transaction.state.log.replication.factor", "transaction.state.log.min.isr",
+    ]
+
     let view: BrokerConfigView
 
     package init(view: BrokerConfigView) { self.view = view }
@@ -57,7 +63,11 @@ package struct ConfigRules: Sendable {
             }
             // Kafka's table has these as dynamic; a node opens its listeners when it starts.
             let isFixed = ["listeners", "listener.security.protocol.map"].contains(name)
-            if key.mutability == .readOnly || isFixed {
+            let isDefault = forAll && Self.replicationDefaults.contains(name)
+            if isDefault, Int16(text.trimmed) ?? 0 < 1 {
+                return "Invalid value for configuration \(name): use a number from 1 to 32767"
+            }
+            if key.mutability == .readOnly && !isDefault || isFixed {
                 return "Cannot update these configs dynamically: Set(\(name))"
             }
             if forAll, key.mutability == .perBroker {

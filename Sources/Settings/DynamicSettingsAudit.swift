@@ -60,6 +60,7 @@ package struct DynamicSettingsAudit {
         }
         if row.documentation == nil { return "\(shown) has no effect in this version" }
         guard resource.kind == .broker else { return nil }
+        if resource.name.isEmpty, ConfigRules.replicationDefaults.contains(key) { return nil }
         if row.mutability == .readOnly || staticOnly.contains(key) {
             return "\(shown) has no effect at run time: set it in server.properties and restart"
         }

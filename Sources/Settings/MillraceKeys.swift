@@ -15,6 +15,9 @@ enum MillraceKeys {
         millrace.cluster.id|string|null|read-only|non-empty string|medium
           Cluster id that `millrace.storage.format` writes. The node does not start with a data
           directory of another cluster.
+        millrace.decommissioned|boolean|false|per-broker|-|low
+          Dynamic setting that `millrace broker decommission` sets before it unregisters a broker.
+          Once that broker is unregistered, it exits and its node id cannot be used again.
         millrace.log.level|string|info|read-only|(case insensitive) [trace, debug, info, warn,\#
          error, fatal]|low
           Minimum level of log messages.

@@ -31,7 +31,7 @@ extension ControlLoop {
         case .metadataApplied(let shard, let end): applied(by: shard, through: end)
         // The directory holds the metadata log too.
         case .directoryFailed:
-            if !identity.settings.isSole, let cause = store.directory.offlineCause {
+            if !isAlone, let cause = store.directory.offlineCause {
                 fail(cause.description)
             }
         }
@@ -88,7 +88,8 @@ extension ControlLoop {
         let missing = Array(names.filter { known.topicIDs[$0] == nil }.prefix(Self.missingMax))
         guard !missing.isEmpty else { return }
         let request = ControllerRequest(
-            identity.controllerSettings.request(forMissing: missing),
+            identity.controllerSettings.applyingReplicationDefaults(of: known)
+                .request(forMissing: missing),
             version: TopicAPIs.createTopics.versions.upperBound, by: caller)
         guard case .forward(let allowed, _) = security.authorize(request, image: known) else {
             return

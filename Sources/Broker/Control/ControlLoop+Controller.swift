@@ -245,6 +245,7 @@ extension ControlLoop {
         else { return send(waiting.request.refusal(.notController), to: waiting) }
         let ticket = ControllerTicket(newNumber())
         askers.waiting[ticket] = waiting
+        controller?.setQuorumLevel(quorum.kraftVersion)
         if case .admin = decision { controller?.voters = quorum.voters.voters.map(\.key.id) }
         stepController(.request(decision, ticket, connection: connection?.number))
     }

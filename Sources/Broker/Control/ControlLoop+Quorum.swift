@@ -520,8 +520,20 @@ extension ControlLoop {
         do throws(ErrorCode) {
             switch waiting.request.message {
             case let request as DescribeQuorumRequest:
-                answer(waiting, QuorumWire.response(to: request, quorum.description(at: now)))
+                let description = quorum.description(at: now)?.addingControllers(of: replay.image)
+                answer(waiting, QuorumWire.response(to: request, description))
                 return true
+            case let request as UpdateFeaturesRequest where request.makesVotersDynamic:
+                let directories = replay.image.directories(of: quorum.voters, own: identity.quorum.me)
+                if let refusal = request.refusal(of: quorum, directories: directories) {
+                    answer(waiting, refusal)
+                    return true
+                }
+                guard !request.validateOnly else {
+                    answer(waiting, VoterChangeOutcome.done.response(to: waiting.request))
+                    return true
+                }
+                change = .makeDynamic(directories)
             case let request as AddRaftVoterRequest where request.ackWhenCommitted:
                 change = try QuorumWire.change(from: request, clusterID: identity.clusterID)
             case let request as AddRaftVoterRequest:
@@ -557,6 +569,6 @@ extension ControlLoop {
 
     private func changed(_ ticket: Ticket, _ outcome: VoterChangeOutcome) {
         guard let waiting = askers.voterChanges.removeValue(forKey: ticket) else { return }
-        answer(waiting, waiting.request.refusal(QuorumWire.code(for: outcome)))
+        answer(waiting, outcome.response(to: waiting.request))
     }
 }

@@ -121,7 +121,8 @@ package final class ControlLoop {
             let others = replay.image.brokers.contains {
                 $0.key != identity.settings.nodeID && !$0.value.isFenced
             }
-            let handsOver = others && identity.settings.quorum.shutsDownControlled
+            let handsOver =
+                others && identity.settings.quorum.shutsDownControlled && !isDecommissioned
             if life != nil, handsOver { stepLife(.stopRequested) } else { sayGoodbye() }
         case .tick:
             if quorum.deadline <= now.instant { stepQuorum(.tick) }
@@ -133,6 +134,15 @@ package final class ControlLoop {
 
     /// Whether this node leads the quorum, and decides.
     package var isController: Bool { controller != nil }
+
+    /// Whether this node was configured as the only controller and no voter has been added since.
+    var isAlone: Bool { identity.settings.isSole && quorum.voters.voters.count <= 1 }
+
+    /// Whether this node was decommissioned and must exit. A voter keeps running for the quorum.
+    package var isDecommissioned: Bool {
+        let id = identity.settings.nodeID
+        return replay.image.isDecommissioned(id) && quorum.voters.voter(id) == nil
+    }
 
     /// When `.tick` is due.
     package var deadline: Instant {
@@ -342,7 +352,7 @@ package final class ControlLoop {
         failCalls()
         // A sole broker has nobody to hand over to, and tells its clients why. Clients that stayed
         // with another would be told of a cluster that is no more.
-        guard !identity.settings.isSole else { return }
+        guard !isAlone else { return }
         stepLife(.failed)
         effects.append(.withdraw)
     }

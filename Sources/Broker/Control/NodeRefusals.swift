@@ -40,6 +40,11 @@ struct NodeRefusals {
         switch code {
         case .none, .notController: break
         case .duplicateBrokerRegistration: noteDuplicate()
+        case .invalidRegistration:
+            log.error(
+                "the controller rejected this broker's registration: if this node.id was "
+                    + "decommissioned, use a new node.id and an empty data directory",
+                code: "broker.refused", about: "")
         case .unsupportedVersion:
             log.error(
                 "the cluster uses feature levels that this version of Millrace does not support: "

@@ -17,11 +17,11 @@ enum QuorumVotersCommand {
                 """, arguments: [node],
             flags: [
                 Flag(
-                    "address", .text("HOST:PORT"), required: true,
-                    "Set the address that other controllers connect to"),
+                    "address", .text("HOST:PORT"),
+                    "Set the address that other controllers connect to (default: as registered)"),
                 Flag(
                     "listener", .text("NAME"),
-                    "Set the controller listener name (default: CONTROLLER)"),
+                    "Set the controller listener name (default: as registered)"),
             ], isClient: true, run: add),
         Command(
             path: ["quorum", "remove-voter"], summary: "Remove a voter from the controller quorum",
@@ -43,21 +43,28 @@ enum QuorumVotersCommand {
 
     private static func add(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let id = try id(invocation)
-        let text = invocation.text("address") ?? ""
-        guard let address = BrokerAddress(Substring(text)) else {
-            throw .usage("--address \(text) is not HOST:PORT")
-        }
-        let listener = invocation.text("listener") ?? "CONTROLLER"
+        let text = invocation.text("address")
+        let given = text.flatMap { BrokerAddress(Substring($0)) }
+        if let text, given == nil { throw .usage("--address \(text) is not HOST:PORT") }
         let client = try invocation.connect()
-        let state = try blocking("quorum") { () async throws(ClientError) in
+        let quorum = try blocking("quorum") { () async throws(ClientError) in
             try await client.describeQuorum()
-        }.state
-        guard let found = state.observers.first(where: { $0.replicaId == id }) else {
+        }
+        guard let found = quorum.observer(id) else {
             throw CLIError("node \(id) is not an observer; see millrace quorum describe")
         }
+        guard let address = given ?? quorum.addresses[id] else {
+            throw CLIError(
+                "node \(id) is not registered as a controller: add controller to its "
+                    + "process.roles and restart it, or pass --address")
+        }
+        let listener = invocation.text("listener") ?? quorum.listeners[id] ?? "CONTROLLER"
         try blocking("quorum") { () async throws(ClientError) in
             try await client.addVoter(
                 id, directory: found.replicaDirectoryId, listener: listener, at: address)
+        }
+        if quorum.state.currentVoters.count == 1 {
+            Terminal.note("Two voters tolerate no failure: add a third controller.")
         }
         invocation.report(
             "added node \(id) as a voter", json: .object([("node_id", JSONValue(id))]))

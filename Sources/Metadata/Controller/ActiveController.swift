@@ -92,6 +92,9 @@ package struct ActiveController: Sendable {
 
     package var settings: ControllerSettings { controller.settings }
 
+    /// Updates `kraft.version`, which the quorum can raise during a term.
+    package mutating func setQuorumLevel(_ level: Int16) { controller.settings.quorumLevel = level }
+
     /// Requests that have no answer yet, in the order in which they came.
     package var waitingTickets: [ControllerTicket] {
         answers.map(\.ticket) + waitingElections.map(\.request.ticket) + early.map(\.ticket)

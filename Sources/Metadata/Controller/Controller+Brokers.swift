@@ -54,7 +54,9 @@ extension Controller {
         of request: BrokerRegistrationRequest, _ image: ClusterImage
     ) -> ErrorCode? {
         guard request.clusterId == settings.clusterID else { return .inconsistentClusterId }
-        guard request.brokerId >= 0 else { return .invalidRegistration }
+        guard request.brokerId >= 0, !image.isDecommissioned(NodeID(request.brokerId)) else {
+            return .invalidRegistration
+        }
         // A broker must be able to work at the levels that the cluster works at.
         for feature in request.features {
             guard let level = image.features[feature.name] else { continue }
@@ -202,6 +204,12 @@ extension Controller {
             response.errorMessage =
                 "The cluster has ACLs, but controller \(request.controllerId) lacks the feature "
                 + "\(AclFeature.name): upgrade it."
+            return Decision(reply: .registerController(response))
+        }
+        guard !context.image.isDecommissioned(NodeID(request.controllerId)) else {
+            response.errorCode = ErrorCode.invalidRegistration.rawValue
+            response.errorMessage =
+                "Node \(request.controllerId) was decommissioned: use a new node.id."
             return Decision(reply: .registerController(response))
         }
         let known = context.image.controllers[NodeID(record.controllerId)]

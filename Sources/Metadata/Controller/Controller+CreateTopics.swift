@@ -131,7 +131,9 @@ extension Controller {
         }
         let count = topic.numPartitions == -1 ? settings.partitions : topic.numPartitions
         let factor =
-            topic.replicationFactor == -1 ? settings.replicationFactor : topic.replicationFactor
+            topic.replicationFactor == -1
+            ? context.image.replicationDefault("default.replication.factor")
+                ?? settings.replicationFactor : topic.replicationFactor
         let placer = ReplicaPlacer(image: context.image)
         return try placer.place(
             partitions: Int(count), replicas: Int(factor), using: &random)

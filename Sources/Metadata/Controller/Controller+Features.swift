@@ -53,7 +53,10 @@ extension Controller {
             // Who upgrades to a release names the levels of all its features.
             if level == settings.quorumLevel { return [] }
             throw Self.refusal(
-                update, "Changing kraft.version with a feature update is not supported.")
+                update,
+                level == 1
+                    ? "Upgrade kraft.version in a request without other features."
+                    : "kraft.version can only be upgraded from 0 to 1.")
         }
         if let reason = reasonNotSupported(name, level, context.image) {
             throw Self.refusal(update, reason)

@@ -54,6 +54,7 @@ extension ClusterImage {
         case .unregisterBroker(let record):
             let broker = try check(record.brokerId, epoch: record.brokerEpoch)
             brokers[broker] = nil
+            if isDecommissioned(broker) { controllers[broker] = nil }
             delta.changedBrokers[broker] = true
         case .fenceBroker(let record):
             try change(record.id, record.epoch, &delta) { $0.setFenced(true) }

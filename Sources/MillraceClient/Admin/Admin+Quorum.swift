@@ -9,8 +9,22 @@ extension Admin {
         package typealias State = DescribeQuorumResponse.Topic.Partition
 
         package var state: State
-        /// The voters' listeners; none before Kafka 3.9.
+        /// The listeners of voters and of observing controllers; none before Kafka 3.9.
         package var addresses: [Int32: BrokerAddress]
+
+        /// The names of the listeners in `addresses`.
+        package var listeners: [Int32: String] = [:]
+
+        /// Whether `kraft.version` is 0: static voters have no directory ids.
+        package var hasStaticVoters: Bool {
+            state.currentVoters.contains { $0.replicaDirectoryId == .zero }
+        }
+
+        /// The observer with this id that fetched last. A replaced disk stays listed for minutes.
+        package func observer(_ id: Int32) -> State.Observer? {
+            state.observers.filter { $0.replicaId == id }
+                .max { $0.lastFetchTimestamp < $1.lastFetchTimestamp }
+        }
 
         package init(state: State, addresses: [Int32: BrokerAddress] = [:]) {
             (self.state, self.addresses) = (state, addresses)
@@ -39,7 +53,9 @@ extension Admin {
                 BrokerAddress(host: $0.host, port: $0.port)
             }
         }
-        return Quorum(state: state, addresses: addresses)
+        var quorum = Quorum(state: state, addresses: addresses)
+        for node in answer.nodes { quorum.listeners[node.nodeId] = node.listeners.first?.name }
+        return quorum
     }
 
     /// Has leaders elected: the first of the replicas, if it is in sync, or with `isUnclean` any

@@ -34,6 +34,18 @@ extension Admin {
         }
     }
 
+    /// Raises `kraft.version` to 1, which cannot be undone. Does nothing if it is 1 already.
+    package func makeVotersDynamic() async throws(ClientError) {
+        var update = UpdateFeaturesRequest.FeatureUpdate()
+        (update.feature, update.maxVersionLevel) = ("kraft.version", 1)
+        var request = UpdateFeaturesRequest()
+        (request.featureUpdates, request.timeoutMs) = ([update], timeoutMs)
+        try await change { () async throws(ClientError) in
+            let answer: UpdateFeaturesResponse = try await ask(request, .updateFeatures)
+            try Self.check(answer.errorCode, answer.errorMessage)
+        }
+    }
+
     /// Asks again while another change is under way, or those who would vote are not all there yet.
     private func change(_ ask: () async throws(ClientError) -> Void) async throws(ClientError) {
         let end = ContinuousClock.now + timeout

@@ -48,6 +48,16 @@ struct FollowerTracker: Equatable {
         }
     }
 
+    /// Keeps the progress of static voters when they get their directory ids.
+    mutating func identify(_ voters: VoterSet) {
+        followers.removeAll { voters.contains($0.key) }
+        for index in followers.indices where followers[index].key.directory == .zero {
+            if let voter = voters.voter(followers[index].key.id) {
+                followers[index].key = voter.key
+            }
+        }
+    }
+
     private mutating func append(_ new: Follower) {
         if followers.count == Self.countMax {
             followers.removeAll { new.askedAt - $0.askedAt >= Self.sessionTimeout }

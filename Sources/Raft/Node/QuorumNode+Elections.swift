@@ -55,7 +55,7 @@ extension QuorumNode {
                 question
         else { return }
         // The vote of a lost disk died with it: what it had promised is not known any more.
-        guard voter == me || config.mutation == .votesForLostDirectory else {
+        guard isAddressed(as: voter) || config.mutation == .votesForLostDirectory else {
             return answer(ticket, .refused, into: &effects)
         }
         let isGranted = elector.grants(

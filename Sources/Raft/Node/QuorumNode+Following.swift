@@ -151,7 +151,10 @@ extension QuorumNode {
         log.replace(by: id)
         commits = Commits(after: id, [])
         snapshots.installed(id, at: now)
-        if voters != nil || !history.isStatic {
+        if voters == nil, history.beginsStatic {
+            // An uncommitted change to dynamic voters is gone with the log.
+            history.truncate(to: .zero)
+        } else {
             history = VoterHistory(voters ?? VoterSet(), at: id.end + -1)
         }
         fetch(at: now, into: &effects)

@@ -77,6 +77,8 @@ package enum VoterChange: Hashable, Sendable {
     case add(Voter)
     case remove(ReplicaKey)
     case update(Voter)
+    /// Raises `kraft.version` to 1, given the directory id of each static voter.
+    case makeDynamic([NodeID: Uuid])
 }
 
 /// What came of a voter change.

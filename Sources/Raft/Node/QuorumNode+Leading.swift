@@ -174,11 +174,10 @@ extension QuorumNode {
 
     private func standing(at now: Instant) throws(VoterChangeRefusal) -> VoterChanges.Standing {
         guard let term, !isLeaving else { throw .notLeader }
-        guard !history.isStatic else { throw .isStatic }
         let isCommitted = history.latestOffset < highWatermark
         let isOwnCommitted = highWatermark >= term.firstEnd
         return VoterChanges.Standing(
-            leader: me, voters: history.latest,
+            leader: me, voters: history.latest, isStatic: history.isStatic,
             isSettled: (isCommitted || config.mutation == .changesVotersTogether)
                 && (isOwnCommitted || config.mutation == .changesVotersEarly),
             tracker: term.tracker, timing: config.timing, now: now)
@@ -190,7 +189,8 @@ extension QuorumNode {
         do throws(VoterChangeRefusal) {
             let set = try VoterChanges.set(for: change, standing(at: now))
             guard set != history.latest else { return effects.append(.changed(ticket, .done)) }
-            append([], set, at: now, into: &effects)
+            if history.isStatic { term?.tracker.identify(set) }
+            append(history.isStatic ? [.kraftVersion] : [], set, at: now, into: &effects)
             let end = log.end
             term?.changes.wait(ticket, end: end)
         } catch {

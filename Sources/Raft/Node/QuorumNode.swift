@@ -87,7 +87,7 @@ package struct QuorumNode {
     /// What a snapshot of that end states; nil if the voters are static or unknown.
     package func voters(before end: Offset) -> VoterSet? {
         let set = history.set(before: end)
-        return history.isStatic || set.isEmpty ? nil : set
+        return history.isStatic(before: end) || set.isEmpty ? nil : set
     }
     /// When `.tick` is due.
     package var deadline: Instant {
@@ -105,6 +105,12 @@ package struct QuorumNode {
     package var me: ReplicaKey {
         history.isStatic
             ? ReplicaKey(id: config.me.key.id, directory: .zero) : config.me.key
+    }
+    /// Whether a request for this voter is for this node. While `kraft.version` changes to 1, some
+    /// voters have the record with the directory ids and others do not.
+    func isAddressed(as voter: ReplicaKey) -> Bool {
+        guard history.beginsStatic else { return voter == me }
+        return voter == config.me.key || voter == ReplicaKey(id: me.id, directory: .zero)
     }
     /// The voters that count: the newest set of the log, committed or not.
     var counting: VoterSet {
@@ -233,7 +239,7 @@ package struct QuorumNode {
         switch question {
         case .vote: vote(question, ticket, at: now, into: &effects)
         case .beginEpoch(_, let leader, let voter):
-            guard voter == me, term == nil, leader != me.id else {
+            guard isAddressed(as: voter), term == nil, leader != me.id else {
                 return answer(ticket, .refused, into: &effects)
             }
             if elector.leader == .none { follow(leader, at: now, into: &effects) }

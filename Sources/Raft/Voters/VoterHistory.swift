@@ -12,7 +12,7 @@ struct VoterHistory: Hashable, Sendable {
     /// In order. The first stands for all before it: a snapshot's, or what formatting wrote.
     private var changes: [Change]
     /// The first set is the configuration's (`controller.quorum.voters`) and in no log.
-    private var beginsStatic: Bool
+    private(set) var beginsStatic: Bool
 
     /// - Parameter offset: of the record; -1 if the set is that of formatting and in no log yet.
     init(_ set: VoterSet, at offset: Offset = .none, isStatic: Bool = false) {
@@ -22,6 +22,11 @@ struct VoterHistory: Hashable, Sendable {
 
     /// `kraft.version` 0: no record states the voters, and none may change them.
     var isStatic: Bool { beginsStatic && changes.count == 1 }
+
+    /// Whether the log has no voters record before `end`.
+    func isStatic(before end: Offset) -> Bool {
+        beginsStatic && !changes.dropFirst().contains { $0.offset < end }
+    }
 
     var latest: VoterSet { changes[changes.count - 1].set }
     var latestOffset: Offset { changes[changes.count - 1].offset }

@@ -16,7 +16,16 @@ package enum ServerCommand {
         signal(SIGPIPE, SIG_IGN)
         let sink = LogSink(level: settings.logLevel, format: settings.logFormat)
         sink.setNode(settings.nodeID)
-        let node = try NodeProcess(settings, sink: sink)
+        let mark = DecommissionMark(settings)
+        let node = try NodeProcess(settings, sink: sink) {
+            do throws(CommandError) {
+                try mark.write()
+            } catch {
+                // The node still exits at each start, as soon as it has read the metadata.
+                sink.logger("node").error("\(mark.message); \(error.description)")
+            }
+            kill(getpid(), SIGTERM)
+        }
         for listener in node.listeners {
             sink.logger("node").info(
                 "listening",
@@ -28,6 +37,9 @@ package enum ServerCommand {
         var number: Int32 = 0
         while sigwait(&signals, &number) != 0 {}
         sink.logger("node").info("stopping", ["signal": LogValue(number)])
-        return node.stop() ? 0 : 1
+        let isClean = node.stop()
+        guard mark.exists else { return isClean ? 0 : 1 }
+        sink.logger("node").info("\(mark.message)")
+        return 0
     }
 }

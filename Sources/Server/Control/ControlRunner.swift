@@ -27,6 +27,8 @@ package final class ControlRunner: Sendable {
         var onServing: @Sendable () -> Void
         /// Called once, if this node can serve nobody any more.
         var onFailure: @Sendable () -> Void
+        /// Called once, on the control thread, when this node has been decommissioned.
+        var onDecommissioned: (@Sendable () -> Void)?
         var metrics: NodeMetrics?
         var cluster: ClusterMetrics?
         var health: NodeHealth?
@@ -154,6 +156,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     private static let statusInterval = Duration.milliseconds(500)
     private var audit: DynamicSettingsAudit?
     private var auditAt = Instant.zero
+    private var onDecommissioned: (@Sendable () -> Void)?
     /// Long enough that the rate limit of the log code never drops a report.
     private static let auditInterval = Duration.milliseconds(1500)
 
@@ -164,7 +167,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     ) {
         (self.loop, self.waker, self.control, self.inbox) = (loop, waker, control, inbox)
         (self.disk, self.around, self.state) = (disk, around, state)
-        audit = around.audit
+        (audit, onDecommissioned) = (around.audit, around.onDecommissioned)
         loop.delegate = self
         loop.attach(inbox) { [unowned self] inputs in for input in inputs { receive(input) } }
         sessions = SessionDriver(loop: loop, security: around.security) { [unowned self] in
@@ -210,6 +213,7 @@ final class ControlDriver: ConnectionHandler, EventLoopDelegate {
     }
 
     func turnEnded(_ loop: EventLoop) {
+        if onDecommissioned != nil, control.isDecommissioned { onDecommissioned.take()?() }
         if let cluster = around.cluster, loop.now >= statusAt {
             statusAt = loop.now + Self.statusInterval
             cluster.update(control.status)

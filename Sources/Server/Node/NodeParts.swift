@@ -14,6 +14,7 @@ struct NodeParts {
     let metrics: NodeMetrics
     let sink: LogSink
     let ledger: QuotaLedger
+    var onDecommissioned: (@Sendable () -> Void)?
 
     /// What runs once all threads are started.
     struct Started {
@@ -90,7 +91,7 @@ struct NodeParts {
         let cluster = ClusterMetrics(metrics.registry, settings)
         Self.watch(cluster, health)
         let boxes = inboxes
-        let around = ControlRunner.Surroundings(
+        var around = ControlRunner.Surroundings(
             post: { shard, message in boxes[shard].post(.message(message)) },
             onServing: {
                 health.report("metadata", problem: nil)
@@ -102,6 +103,7 @@ struct NodeParts {
                 for box in boxes { box.post(.stopServing) }
             }, metrics: metrics, cluster: cluster, health: health,
             audit: DynamicSettingsAudit(settings), security: security, log: sink.logger("control"))
+        around.onDecommissioned = onDecommissioned
         // Ports and certificates are there: what comes now opens logs.
         do throws(StorageError) {
             try directory.begin()

@@ -32,7 +32,9 @@ package final class NodeProcess: Sendable {
 
     /// Starts a node and returns once its shards run; it serves when `waitUntilServing` returns.
     /// - Throws: one line that says what, where and how to mend it.
-    package init(_ settings: NodeSettings, sink: LogSink) throws(CommandError) {
+    package init(
+        _ settings: NodeSettings, sink: LogSink, onDecommissioned: (@Sendable () -> Void)? = nil
+    ) throws(CommandError) {
         let log = sink.logger("node")
         self.log = log
         log.warn(settings: settings.warnings)
@@ -49,7 +51,7 @@ package final class NodeProcess: Sendable {
         metrics.observe(directory)
         let parts = NodeParts(
             settings: settings, directory: directory, metrics: metrics, sink: sink,
-            ledger: QuotaLedger(settings.security))
+            ledger: QuotaLedger(settings.security), onDecommissioned: onDecommissioned)
         let sockets = try parts.bind()
         listeners = sockets.map {
             Listener(name: $0.name, host: "\($0.address.ip)", port: $0.address.port)
@@ -87,6 +89,7 @@ package final class NodeProcess: Sendable {
                 "log.dirs lists \(settings.logDirectories.count) directories, but this version "
                     + "supports only one")
         }
+        try DecommissionMark(settings).refuseStart()
         if settings.formatsEmptyDirectory { try StorageCommand.formatIfEmpty(settings) }
         do throws(StorageError) {
             // A port in use, or a certificate that has expired, must not make the last clean stop

@@ -113,7 +113,7 @@ extension Simulation {
         switch change {
         case .add(let voter): keys.insert(voter.key)
         case .remove(let key): keys.remove(key)
-        case .update: break
+        case .update, .makeDynamic: break
         }
         return nodes.count { keys.contains($0.key) } > keys.count / 2
     }
