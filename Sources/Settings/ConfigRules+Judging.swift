@@ -2,6 +2,13 @@ package import Metadata
 package import MillraceProtocol
 
 extension ConfigRules: ConfigJudging {
+    package var repairDelay: Duration? {
+        guard case .integer(let ms)? = view.value("millrace.repair.after.ms"), ms > 0 else {
+            return nil
+        }
+        return .milliseconds(ms)
+    }
+
     package func isList(_ name: String, of kind: ConfigResource.Kind) -> Bool {
         key(name, kind)?.type == .list
     }

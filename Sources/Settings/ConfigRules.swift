@@ -73,6 +73,10 @@ package struct ConfigRules: Sendable {
             if forAll, key.mutability == .perBroker {
                 return "Cannot update these configs at default cluster level: Set(\(name))"
             }
+            if name == "cordoned.log.dirs", !["", "*"].contains(text.trimmed) {
+                return "Invalid value \(text) for configuration \(name): a broker has one log "
+                    + "directory, so use * to cordon it"
+            }
             do throws(ConfigError) {
                 try SecretText.check(text, of: key)
                 let value = try key.parseDynamic(text)

@@ -63,6 +63,8 @@ enum LogKeys {
         log.dirs|list|null|read-only|-|high
           Data directory. This version supports exactly one.
         cordoned.log.dirs|list||per-broker|-|medium
+          With `*`, the broker gets no new replicas. It takes effect only as a dynamic setting,
+          which `millrace broker drain` sets.
         log.segment.bytes|int|1073741824|cluster-wide|[1048576,...]|high
           Size at which a new log segment is started.
         log.roll.ms|long|null|cluster-wide|-|high

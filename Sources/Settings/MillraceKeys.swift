@@ -27,6 +27,9 @@ enum MillraceKeys {
           Whether the broker checks the CRC of every batch before it sends it. A fetch stops before
           a corrupt batch, and a fetch at that batch fails with CORRUPT_MESSAGE. This costs an extra
           read of all fetched data.
+        millrace.repair.after.ms|long|0|cluster-wide|[0,...,31536000000]|medium
+          Time after which the controller moves the replicas of a fenced broker to other brokers. 0
+          disables self-repair.
         millrace.metrics.topics|list||read-only|-|low
           Names of the topics for which `/metrics` reports traffic and size, and the offsets and
           replication state of at most 1000 partitions per node. Consumer lag does not need it.

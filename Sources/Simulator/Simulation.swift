@@ -15,6 +15,10 @@ package final class Simulation {
         package var read: Int
         package var commits: Int
         package var deadLetters: Int
+        /// Reassignments that added a replica and completed.
+        package var moves: Int
+        /// Reassignments that were cancelled or replaced while they added a replica.
+        package var abandonedMoves: Int
         package var frames: Int
         package var events: Int
         /// Of all that was sent: the same wherever the same happened.
@@ -31,24 +35,29 @@ package final class Simulation {
     /// Replaces the load in a run with connectors.
     private let connectors: ConnectorJob?
     private let disturbances: Disturbances
+    private let reassigner: SimulatedReassigner?
 
     /// - Parameters:
     ///   - nodes: nil lets the seed choose.
     ///   - runsJob: whether there is a streaming job; nil lets the seed choose.
     ///   - hasTransactions: whether clients write transactions instead of single records.
     ///   - hasConnectors: whether a job with sources and sinks replaces all other clients.
+    ///   - reassigns: whether partitions move. Even seeds also enable self-repair.
     ///   - rules: are broken on purpose.
     ///   - trace: is given a line for each thing that happens.
     package init(
         seed: UInt64, nodes: Int? = nil, runsJob: Bool? = nil, hasTransactions: Bool = false,
         hasConnectors: Bool = false, connectorBug: ConnectorBug? = nil,
-        storageFaults: StorageFaults? = nil, breaking rules: BrokenRules = BrokenRules(),
+        storageFaults: StorageFaults? = nil, reassigns: Bool = false,
+        breaking rules: BrokenRules = BrokenRules(),
         trace: ((String) -> Void)? = nil
     ) throws {
         self.seed = seed
         world = World(seed: seed, nodes: nodes, breaking: rules, trace: trace)
         if hasTransactions || hasConnectors { world.plan.workload = .transactions }
         world.plan.storageFaults = storageFaults
+        (world.plan.reassigns, world.plan.repairs) = (reassigns, reassigns && seed % 2 == 0)
+        reassigner = reassigns ? SimulatedReassigner(world) : nil
         histories = Histories(world)
         // Chosen without a draw: the other seeds do what they always did.
         if hasTransactions, seed % 8 == 6 { world.plan.faults.lastLonger() }
@@ -91,10 +100,12 @@ package final class Simulation {
         let patience = Int64(world.plan.patienceMs) * Plan.ms
         let healing = min(end / 2, 12 * patience + 10_000 * Plan.ms)
         clients.begin()
+        reassigner?.begin()
         look()
         disturbances.begin()
         world.run(until: end - healing)
         disturbances.end()
+        reassigner?.stop()
         clients.calm()
         world.run(until: end - healing / 2)
         // Where followers fetch little at a time a new disk may need longer, the more the longer
@@ -121,6 +132,8 @@ package final class Simulation {
             read: connectors?.history.stored ?? ledger?.history.reads ?? histories.read,
             commits: ledger?.history.commits ?? load.commits,
             deadLetters: connectors?.history.deadLetters ?? 0,
+            moves: world.metadata.reassignments.completed,
+            abandonedMoves: world.metadata.reassignments.abandoned,
             frames: world.record.frames, events: world.timeline.count, hash: world.record.hash,
             violation: world.violation)
     }
@@ -143,8 +156,10 @@ package final class Simulation {
 extension Simulation.Summary: CustomStringConvertible {
     package var description: String {
         let result = violation.map { "\($0)" } ?? "passed"
+        let moved =
+            moves + abandonedMoves == 0 ? "" : "\(moves) moves, \(abandonedMoves) abandoned, "
         return "seed \(seed): \(nodes) nodes, \(seconds) s, \(acknowledged) acknowledged, "
-            + "\(read) read, \(commits) commits, \(frames) frames, \(events) events, "
+            + "\(read) read, \(commits) commits, \(moved)\(frames) frames, \(events) events, "
             + "hash \(String(hash, radix: 16)): \(result)"
     }
 }

@@ -3,6 +3,8 @@ import MillraceProtocol
 
 /// As much of the tables of settings as the recorded conversations use.
 struct StubRules: ConfigJudging {
+    var repairDelay: Duration?
+
     private static let numbers: [String: (type: String, least: Int64)] = [
         "retention.ms": ("LONG", -1), "max.message.bytes": ("INT", 0),
         "segment.bytes": ("INT", 1_048_576), "min.insync.replicas": ("INT", 1),

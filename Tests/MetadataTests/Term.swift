@@ -15,6 +15,7 @@ struct Term {
     var replies: [(ticket: ControllerTicket, reply: ControlReply)] = []
     var dials: [NodeID] = []
     var unclean: [String] = []
+    var repairs: [RepairNotice] = []
     /// Where the brokers' logs end, if not all alike.
     var logEnds: [NodeID: LogEnd] = [:]
     /// Who is asked where its logs end, and does not answer.
@@ -62,6 +63,7 @@ struct Term {
                 }
             case .reply(let ticket, let reply): replies.append((ticket, reply))
             case .electedUncleanly(let partitions): unclean += partitions
+            case .repair(let notice): repairs.append(notice)
             case .dial(let node, _, _, _, _): dials.append(node)
             case .askLogEnds(let node, let round, let partitions):
                 asked.append((node, round, partitions))

@@ -32,8 +32,10 @@ import Testing
     /// that took committed ones with it when its log was cut; a node that was taken for its own
     /// copy; an operator who takes out a voter while another is still leaving; and a broker whose
     /// many lives ended before they served.
-    @Test(arguments: [69, 116, 141, 1089, 1109, 20261, 20404, 50233, 520001, 640369] as [UInt64])
-    func clustersKeepTheirPromisesForLonger(seed: UInt64) throws {
+    @Test(
+        .enabled(if: Soak.minutes != nil, "make soak"),
+        arguments: [69, 116, 141, 1089, 1109, 20261, 20404, 50233, 520001, 640369] as [UInt64])
+    func soakClusterRegressionSeeds(seed: UInt64) throws {
         let summary = try Simulation(seed: seed).run(seconds: 60)
         #expect(summary.violation == nil, "\(summary)")
     }
@@ -94,8 +96,10 @@ import Testing
     /// replica that was away brought back what had been deleted, a marker that a broken link
     /// delivered late ended the next transaction, a coordinator waited for a fenced leader, and
     /// what was written behind a batch that a full disk cut short was taken for damage.
-    @Test(arguments: [22, 1003, 1031, 1064, 1072, 720393] as [UInt64])
-    func transactionsKeepTheirPromisesForLonger(seed: UInt64) throws {
+    @Test(
+        .enabled(if: Soak.minutes != nil, "make soak"),
+        arguments: [22, 1003, 1031, 1064, 1072, 720393] as [UInt64])
+    func soakTransactionRegressionSeeds(seed: UInt64) throws {
         try keepTransactions(seed: seed, seconds: 60)
     }
 
@@ -144,6 +148,25 @@ import Testing
             let summary = try Simulation(
                 seed: UInt64(seed), hasTransactions: seed % 4 >= 2,
                 storageFaults: StorageFaults.allCases[seed % 2]
+            ).run(seconds: 60)
+            #expect(summary.violation == nil, "\(summary)")
+        }
+    }
+
+    @Test(arguments: [1, 2, 3, 4] as [UInt64])
+    func reassignmentsLoseNothing(seed: UInt64) throws {
+        let summary = try Simulation(
+            seed: seed, nodes: 5, hasTransactions: seed > 2, reassigns: true
+        ).run(seconds: 30)
+        #expect(summary.violation == nil, "\(summary)")
+        #expect(summary.moves > 0 && summary.abandonedMoves > 0 && summary.read > 10, "\(summary)")
+    }
+
+    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    func soakReassignments() async throws {
+        try await Soak.rounds("reassignments in virtual time", share: 0.05, from: 1_000) { seed in
+            let summary = try Simulation(
+                seed: UInt64(seed), hasTransactions: seed % 4 >= 2, reassigns: true
             ).run(seconds: 60)
             #expect(summary.violation == nil, "\(summary)")
         }

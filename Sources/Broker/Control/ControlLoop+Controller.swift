@@ -117,6 +117,7 @@ extension ControlLoop {
                         "count": LogValue(partitions.count),
                         "partitions": .text(partitions.prefix(20).joined(separator: ", ")),
                     ])
+            case .repair(let notice): notice.write(to: log)
             case .askLogEnds(let node, let round, let partitions):
                 askLogEnds(of: partitions, node, round)
             case .dial(let node, let epoch, let host, let port, let delay):

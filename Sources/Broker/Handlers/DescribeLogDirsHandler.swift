@@ -1,5 +1,7 @@
+internal import Metadata
 internal import MillraceBase
 internal import MillraceProtocol
+internal import Settings
 internal import Storage
 
 /// Answers DescribeLogDirs, with what all shards say of their partitions.
@@ -20,7 +22,12 @@ enum DescribeLogDirsHandler {
                     sizes[element.topic, default: []].append((element.partition, element.bytes))
                 }
             }
-            shard.reply(context.token, answer(sizes, of: shard.identity.directory))
+            var response = answer(sizes, of: shard.identity.directory)
+            let isCordoned = shard.view?.image.isCordoned(shard.identity.settings.nodeID) ?? false
+            for index in response.results.indices {
+                response.results[index].isCordoned = isCordoned
+            }
+            shard.reply(context.token, response)
         }
     }
 

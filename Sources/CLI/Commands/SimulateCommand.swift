@@ -20,6 +20,7 @@ enum SimulateCommand {
             Flag("seconds", .integer(1...100_000), "Simulate N seconds (default: 60)"),
             Flag("nodes", .integer(1...9), "Simulate N nodes (default: chosen by the seed)"),
             Flag("transactions", "Include transactions and log compaction"),
+            Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
                 "storage-faults", .choice(StorageFaults.allCases.map(\.rawValue)),
                 "Add storage faults: lost-writes (a volume loses unsynced writes) or power-cuts "
@@ -66,6 +67,7 @@ enum SimulateCommand {
                 seed: seed, nodes: invocation.integer("nodes"),
                 hasTransactions: invocation.has("transactions"),
                 storageFaults: invocation.text("storage-faults").flatMap(StorageFaults.init),
+                reassigns: invocation.has("reassignments"),
                 breaking: rules, trace: invocation.has("trace") ? trace : nil)
             summary = simulation.run(seconds: invocation.integer("seconds") ?? 60)
         } catch {

@@ -54,6 +54,7 @@ package struct ActiveController: Sendable {
     private var closedEarly: Set<UInt64> = []
     private var answers = Deque<Answer>()
     private var comparison = LogComparison()
+    private var repair = ReplicaRepair()
     private var waitingElections: [Election] = []
     /// What is known of each broker's process.
     var lives = PersistentMap<NodeID, BrokerLiveness>()
@@ -103,7 +104,7 @@ package struct ActiveController: Sendable {
     /// When `.tick` is due.
     package var deadline: Instant {
         guard isReady else { return .distantFuture }
-        var first = min(reviewAt, comparison.deadline)
+        var first = min(reviewAt, comparison.deadline, repairDeadline)
         for (id, life) in lives where staged.brokers[id]?.isFenced == false {
             first = min(first, life.heardAt + settings.sessionTimeout)
         }
@@ -111,6 +112,8 @@ package struct ActiveController: Sendable {
         if let idle = settings.idleInterval { first = min(first, appendedAt + idle) }
         return first
     }
+
+    private var repairDeadline: Instant { repair.deadline(delay: controller.rules.repairDelay) }
 
     /// - Parameter logEnd: the offset that the next record gets.
     package mutating func step(
@@ -140,6 +143,7 @@ package struct ActiveController: Sendable {
         case .tick: tick(at: now, into: &effects)
         }
         if isReady, comparison.deadline != .distantFuture { compareLogs(at: now, into: &effects) }
+        if isReady { repair.observe(staged, at: now.instant) }
         while let first = answers.first, first.end <= committed {
             _ = answers.popFirst()
             effects.append(.reply(first.ticket, first.reply))
@@ -350,6 +354,16 @@ package struct ActiveController: Sendable {
         }
     }
 
+    private mutating func repairReplicas(at now: Moment, into effects: inout [ControllerEffect]) {
+        // This tick may have fenced another broker.
+        repair.observe(staged, at: now.instant)
+        var election = LeaderElection(controller: controller, image: staged)
+        let notices = repair.check(
+            staged, delay: controller.rules.repairDelay, at: now.instant, &election)
+        append(Decision(election), at: now, into: &effects)
+        effects += notices.map(ControllerEffect.repair)
+    }
+
     private mutating func tick(at now: Moment, into effects: inout [ControllerEffect]) {
         guard isReady else { return }
         fenceSilent(at: now, into: &effects)
@@ -360,6 +374,7 @@ package struct ActiveController: Sendable {
             append(
                 Decision(election), at: now, into: &effects)
         }
+        if now.instant >= repairDeadline { repairReplicas(at: now, into: &effects) }
         if now.instant >= tokenSweepAt {
             tokenSweepAt = now.instant + settings.tokens.expiryCheckInterval
             let expired = staged.tokens.values.filter { $0.hasExpired(at: now) }

@@ -17,4 +17,6 @@ package protocol ConfigJudging: Sendable {
     func defaultList(_ name: String, of kind: ConfigResource.Kind) -> String
     /// All settings of a topic that is being made, as the answer to CreateTopics shows them.
     func described(topic overrides: [String: String]) -> [CreateTopicsResponse.Topic.Config]
+    /// `millrace.repair.after.ms`; nil if self-repair is off.
+    var repairDelay: Duration? { get }
 }

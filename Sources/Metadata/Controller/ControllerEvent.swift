@@ -33,6 +33,7 @@ package enum ControllerEffect: Equatable, Sendable {
     case reply(ControllerTicket, ControlReply)
     /// Partitions whose new leader may lack something that was committed.
     case electedUncleanly([String])
+    case repair(RepairNotice)
     /// Asks a broker where its logs of these partitions end; to be answered by `.logEnds`.
     case askLogEnds(NodeID, round: UInt64, [TopicPartition])
     /// Connects to the address that this life of the broker registered; to be answered by

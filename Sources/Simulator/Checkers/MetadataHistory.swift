@@ -25,7 +25,9 @@ final class MetadataHistory {
     /// Since when partitions lack a replica in sync.
     private var incomplete: [TopicPartition: Int64] = [:]
 
-    init(_ world: World) { self.world = world }
+    let reassignments: ReassignmentHistory
+
+    init(_ world: World) { (self.world, reassignments) = (world, ReassignmentHistory(world)) }
 
     /// A node takes up an update.
     func published(_ update: MetadataUpdate, by node: NodeID) {
@@ -156,9 +158,15 @@ final class MetadataHistory {
         // Where nobody is left who surely has all, the longest log leads. What is lost then others
         // see.
         let candidates = last.isr + last.eligibleLeaders
-        if !candidates.isEmpty, partition.leader != .none, !candidates.contains(partition.leader) {
+        // A replica may join the ISR and succeed a removed leader in the same record.
+        let isHandover =
+            last.removingReplicas.contains(last.leader) && !partition.replicas.contains(last.leader)
+        if !candidates.isEmpty, partition.leader != .none, !candidates.contains(partition.leader),
+            !isHandover
+        {
             world.violated("a leader was in sync or eligible", "\(name): \(partition), \(last)")
         }
+        if world.plan.reassigns { reassignments.check(partition, after: last, name) }
         var same = last
         same.partitionEpoch = partition.partitionEpoch
         guard same == partition else { return refusals[id] = nil }

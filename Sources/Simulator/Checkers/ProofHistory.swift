@@ -44,7 +44,7 @@ final class ProofHistory {
                 guard let before = last.topics[id]?[partition: Int32(index)] else { return }
                 changes += Int64(partition.partitionEpoch - before.partitionEpoch)
                 // Else the ISR has everything alone.
-                let minimum = min(world.plan.minInSync, partition.replicas.count)
+                let minimum = min(world.plan.minInSync, partition.countedReplicas)
                 if before.eligibleLeaders.contains(broker.id), partition.isr.count < minimum,
                     !(partition.isr + partition.eligibleLeaders).contains(broker.id)
                 {

@@ -50,7 +50,7 @@ final class ReplicaHistory {
                 known.state = image.topics[partition.id.topic]?[partition: partition.id.index]
                 known.stateAt = image.end
             }
-            if known.state == nil, !shard.isGiven(partition.id) {
+            if known.state == nil || world.plan.reassigns, !shard.isGiven(partition.id) {
                 world.violated("a removed replica is closed", "\(partition.name) on \(node)")
             }
             if partition.isLeader { checkLives(partition, known) }

@@ -35,6 +35,11 @@ struct Plan {
     /// Whether some coordinator responses to partition leaders arrive after the transaction ended.
     var delaysVerifications = false
 
+    /// Whether partitions are reassigned during the run.
+    var reassigns = false
+    /// Whether the controller replaces the replicas of fenced brokers.
+    var repairs = false
+
     static let ms: Int64 = 1_000_000
 
     init(nodes: Int?, random: inout SeededGenerator) {
@@ -132,6 +137,7 @@ struct Plan {
             ]
             + (workload == .records ? [] : Ledger.settings)
             + (storageFaults == .powerCuts ? ["log.flush.interval.messages=1"] : [])
+            + (repairs ? ["millrace.repair.after.ms=\(patienceMs)"] : [])
         guard nodes > 1 else {
             return common + [
                 "listeners=PLAINTEXT://:\(client)",
