@@ -60,7 +60,7 @@ package struct CertificateCheck {
                 return "Validation of dynamic config update failed: \(error.description)"
             }
         }
-        for listener in listeners where listener.securityProtocol == .ssl {
+        for listener in listeners where listener.securityProtocol.usesTLS {
             // nil: what is stored cannot be used; it was taken under other rules.
             let before = try? view.tls(of: listener)
             do throws(ConfigError) {

@@ -37,7 +37,11 @@ struct ListenerAudit {
         if key.mechanism != nil {
             return finding("only SASL settings can be set per mechanism", isFatal: true)
         }
-        if let reason = missingAuthorizer(key) { return finding(reason, isFatal: false) }
+        if let reason = missingAuthorizer(key) {
+            // An empty value turns the authorizer off on purpose.
+            let isForgotten = view.fixed.explicit["authorizer.class.name"] == nil
+            return finding(reason, isFatal: isForgotten && value != "true" && !value.isEmpty)
+        }
         guard key.name.hasPrefix("ssl.") || key.name.hasPrefix("millrace.ssl.") else {
             guard key.listener != nil else { return nil }
             return finding(

@@ -38,7 +38,7 @@ extension NodeSettings {
         for (name, listener) in security.listeners.sorted(by: { $0.key < $1.key })
         where listener.oauth?.audiences.isEmpty == true {
             warnings.append(
-                "listener \(name) accepts OAUTHBEARER tokens that were issued for other services: "
+                "listener \(name) rejects OAUTHBEARER tokens that have an aud claim: "
                     + "set sasl.oauthbearer.expected.audience")
         }
     }

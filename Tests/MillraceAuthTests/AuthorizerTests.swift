@@ -35,7 +35,9 @@ import Testing
         func pick<T>(_ values: [T]) -> T { values[Int.random(in: values.indices, using: &random)] }
         let names = ["a", "ab", "abc", "a*", "*", "b", "ba", "\u{F1}", "n\u{303}", "n"]
         let (users, hosts) = (["x", "y", "xy", "x*"], ["10.0.0.1", "10.0.0.2"])
-        let operations: [AclOperation] = [.read, .write, .describe, .alterConfigs, .describeConfigs]
+        let operations: [AclOperation] = [
+            .read, .write, .describe, .alterConfigs, .describeConfigs,
+        ]
         var (allowed, differences) = (0, 0)
         for _ in 0..<1_000 {
             var policy = AuthorizationPolicy()
@@ -73,6 +75,15 @@ import Testing
         policy.isEnabled = true
         for acl in acls { set.insert(acl, id: .random(using: &random)) }
         return Authorizer(policy: policy, acls: set)
+    }
+
+    @Test func permissiveDefaultDoesNotCoverTokens() {
+        var policy = AuthorizationPolicy()
+        (policy.isEnabled, policy.allowsWithoutAcl) = (true, true)
+        let (authorizer, caller) = (Authorizer(policy: policy), Caller(.anonymous, host: "::1"))
+        #expect(authorizer.allows(caller, .read, on: .topic("t")))
+        #expect(!authorizer.allows(caller, .createTokens, on: Resource(.user, "User:admin")))
+        #expect(!authorizer.allows(caller, .describe, on: Resource(.delegationToken, "id")))
     }
 
     @Test func hostMatchesEverySpellingOfAnAddress() {

@@ -72,6 +72,7 @@ import Testing
         (sasl + "sasl.jaas.config=Module required user_a=\"hunter2;", "is not closed"),
         (sasl + "sasl.server.callback.handler.class=a.B", "plug-ins cannot be loaded"),
         (sasl + "listener.name.typo.plain.sasl.jaas.config=M required;", "no listener named TYPO"),
+        (sasl + "super.users=User:a", "authorizer.class.name is not set"),
         (authorizer + "super.users=User:a,User:b", "separate entries with semicolons"),
         (
             cluster + authorizer + "listener.security.protocol.map=IN:PLAINTEXT,C:PLAINTEXT",

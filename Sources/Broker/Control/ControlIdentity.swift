@@ -121,6 +121,7 @@ package struct ControlIdentity: Sendable {
         controller.hasAuthorizer = settings.security.authorization.isEnabled
         let tokens = settings.security.tokens
         controller.tokens.secretKey = tokens.secretKey
+        controller.tokens.superUsers = settings.security.authorization.superUsers
         controller.tokens.lifetimeMax = tokens.lifetimeMax
         controller.tokens.renewalPeriod = tokens.renewalPeriod
         controller.tokens.expiryCheckInterval = tokens.expiryCheckInterval

@@ -25,12 +25,16 @@ enum UserCommand {
             run: { invocation throws(CLIError) in try setPassword(invocation, isNew: true) }),
         Command(
             path: ["user", "set-password"], summary: "Change the password of a user",
-            details: "Open connections stay logged in until connections.max.reauth.ms passes.",
+            details: """
+                Run by a super user, this also revokes the user's delegation tokens. Open
+                connections stay logged in until connections.max.reauth.ms passes.
+                """,
             arguments: [name], flags: passwordFlags, isClient: true,
             run: { invocation throws(CLIError) in try setPassword(invocation, isNew: false) }),
         Command(
             path: ["user", "delete"], summary: "Delete a user",
             details: """
+                Run by a super user, this also revokes the user's delegation tokens.
                 The user's ACLs remain, and open connections stay logged in. To revoke access at
                 once, also run: millrace acl delete --principal User:NAME
                 """, arguments: [name],
@@ -75,10 +79,19 @@ enum UserCommand {
         try blocking("user \(name)") { () async throws(ClientError) in
             try await admin.setPassword(of: name, password, iterations: iterations)
         }
+        if !isNew { try revokeTokens(of: name, admin) }
         invocation.report(
             isNew ? "created user \(name)" : "changed the password of user \(name)",
             json: json(name))
         return .done
+    }
+
+    /// A token would otherwise outlast the password with which it was created.
+    private static func revokeTokens(of name: String, _ admin: Admin) throws(CLIError) {
+        let count = try blocking("tokens of user \(name)") { () async throws(ClientError) in
+            try await admin.expireTokens(ownedBy: Principal(user: name))
+        }
+        if count > 0 { Terminal.note("revoked \(counted(count, "delegation token"))") }
     }
 
     private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -89,6 +102,7 @@ enum UserCommand {
         try blocking("user \(user.name)") { () async throws(ClientError) in
             try await admin.deleteUser(user)
         }
+        try revokeTokens(of: user.name, admin)
         invocation.report("deleted user \(user.name)", json: json(user.name))
         return .done
     }

@@ -12,6 +12,8 @@ package struct TokenSettings: Sendable {
 
     /// Nil disables delegation tokens.
     package var secretKey: String?
+    /// They may renew and expire every token.
+    package var superUsers: Set<Principal> = []
     package var lifetimeMax: Duration = .seconds(7 * 86_400)
     package var renewalPeriod: Duration = .seconds(86_400)
     package var expiryCheckInterval: Duration = .seconds(3600)
@@ -59,7 +61,9 @@ extension AdminContext {
         guard let token = tokenIndex.id(forHMAC: hmac).flatMap(image.token) else {
             throw Refusal(.delegationTokenNotFound)
         }
-        guard token.isManaged(by: caller.principal) else {
+        let principal = caller.principal
+        guard token.isManaged(by: principal) || settings.tokens.superUsers.contains(principal)
+        else {
             throw Refusal(.delegationTokenOwnerMismatch)
         }
         return token

@@ -79,7 +79,10 @@ package final class Authorizer: Sendable {
         }
         if let denial { return .denied(by: denial) }
         if let grant { return .allowed(by: grant) }
-        return policy.allowsWithoutAcl && !hasAcls ? .allowedByDefault : .deniedByDefault
+        // Creating or reading another user's token grants that user's permissions.
+        let isIdentity = resource.type == .user || resource.type == .delegationToken
+        return policy.allowsWithoutAcl && !hasAcls && !isIdentity
+            ? .allowedByDefault : .deniedByDefault
     }
 
     /// Whether the operation is allowed on at least one resource of the type, existing or not.

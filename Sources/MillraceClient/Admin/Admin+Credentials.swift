@@ -103,6 +103,31 @@ extension Admin {
         return response.expiryTimestampMs
     }
 
+    /// Revokes the tokens of an owner that the caller can see.
+    /// - Returns: their number; 0 also if the cluster or this connection cannot use tokens.
+    package func expireTokens(ownedBy owner: Principal) async throws(ClientError) -> Int {
+        var request = DescribeDelegationTokenRequest()
+        var entry = DescribeDelegationTokenRequest.Owner()
+        (entry.principalType, entry.principalName) = (owner.type, owner.name)
+        request.owners = [entry]
+        let response = try await ask(
+            request, .describeDelegationToken, as: DescribeDelegationTokenResponse.self)
+        let unavailable = [
+            ErrorCode.delegationTokenAuthDisabled, .delegationTokenRequestNotAllowed,
+        ]
+        guard !unavailable.contains(ErrorCode(rawValue: response.errorCode)) else { return 0 }
+        try Self.check(response.errorCode, nil)
+        let owned = response.tokens.filter {
+            Principal(type: $0.principalType, name: $0.principalName) == owner
+        }
+        for token in owned {
+            do throws(ClientError) {
+                try await expireToken(hmac: token.hmac)
+            } catch .refused(.delegationTokenNotFound, _) {}
+        }
+        return owned.count
+    }
+
     /// Revokes a token immediately.
     package func expireToken(hmac: [UInt8]) async throws(ClientError) {
         var request = ExpireDelegationTokenRequest()

@@ -17,7 +17,7 @@ struct ListenerSecurity: Sendable {
     let loginBytesMax: Int
     /// Nil on SASL and controller listeners.
     let anonymous: Gauge?
-    /// Whether client certificates determine the principal.
+    /// Whether the static settings ask for client certificates.
     let usesCertificates: Bool
     private let mapper: PrincipalMapper
     private let admitsNodes: Bool
@@ -72,7 +72,8 @@ struct ListenerSecurity: Sendable {
         let host = "\(connection.peer.ip)"
         var caller = Caller(.anonymous, host: host)
         let usage = connection.tls?.peerUsage
-        if usesCertificates, let subject = connection.tls?.peerSubject {
+        // `ssl.client.auth` can be enabled at run time.
+        if login == nil, let subject = connection.tls?.peerSubject {
             guard let principal = principal(of: subject) else { return nil }
             (caller.principal, caller.isNode) = (principal, isNode(usage))
         }

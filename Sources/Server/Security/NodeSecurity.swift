@@ -11,7 +11,7 @@ package final class NodeSecurity: Sendable {
     let listeners: [String: ListenerSecurity]
     /// By listener name, for listeners with OAUTHBEARER.
     let keySets: [String: KeySetLoader]
-    /// Nil if no listener has PLAIN.
+    /// Nil if no listener has PLAIN or SCRAM. SCRAM needs it for delegation tokens.
     let passwords: PasswordChecker?
     let metrics: LoginMetrics
     let audit: Audit
@@ -35,10 +35,10 @@ package final class NodeSecurity: Sendable {
             keySets[listener.name] = try KeySetLoader(
                 source, oauth, for: policy, listener: listener.name, log: log)
         }
-        let hasPlain = settings.security.listeners.values.contains {
-            $0.mechanisms.contains(.plain)
+        let hasPasswords = settings.security.listeners.values.contains {
+            $0.mechanisms.contains { $0 != .oauthBearer }
         }
-        passwords = hasPlain ? try PasswordChecker() : nil
+        passwords = hasPasswords ? try PasswordChecker() : nil
         (self.listeners, self.keySets) = (listeners, keySets)
         (self.metrics, audit) = (metrics, Audit(log))
     }
@@ -61,9 +61,11 @@ package final class NodeSecurity: Sendable {
 final class PasswordChecker: Sendable {
     /// A full queue takes a few seconds to drain.
     private static let waitingMax = 1024
+    /// One address cannot fill the queue.
+    private static let waitingPerHostMax = 256
 
     private let thread: DiskThreads
-    private let waiting = Atomic<Int>(0)
+    private let waiting = Mutex<(total: Int, byHost: [String: Int])>((0, [:]))
 
     init() throws(CommandError) {
         thread = try NodeProcess.net { () throws(NetError) in
@@ -73,16 +75,26 @@ final class PasswordChecker: Sendable {
 
     /// Calls `done` on the checker's thread.
     /// - Returns: false if the queue is full. `done` is then not called.
-    func submit(_ check: PasswordCheck, done: @escaping @Sendable (SASLOutcome) -> Void) -> Bool {
-        guard waiting.add(1, ordering: .relaxed).newValue <= Self.waitingMax else {
-            waiting.subtract(1, ordering: .relaxed)
-            return false
-        }
+    func submit(
+        _ check: PasswordCheck, from host: String, done: @escaping @Sendable (SASLOutcome) -> Void
+    ) -> Bool {
+        guard count(1, for: host) else { return false }
         thread.submit(lane: 0) { [self] in
             let outcome = check.run()
-            waiting.subtract(1, ordering: .relaxed)
+            _ = count(-1, for: host)
             done(outcome)
         }
         return true
+    }
+
+    /// - Returns: false, without counting, if a limit would be exceeded.
+    private func count(_ change: Int, for host: String) -> Bool {
+        waiting.withLock { waiting in
+            let (total, own) = (waiting.total + change, waiting.byHost[host, default: 0] + change)
+            guard total <= Self.waitingMax, own <= Self.waitingPerHostMax else { return false }
+            waiting.total = total
+            waiting.byHost[host] = own == 0 ? nil : own
+            return true
+        }
     }
 }

@@ -43,7 +43,7 @@ final class SessionDriver {
             connection.close("the certificate has no principal")
             return nil
         }
-        if listener.usesCertificates, subject != nil {
+        if listener.login == nil, subject != nil {
             auditCertificate(info.caller.principal.description, of: connection, failure: nil)
         }
         if info.caller.principal == .anonymous, let gauge = listener.anonymous {
@@ -75,7 +75,8 @@ final class SessionDriver {
         case .close(let reason): connection.closeAfterFlush(reason)
         case .admit: connection.admit()
         case .verify(let check):
-            let isQueued = security?.passwords?.submit(check) { [results] in
+            let host = "\(connection.peer.ip)"
+            let isQueued = security?.passwords?.submit(check, from: host) { [results] in
                 results.post(Verified(key: key, outcome: $0))
             }
             if isQueued != true { report(key, .verified(nil)) }

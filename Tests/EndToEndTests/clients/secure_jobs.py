@@ -23,12 +23,12 @@ root = options.dir / "cluster"
 program = pathlib.Path(options.millrace).with_name("WordCount")
 
 
-def millrace(*words, status=0, text=None):
+def millrace(*words, status=0, text=None, errors=False):
     result = subprocess.run(
         [options.millrace, *map(str, words)], capture_output=True, text=True, input=text, timeout=90, check=False
     )
     assert status is None or result.returncode == status, result
-    return result.stdout + (result.stderr if status else "")
+    return result.stdout + (result.stderr if status or errors else "")
 
 
 def certificate(name):
@@ -68,7 +68,7 @@ def check_users():
     admin("user", "create", "eve", "--password-file", first)
     assert "already exists" in admin("user", "create", "eve", "--password-file", second, status=1)
     assert [user["name"] for user in json.loads(admin("user", "list", "-o", "json"))] == ["admin", "app", "eve"]
-    for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"):
+    for mechanism in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
         login(first, 0, mechanism)
     admin("user", "set-password", "eve", "--password-file", second)
     login(first, 4)
@@ -168,12 +168,17 @@ def check_job():
     wait("a count after the rescale", lambda: count_of_fox() == sent + 1)
     log = "".join(pathlib.Path(node["log_file"]).read_text(encoding="utf-8") for node in cluster["nodes"])
     assert any("audit.login" in line and "User:job-wc" in line for line in log.splitlines())
+    admin("user", "create", "job-wc", "--password-file", options.dir / "second")
+    assert "revoked" in admin("user", "delete", "job-wc", errors=True)
+    admin("produce", "lines", text="fox\n")
+    wait("a count after the token was revoked", lambda: count_of_fox() == sent + 2)
     submitter("job", "cancel", "wc")
     millrace("job", "list", *certificate("app"), status=4)
 
 
 try:
     settings = ["delegation.token.expiry.time.ms=3000", "group.initial.rebalance.delay.ms=0"]
+    settings.append("sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512")
     flags = ["--secure", "--workers=1", f"--nodes={options.nodes}", *(f"--config={entry}" for entry in settings)]
     cluster = json.loads(millrace("local", "up", "--dir", root, "-o", "json", *flags))
     check_users()

@@ -106,7 +106,7 @@ enum SecurityAPIs {
         rule: tokenRule(ExpireDelegationTokenRequest.self), decision: { .admin($0, by: $2) },
         errorCode: { $0.errorCode }, changes: { [AuditedChange("DelegationToken", $1.errorCode)] })
 
-    /// No ACL applies. The decision admits only the token's owner, requester and renewers.
+    /// No ACL applies. The decision admits those who manage the token, and super users.
     private static func tokenRule<Q: AdminRequest>(_: Q.Type) -> ControllerRule<Q, Q.Response> {
         .custom { request, access in
             access.caller.mayUseTokenRequests
