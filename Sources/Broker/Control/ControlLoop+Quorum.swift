@@ -149,6 +149,9 @@ extension ControlLoop {
         }
         // Who does not vote is not introduced to leaders: others tell it where they are.
         let votes = quorum.voters.voter(identity.quorum.me.key.id)?.key == identity.quorum.me.key
+        if let new = voterAddresses.overrides[node] {
+            return PeerAddress(.controllers, host: new.host, port: new.port)
+        }
         if node == quorum.leader, !votes, let told = questions.addresses[node] { return told }
         if let endpoint = quorum.voters.voter(node)?.endpoints.first {
             return PeerAddress(.controllers, host: endpoint.host, port: endpoint.port)
@@ -200,10 +203,11 @@ extension ControlLoop {
     private func call(
         to node: NodeID, _ question: Question, _ ticket: PeerTicket
     ) -> (PeerCall, version: Int16)? {
+        var question = question
+        if case .join(let epoch, _) = question { question = .join(epoch: epoch, ownVoter) }
         let request = QuorumWire.request(
             for: question,
-            from: QuorumWire.Sender(
-                clusterID: identity.clusterID, endpoints: identity.quorum.me.endpoints))
+            from: QuorumWire.Sender(clusterID: identity.clusterID, endpoints: ownVoter.endpoints))
         var (channel, timeout) = (PeerChannel.elections, identity.quorum.timing.requestTimeout)
         switch question {
         case .fetch, .fetchSnapshot:
@@ -339,7 +343,7 @@ extension ControlLoop {
 
     /// A voter that is reached elsewhere now has its entry changed (KIP-853).
     func tellOwnAddress() {
-        let own = identity.quorum.me
+        let own = ownVoter
         guard quorum.kraftVersion > 0, let entry = quorum.voters.voter(own.key.id),
             entry.key == own.key, entry.endpoints != own.endpoints, !own.endpoints.isEmpty,
             !calls.isUpdatingVoter

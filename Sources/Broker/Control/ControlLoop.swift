@@ -26,6 +26,8 @@ package final class ControlLoop {
     package let process: String
 
     var quorum: QuorumNode
+    var voterAddresses: VoterAddresses
+    private var ownEndpoints: OwnEndpoints
     var replay: MetadataReplay
     /// While this node leads the quorum.
     var controller: ActiveController?
@@ -75,6 +77,9 @@ package final class ControlLoop {
             config: identity.quorum, recovery: found.recovery,
             random: SeededGenerator(seed: self.random.next()),
             at: now)
+        voterAddresses = found.voterAddresses
+        let guessed = identity.settings.listeners.filter { $0.advertisedHost == nil }
+        ownEndpoints = OwnEndpoints(identity.quorum.me, guessed: Set(guessed.map(\.name)))
         replay = MetadataReplay(identity, image: found.image)
         rules = ConfigRules(view: BrokerConfigView(fixed: identity.settings.config))
         if !identity.controllerListeners.isEmpty {
@@ -163,12 +168,29 @@ package final class ControlLoop {
         if security.awaitsAcls, quorum.knownUntil(at: now.instant) != nil {
             security.update(replay.image, isCaughtUp: replay.end >= quorum.highWatermark)
         }
+        pruneVoterAddresses()
         lookForController()
         publish()
         tellKnown()
         answerEarly()
         askAgain()
         flush()
+    }
+
+    /// This node as it describes itself to the quorum.
+    var ownVoter: Voter {
+        if quorum.kraftVersion > 0 { ownEndpoints.update(from: quorum.voters, voterAddresses) }
+        return ownEndpoints.voter
+    }
+
+    /// Ends the overrides of `storage set-voters` whose voters have a new committed address.
+    private func pruneVoterAddresses() {
+        guard !voterAddresses.overrides.isEmpty, quorum.highWatermark == quorum.end,
+            quorum.knownUntil(at: now.instant) != nil,
+            voterAddresses.prune(committed: quorum.voters)
+        else { return }
+        // If the write fails, the next start prunes the file again.
+        try? store.save(voterAddresses)
     }
 
     /// Whoever waits for a controller need not wait longer once one is known.

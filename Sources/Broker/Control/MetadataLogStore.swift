@@ -30,6 +30,7 @@ package final class MetadataLogStore {
         package var image: ClusterImage
         /// What the node's last life left; nil in a new directory.
         package var mark: LifeMark?
+        package var voterAddresses = VoterAddresses()
     }
 
     let directory: LogDirectory
@@ -88,6 +89,7 @@ package final class MetadataLogStore {
             found.recovery.state = try state(String(decoding: bytes, as: UTF8.self))
         }
         found.mark = try contents(markPath).map { LifeMark(String(decoding: $0, as: UTF8.self)) }
+        found.voterAddresses = try VoterAddresses(in: folder, files: files)
         if let (id, image, voters) = try newestSnapshot() {
             (found.recovery.snapshot, found.image) = (id, image)
             found.recovery.snapshotVoters = voters
@@ -261,6 +263,10 @@ package final class MetadataLogStore {
         } catch {
             throw MetadataStoreError(error.description)
         }
+    }
+
+    func save(_ addresses: VoterAddresses) throws(FileFault) {
+        try addresses.write(in: folder, files: files)
     }
 
     // MARK: Jobs

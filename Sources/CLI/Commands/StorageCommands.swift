@@ -49,6 +49,7 @@ enum StorageCommands {
         Command(
             path: ["storage", "random-uuid"], summary: "Print a random cluster or directory ID",
             hasOutput: false, run: randomUuid),
+        SetVotersCommand.command,
     ]
 
     private static func format(_ invocation: Invocation) throws(CLIError) -> ExitCode {

@@ -71,7 +71,7 @@ struct InitialQuorum {
             InitialVoter.Endpoint(
                 listener: listener.name,
                 address: NodeSettings.Address(
-                    host: listener.advertisedHost ?? "localhost",
+                    host: listener.advertisedHost ?? AdvertisedAddress.ofThisMachine(),
                     port: listener.advertisedPort ?? listener.port))
         }
         if endpoints.isEmpty {
