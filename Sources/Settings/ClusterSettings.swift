@@ -27,6 +27,11 @@ extension NodeSettings {
         package var fetchBytesMax: Int
         package var fetchResponseBytesMax: Int
         package var fetchBackoff: Duration
+        /// Whether `replica.selector.class` lets consumers fetch from followers in their rack.
+        package var selectsByRack = false
+
+        static let rackSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+        static let leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
     }
 
     /// Who leads partitions, as far as the controller chooses.
@@ -73,6 +78,7 @@ extension NodeSettings.Replication {
         fetchBytesMin = config.int("replica.fetch.min.bytes")
         fetchBytesMax = config.int("replica.fetch.max.bytes")
         fetchResponseBytesMax = config.int("replica.fetch.response.max.bytes")
+        selectsByRack = config.text("replica.selector.class") == Self.rackSelector
         fetchBackoff = config.milliseconds("replica.fetch.backoff.ms")
     }
 }

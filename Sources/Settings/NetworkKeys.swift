@@ -82,6 +82,8 @@ enum NetworkKeys {
         inter.broker.listener.name|string|null|read-only|-|medium
           Name of the listener for traffic between brokers.
         replica.selector.class|string|null|read-only|-|medium
+          Set to `org.apache.kafka.common.replica.RackAwareReplicaSelector` to let consumers fetch
+          from an in-sync follower in their `client.rack`. Otherwise they fetch from the leader.
         controller.quorum.voters|list||read-only|non-empty list|high
           Voters of a static controller quorum, as `id@host:port`.
         controller.quorum.bootstrap.servers|list||read-only|non-empty list|high

@@ -12,6 +12,7 @@ extension NodeSettings {
             warnings.append(finding.message)
         }
         try auditInterBrokerProtocol()
+        auditReplicaSelector()
         if let ignoredMetadataDirectory {
             warnings.append(
                 "metadata.log.dir=\(ignoredMetadataDirectory) has no effect: the metadata log is "
@@ -21,6 +22,15 @@ extension NodeSettings {
             warnings.append(
                 "millrace.metrics.topics: '\(topic)' is not a topic name and is ignored; patterns "
                     + "are not supported")
+        }
+    }
+
+    private mutating func auditReplicaSelector() {
+        guard let name = config.text("replica.selector.class"), !name.isEmpty else { return }
+        if !replication.selectsByRack, name != Replication.leaderSelector {
+            warnings.append(
+                "replica.selector.class=\(name) is not supported, so consumers fetch from "
+                    + "leaders: use \(Replication.rackSelector)")
         }
     }
 

@@ -133,10 +133,7 @@ struct GoldenTests {
         let node = try await LocalNode.start(
             tls: false, nodes: 3,
             config: try settings() + settings("broker-three.properties"))
-        // Followers do not serve consumers yet.
-        let fromFollowers = ["11", "12", "13", "16", "18"].map { "three-fetch-not-leader-v\($0)" }
-        try await replay(
-            "three", with: node, except: fromFollowers + ["three-fetch-rack"], atLeast: 9)
+        try await replay("three", with: node, except: [], atLeast: 15)
         await node.remove()
     }
 }

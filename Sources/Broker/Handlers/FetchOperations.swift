@@ -16,6 +16,8 @@ package struct FetchItem: Sendable {
     package var lastFetchedEpoch: Int32
     /// Where a follower's log begins.
     package var logStart: Offset
+    /// Set if the sender takes part in fetching from followers.
+    package var client: FetchClient?
 }
 
 /// Partitions to read for a fetch of another shard's connection.
@@ -58,6 +60,8 @@ package struct FetchOutcome: Sendable {
     package var logStartOffset: Int64 = -1
     package var divergingEpoch: Int32 = -1
     package var divergingEnd: Int64 = -1
+    /// The follower that a consumer should read from; −1 for none.
+    package var preferredReplica: Int32 = -1
     package var slice: LogSlice?
     /// Transactions whose records in the slice a reader of committed ones passes over.
     package var aborted: [AbortedTransaction] = []
@@ -71,6 +75,7 @@ package struct FetchOutcome: Sendable {
     /// to wait would bring no more.
     var isUrgent: Bool {
         errorCode != 0 || divergingEpoch >= 0 || divergingEnd >= 0 || slice?.endsSegment == true
+            || preferredReplica >= 0
     }
 }
 
@@ -123,6 +128,8 @@ struct FetchOperation {
     /// have something new.
     let isFollowing: Bool
     var targets: [FetchTarget]
+    /// Set if the sender takes part in fetching from followers.
+    var client: FetchClient?
     var outcomes: [FetchOutcome?] = []
     /// Answers of other shards that are not here yet.
     var awaited = 0

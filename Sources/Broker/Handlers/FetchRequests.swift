@@ -10,6 +10,7 @@ internal import Storage
 final class FetchRequests {
     private var waiting: [UInt64: FetchOperation] = [:]
     private var sessions: FetchSessions
+    private var followerReads = FollowerReads()
     /// Fetches of other shards' connections that partitions of this shard tell of what is new.
     private var watched: [FetchWatch: [PartitionSlot]] = [:]
 
@@ -67,7 +68,8 @@ final class FetchRequests {
             deadline: shard.now.instant + (replica == nil || isFollowing ? wait : .zero),
             sessionID: sessionID,
             isCommittedOnly: request.isolationLevel == 1, isIncremental: !isFull,
-            replica: replica, isFollowing: isFollowing, targets: isFollowing ? [] : targets)
+            replica: replica, isFollowing: isFollowing, targets: isFollowing ? [] : targets,
+            client: FetchClient(request, isReplica: replica != nil, context, shard))
         // Followers come to the listener that is for them, and are known.
         let settings = shard.identity.settings
         if operation.replica != nil, context.connection.listener != settings.interBrokerListener {
@@ -184,12 +186,13 @@ final class FetchRequests {
             let target = operation.targets[index]
             switch access?.denies(target, shard) == true
                 ? .failure(.topicAuthorizationFailed)
-                : resolve(target, version: operation.token.version, in: shard.topics)
+                : operation.resolve(target, shard)
             {
             case .failure(let code):
                 operation.outcomes[index] = FetchOutcome(errorCode: code.rawValue)
             case .success(let entry):
-                let item = item(index, target, entry)
+                var item = item(index, target, entry)
+                item.client = operation.client
                 guard entry.shard == shard.identity.index else {
                     remote[entry.shard ?? 0, default: []].append(item)
                     continue
@@ -244,23 +247,6 @@ final class FetchRequests {
             lastFetchedEpoch: target.lastFetchedEpoch, logStart: Offset(target.logStart))
     }
 
-    private func resolve(
-        _ target: FetchTarget, version: Int16, in topics: TopicTable
-    ) -> Result<PartitionEntry, ErrorCode> {
-        let usesID = version >= 13
-        let index =
-            usesID ? topics.index(id: target.topicID) : topics.index(name: target.topicName)
-        guard let index else {
-            let isUnknownID = usesID && !target.wasFound
-            return .failure(isUnknownID ? .unknownTopicId : .unknownTopicOrPartition)
-        }
-        guard let entry = topics.partition(index, target.partition) else {
-            return .failure(.unknownTopicOrPartition)
-        }
-        return entry.refusal(ofEpoch: target.currentLeaderEpoch).map { .failure($0) }
-            ?? .success(entry)
-    }
-
     /// Reads one partition of this shard.
     /// - Parameter session: a follower's, to be told when there is more than it has.
     private func read(
@@ -271,10 +257,7 @@ final class FetchRequests {
         else {
             return FetchOutcome(errorCode: shard.notServed.rawValue)
         }
-        guard partition.isLeader, replica.map({ partition.hasReplica(on: $0.node) }) ?? true else {
-            return FetchOutcome(errorCode: ErrorCode.notLeaderOrFollower.rawValue)
-        }
-        if let code = partition.leaderEpoch.refusal(of: item.currentLeaderEpoch) {
+        if let code = item.refusal(at: partition, for: replica) {
             return FetchOutcome(errorCode: code.rawValue)
         }
         let parting = partition.divergence(
@@ -286,6 +269,7 @@ final class FetchRequests {
                 slot, by: replica.node, brokerEpoch: replica.brokerEpoch, offset: item.offset,
                 now: shard.now)
             partition.heard(start: item.logStart, of: replica.node)
+            if item.client != nil { followerReads.noteServing(replica) }
             if !shard.deletions.isIdle { shard.deletions.settle(shard) }
         }
         var outcome = FetchOutcome(
@@ -308,6 +292,9 @@ final class FetchRequests {
         }
         guard item.bytesMax >= 0, bytesMax >= 0 else {
             return FetchOutcome(errorCode: ErrorCode.invalidRequest.rawValue)
+        }
+        if replica == nil, followerReads.refer(item, of: partition, in: &outcome, shard) {
+            return outcome
         }
         let reader: LogReader =
             replica != nil ? .replica : isCommittedOnly ? .committedOnly : .consumer
@@ -440,7 +427,10 @@ final class FetchRequests {
         guard let session = sessions[operation.sessionID] else { return true }
         return zip(operation.targets, operation.outcomes).contains { target, outcome in
             guard let told = session.targets[target.key]?.told else { return true }
-            return outcome.map { $0.logStartOffset != told.logStartOffset } ?? false
+            guard let outcome else { return false }
+            // A follower that serves consumers needs each new high watermark.
+            return outcome.logStartOffset != told.logStartOffset
+                || operation.client != nil && outcome.highWatermark != told.highWatermark
         }
     }
 
@@ -449,7 +439,8 @@ final class FetchRequests {
         guard let session = sessions[id] else { return }
         session.markDue(
             FetchTargetKey(topicName: "", topicID: partition.topic, partition: partition.index))
-        if isWritten, let operation = session.operation { wake(operation, shard) }
+        guard let operation = session.operation else { return }
+        if isWritten || waiting[operation]?.client != nil { wake(operation, shard) }
     }
 
     /// A follower asks for more while its fetch waits: that is answered as it stands.
@@ -463,8 +454,7 @@ final class FetchRequests {
         operation.watched.removeAll(keepingCapacity: true)
         for target in operation.targets {
             guard
-                case .success(let entry) = resolve(
-                    target, version: operation.token.version, in: shard.topics),
+                case .success(let entry) = operation.resolve(target, shard),
                 entry.shard == shard.identity.index, let slot = entry.slot,
                 let partition = shard.replicas[slot]
             else { continue }
@@ -576,7 +566,7 @@ final class FetchRequests {
         let told = (highWatermark: outcome.highWatermark, logStartOffset: outcome.logStartOffset)
         let isNew =
             outcome.errorCode != 0 || outcome.byteCount > 0 || outcome.divergingEpoch >= 0
-            || stored.told == nil || stored.told?.highWatermark != told.highWatermark
+            || outcome.preferredReplica >= 0 || stored.told == nil || stored.told?.highWatermark != told.highWatermark
             || stored.told?.logStartOffset != told.logStartOffset
         // An error is told again each time until it passes, as in Kafka.
         session.targets[target.key]?.told = outcome.errorCode != 0 ? nil : told
@@ -607,6 +597,7 @@ final class FetchRequests {
                 aborted.firstOffset = transaction.firstOffset.rawValue
                 return aborted
             } : nil
+        partition.preferredReadReplica = outcome.preferredReplica
         partition.divergingEpoch.epoch = outcome.divergingEpoch
         partition.divergingEpoch.endOffset = outcome.divergingEnd
         partition.records = outcome.slice.map { .external(count: $0.byteCount) } ?? .bytes([])

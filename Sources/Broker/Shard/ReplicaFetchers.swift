@@ -151,6 +151,7 @@ final class ReplicaFetchers {
         var request = FetchRequest()
         request.replicaState.replicaId = settings.nodeID.rawValue
         request.replicaState.replicaEpoch = shard.replicas.brokerEpoch
+        if settings.replication.selectsByRack { request.rackId = settings.rack ?? "" }
         request.maxWaitMs = Int32(
             clamping: settings.replication.fetchWaitMax.nanosecondsClamped / 1_000_000)
         request.minBytes = Int32(clamping: settings.replication.fetchBytesMin)
