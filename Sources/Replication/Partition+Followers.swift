@@ -8,6 +8,9 @@ extension Partition {
         assignment?.replicas.contains(node) ?? false
     }
 
+    /// Whether a running reassignment adds the replica on a node.
+    package func isAdding(_ node: NodeID) -> Bool { assignment?.adding.contains(node) ?? false }
+
     /// A follower's fetch of this leader epoch, whose log does not part from ours (`divergence`).
     /// It moves the high watermark, and may bring the follower into the ISR.
     ///

@@ -17,6 +17,9 @@ extension Partition {
             offset: log.endOffset, lastEpoch: log.latestEpoch ?? .none, leaderEpoch: leaderEpoch)
     }
 
+    /// The high watermark that the leader last reported. The local log may end before it.
+    package var leaderHighWatermark: Offset { leaderMark }
+
     /// Takes the leader's records, whose CRCs are checked here. What the log has already is passed
     /// over; a batch that is cut at the end is left for the next fetch, as is what exceeds a
     /// segment.

@@ -28,6 +28,18 @@ extension Partition {
             from: offset, maxBytes: maxBytes, upTo: end(for: reader), minOneBatch: minOneBatch)
     }
 
+    /// Whether the record at `offset` was written so recently that it is in the page cache.
+    package func isRecent(_ offset: Offset) -> Bool { offset >= recentEnds.previous }
+
+    /// Returns a slice of `read` for a follower without its last batch, if that is incomplete.
+    package func wholeBatches(
+        of slice: LogSlice, from offset: Offset
+    ) throws(StorageError) -> LogSlice {
+        guard let end = try? log.endOffset(of: slice, upTo: endOffset) else { return slice }
+        return try log.read(from: offset, maxBytes: slice.byteCount, upTo: end, minOneBatch: true)
+            ?? slice
+    }
+
     /// Where what a reader sees ends; exclusive.
     package func end(for reader: LogReader) -> Offset {
         switch reader {

@@ -33,6 +33,9 @@ package final class Partition {
     /// When the pending `flush.ms` timer fires.
     var flushTimer: Instant?
 
+    /// Records from `previous` on were written in the last two seconds, so they are cached.
+    var recentEnds: (previous: Offset, latest: Offset)
+
     var queue = AppendQueue()
     var watches = FetchWatches()
 
@@ -76,6 +79,7 @@ package final class Partition {
         highWatermark = max(log.startOffset, min(savedHighWatermark, log.endOffset))
         stableMark = log.lastStable(committed: highWatermark)
         savedStartOffset = log.startOffset
+        recentEnds = (log.endOffset, log.endOffset)
     }
 
     /// The end of the records that count as stored on this replica: written, and synced if

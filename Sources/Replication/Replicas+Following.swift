@@ -12,6 +12,12 @@ extension Replicas {
         tell(slot)
     }
 
+    /// Makes the fetches that wait for a partition read it again.
+    package func wakeReaders(_ slot: PartitionSlot) {
+        self[slot]?.watches.ended(into: &told)
+        tell(slot)
+    }
+
     /// Deletes a leader's records before a committed offset.
     package func deleteRecords(
         _ slot: PartitionSlot, before offset: Offset

@@ -30,7 +30,10 @@ extension Replicas {
     /// Deletes removed files whose delay has passed, and retries a checkpoint that was skipped.
     package func tendFiles(now: Instant) {
         if let cause = directory.offlineCause { directoryFailed(cause) }
-        for index in partitions.indices { collectRemovals(PartitionSlot(index: index), now) }
+        for case (let index, let partition?) in partitions.enumerated() {
+            collectRemovals(PartitionSlot(index: index), now)
+            partition.recentEnds = (partition.recentEnds.latest, partition.endOffset)
+        }
         if directory.offlineCause == nil { saveStartOffsets() }
     }
 

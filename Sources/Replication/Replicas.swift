@@ -22,6 +22,8 @@ package final class Replicas {
     /// Directories of deleted topics that were found at the start. Nil once the start is over: the
     /// checkpoint that was found does not describe a partition that is opened later.
     private var strayNames: Set<String>? = []
+    /// The names of the directories that were renamed as strays, in this run or before.
+    private var strays: [String] = []
     private static let removedNamesMax = 10_000
     /// One of these names has a new log.
     private var hasReopened = false
@@ -218,8 +220,7 @@ package final class Replicas {
         do throws(StorageError) {
             let delay = Duration.milliseconds(partition.log.config.fileDeleteDelayMs)
             let path = try partition.log.markForDeletion(Uuid.random(using: &folderIDs))
-            effects.append(
-                .removeTree(path: path, FileSystemReference(directory.fileSystem), after: delay))
+            removeTree(path, after: delay)
         } catch {
             note(error)
         }
@@ -246,37 +247,54 @@ package final class Replicas {
         }
     }
 
-    /// What earlier runs left in the directory: folders of deleted partitions are removed, those
-    /// of partitions that do not exist are put aside. Called before clients are served.
-    /// - Parameter isOwn: whether this shard has the partition of a name, or looks after names that
-    ///   are cut.
+    /// Deletes or renames the directories of earlier runs that must not be opened. Call it before
+    /// the first partition is assigned.
+    /// - Parameters:
+    ///   - isOwn: whether this shard is responsible for a partition, or for a truncated name.
+    ///   - verdict: decides on the directory of a partition.
     package func tidyDirectory(
-        isOwn: (PartitionName?) -> Bool, exists: (PartitionName) -> Bool
+        isOwn: (PartitionName?) -> Bool, verdict: (String) -> DirectoryVerdict
     ) {
+        func isOwnRenamed(_ name: String) -> Bool {
+            isOwn(PartitionName(String(name[..<(name.lastIndex(of: ".") ?? name.endIndex)])))
+        }
         do throws(StorageError) {
-            for name in try directory.deletedNames() {
-                let former = name[..<(name.lastIndex(of: ".") ?? name.endIndex)]
-                guard isOwn(PartitionName(String(former))) else { continue }
-                effects.append(
-                    .removeTree(
-                        path: directory.path + "/" + name,
-                        FileSystemReference(directory.fileSystem), after: .zero))
+            for name in try directory.deletedNames() where isOwnRenamed(name) {
+                removeTree(directory.path + "/" + name)
             }
-            for name in try directory.partitionNames() {
-                guard let partition = PartitionName(name), isOwn(partition), !exists(partition)
-                else { continue }
-                try putAside(stray: name)
+            strays = try directory.strayNames().filter(isOwnRenamed)
+            for name in try directory.partitionNames() where isOwn(PartitionName(name)) {
+                switch verdict(name) {
+                case .keep: break
+                case .stray: try putAside(stray: name)
+                case .delete(let stored):
+                    strayNames?.insert(name)
+                    removeTree(try stored.markForDeletion(Uuid.random(using: &folderIDs)))
+                    log.info("deleting the directory of a removed replica", ["name": .text(name)])
+                }
             }
         } catch {
             note(error)
         }
     }
 
+    /// The number of this shard's stray directories that an operator has not deleted yet.
+    package var strayCount: Int {
+        strays.count { (try? directory.fileSystem.attributes(directory.path + "/" + $0)) != nil }
+    }
+
+    private func removeTree(_ path: String, after delay: Duration = .zero) {
+        effects.append(
+            .removeTree(path: path, FileSystemReference(directory.fileSystem), after: delay))
+    }
+
     private func putAside(stray name: String) throws(StorageError) {
         strayNames?.insert(name)
         let target = try directory.putAside(name, as: .stray, Uuid.random(using: &folderIDs))
+        strays.append(target)
         log.warn(
-            "renamed a stray partition directory that belongs to no topic", code: "storage.stray",
+            "renamed a stray partition directory that belongs to no replica of this broker",
+            code: "storage.stray",
             ["folder": .text(name), "name": .text(target)])
     }
 

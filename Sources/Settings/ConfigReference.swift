@@ -7,10 +7,11 @@ package enum ConfigReference {
 
     static func serverProperties() -> String {
         let own = ConfigTable.broker.keys.filter { $0.name.hasPrefix("millrace.") }
-        let used = ConfigTable.broker.keys.filter {
+        let all = ConfigTable.broker.keys + ConfigTable.throttles.keys
+        let used = all.filter {
             $0.documentation != nil && !$0.name.hasPrefix("millrace.")
         }
-        let unused = ConfigTable.broker.keys.filter { $0.documentation == nil }
+        let unused = all.filter { $0.documentation == nil }
         func list(_ keys: [ConfigKey]) -> String {
             keys.map { "`\($0.name)`" }.sorted().joined(separator: ", ") + "\n"
         }
@@ -24,7 +25,7 @@ package enum ConfigReference {
         text += list(unused.filter(\.isUnsupportedSecurity))
         text += "\n## Kafka settings without effect\n\n"
         text += "These settings are validated, accepted and named in a warning.\n\n"
-        return text + list(unused.filter { !$0.isUnsupportedSecurity } + ConfigTable.throttles.keys)
+        return text + list(unused.filter { !$0.isUnsupportedSecurity })
     }
 
     private static let serverIntroduction = """

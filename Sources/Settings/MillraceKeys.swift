@@ -50,7 +50,10 @@ enum MillraceKeys {
           Maximum decompressed size of a produced batch. A larger batch is rejected with
           MESSAGE_TOO_LARGE.
         millrace.disk.threads|int|4|read-only|[1,...,64]|medium
-          Number of threads for blocking disk work, such as syncs, checkpoints and file deletion.
-          Fetches do not use them.
+          Number of threads for blocking disk work, such as syncs, checkpoints, file deletion and
+          loading fetched records that are not in the page cache.
+        millrace.reassignment.rate|long|67108864|cluster-wide|[1,...]|medium
+          Maximum bytes per second that a broker sends, and that it receives, for the replicas that
+          reassignments add. In-sync replicas are never throttled.
         """#
 }

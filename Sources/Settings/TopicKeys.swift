@@ -73,8 +73,11 @@ enum TopicKeys {
           Maximum time by which a record's timestamp can exceed the broker's clock.
         leader.replication.throttled.replicas|list||cluster-wide|[partitionId]:[brokerId],\#
         [partitionId]:[brokerId],...|medium|
+          Replicas that `leader.replication.throttled.rate` limits while they lead, or `*` for all.
         follower.replication.throttled.replicas|list||cluster-wide|[partitionId]:[brokerId],\#
         [partitionId]:[brokerId],...|medium|
+          Replicas that `follower.replication.throttled.rate` limits while they are out of sync, or
+          `*` for all.
         remote.storage.enable|boolean|false|cluster-wide|-|medium|
         local.retention.ms|long|-2|cluster-wide|[-2,...]|medium|log.local.retention.ms
         local.retention.bytes|long|-2|cluster-wide|[-2,...]|medium|log.local.retention.bytes

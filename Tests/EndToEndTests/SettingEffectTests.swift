@@ -103,12 +103,13 @@ struct SettingEffectTests {
     @Test func runTimeSettingsWithoutEffectAreLogged() async throws {
         try await withNode([]) { node in
             try await millrace(
-                node, "config", "set", "broker", "1", "follower.replication.throttled.rate=1",
+                node, "config", "set", "broker", "1",
+                "replica.alter.log.dirs.io.max.bytes.per.second=1",
                 "max.connection.creation.rate=1", "log.cleaner.backoff.ms=500",
                 "log.retention.bytes=77777777")
             try await millrace(node, "topic", "create", "t", "--config", "preallocate=true")
             let expected = [
-                "follower.replication.throttled.rate has no effect",
+                "replica.alter.log.dirs.io.max.bytes.per.second has no effect",
                 "max.connection.creation.rate has no effect",
                 "log.cleaner.backoff.ms has no effect at run time",
                 "preallocate has no effect in this version (set for topic t)",

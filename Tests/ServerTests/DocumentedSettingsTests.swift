@@ -105,6 +105,7 @@ struct DocumentedSettingsTests {
         let view = BrokerConfigView(fixed: settings.config)
         return fields(of: settings, as: "settings")
             .merging(fields(of: CleanerSettings(view), as: "settings")) { "\($0) \($1)" }
+            .merging(fields(of: ReplicationRates(view), as: "rates")) { "\($0) \($1)" }
             .merging(fields(of: LogConfig(topic: [:], view: view), as: "config")) { "\($0) \($1)" }
     }
 
@@ -168,8 +169,11 @@ struct DocumentedSettingsTests {
         func fields(_ overrides: [String: String]) -> [String: String] {
             Self.fields(of: LogConfig(topic: overrides, view: view), as: "config")
         }
-        // The controller and the replicas read these two by name.
-        let byName = ["min.insync.replicas", "unclean.leader.election.enable"]
+        // The controller and the replicas read these by name.
+        let byName = [
+            "min.insync.replicas", "unclean.leader.election.enable",
+            "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
+        ]
         let unread = ConfigTable.topic.keys.filter { $0.documentation != nil }.map(\.name).filter {
             key in
             if byName.contains(key) { return !node.contains("= \"\(key)\"") }

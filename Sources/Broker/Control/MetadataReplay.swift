@@ -12,6 +12,7 @@ struct MetadataReplay {
     /// The end of the log up to which that is; exclusive.
     private(set) var end: Offset
     private var delta = ClusterDelta()
+    private var removed: RemovedReplicas
     private var isOpen = false
     private var hasPublished = false
     private var hasNewSettings = true
@@ -22,6 +23,7 @@ struct MetadataReplay {
 
     init(_ identity: ControlIdentity, image: ClusterImage) {
         (self.identity, self.image, end) = (identity, image, image.end)
+        removed = RemovedReplicas(of: identity.settings.nodeID)
         applied = Array(repeating: .none, count: identity.shardCount)
     }
 
@@ -37,6 +39,7 @@ struct MetadataReplay {
         for entry in entries {
             for record in entry.records {
                 let change = try MetadataRecord(record.value)
+                removed.note(change, appliedTo: image)
                 try image.apply(change, at: record.offset, into: &delta)
                 if case .config = change { hasNewSettings = true }
             }
@@ -48,6 +51,7 @@ struct MetadataReplay {
     mutating func install(_ image: ClusterImage) {
         // What was replayed since the last publication is part of it.
         delta = ClusterDelta(from: retired.last ?? self.image, to: image)
+        removed.note(self.image, replacedBy: image)
         (self.image, end) = (image, image.end)
         hasNewSettings = true
     }
@@ -76,7 +80,9 @@ struct MetadataReplay {
         let changes = hasPublished ? delta : ClusterDelta(whole: image)
         (delta, hasPublished) = (ClusterDelta(), true)
         retired.append(image)
-        return MetadataUpdate(image: image, delta: changes, identity: identity)
+        var update = MetadataUpdate(image: image, delta: changes, identity: identity)
+        update.removedReplicas = removed.take()
+        return update
     }
 
     mutating func applied(by shard: Int, through end: Offset) {

@@ -200,7 +200,7 @@ final class FetchRequests {
                 let outcome = read(
                     item, for: operation.replica, operation.session(of: shard.identity.index),
                     isCommittedOnly: operation.isCommittedOnly, bytesMax: remaining,
-                    minOneBatch: isFirst, shard)
+                    minOneBatch: isFirst, canWait: waits, shard)
                 if remaining > 0 { remaining = max(0, remaining - outcome.byteCount) }
                 if outcome.byteCount > 0 { isFirst = false }
                 operation.outcomes[index] = outcome
@@ -251,7 +251,7 @@ final class FetchRequests {
     /// - Parameter session: a follower's, to be told when there is more than it has.
     private func read(
         _ item: FetchItem, for replica: ISRMember?, _ session: SessionWatch?,
-        isCommittedOnly: Bool, bytesMax: Int, minOneBatch: Bool, _ shard: Shard
+        isCommittedOnly: Bool, bytesMax: Int, minOneBatch: Bool, canWait: Bool, _ shard: Shard
     ) -> FetchOutcome {
         guard let slot = shard.topics.slot(of: item.partition), let partition = shard.replicas[slot]
         else {
@@ -298,51 +298,15 @@ final class FetchRequests {
         }
         let reader: LogReader =
             replica != nil ? .replica : isCommittedOnly ? .committedOnly : .consumer
-        let seen = shard.identity.seen(by: reader)
-        guard item.offset < partition.end(for: seen) else {
-            if let session {
-                partition.watch(session)
-                outcome.isWatched = true
-            }
-            return outcome
+        let read = PartitionRead(
+            partition: partition, offset: item.offset, bytesMax: min(item.bytesMax, bytesMax),
+            minOneBatch: minOneBatch, reader: reader, follower: replica?.node,
+            canWait: canWait || session != nil)
+        if !read.perform(into: &outcome, shard), let session {
+            partition.watch(session)
+            outcome.isWatched = true
         }
-        let limit = min(item.bytesMax, bytesMax)
-        guard limit > 0 || minOneBatch else { return outcome }
-        do throws(StorageError) {
-            try fill(&outcome, from: partition, at: item.offset, limit, minOneBatch, seen, shard)
-            if reader == .committedOnly, let slice = outcome.slice {
-                outcome.aborted = try partition.abortedTransactions(in: slice, from: item.offset)
-            }
-        } catch {
-            shard.replicas.note(error)
-            return FetchOutcome(errorCode: error.errorCode.rawValue)
-        }
-        if !shard.traffic.isEmpty { shard.meter(&outcome, of: partition, item.offset, as: seen) }
         return outcome
-    }
-
-    /// Reads records into the outcome. With `millrace.fetch.verify` they end before the first
-    /// damaged batch, and the outcome becomes CORRUPT_MESSAGE if that leaves none.
-    private func fill(
-        _ outcome: inout FetchOutcome, from partition: Partition, at offset: Offset,
-        _ bytesMax: Int, _ minOneBatch: Bool, _ reader: LogReader, _ shard: Shard
-    ) throws(StorageError) {
-        outcome.slice = try partition.read(
-            from: offset, maxBytes: bytesMax, minOneBatch: minOneBatch, as: reader)
-        guard shard.identity.settings.verifiesFetch, let slice = outcome.slice,
-            let damage = try FetchVerification.firstDamage(in: slice)
-        else { return }
-        shard.log.error(
-            "a stored batch is corrupt and is not sent: restore the partition from another "
-                + "replica, or move consumers past the offset", code: "fetch.corrupt",
-            about: partition.name,
-            ["partition": .text(partition.name), "offset": LogValue(damage.offset.rawValue)])
-        guard damage.intactBytes > 0 else {
-            outcome = FetchOutcome(errorCode: ErrorCode.corruptMessage.rawValue)
-            return
-        }
-        outcome.slice = try partition.read(
-            from: offset, maxBytes: damage.intactBytes, minOneBatch: false, as: reader)
     }
 
     /// Reads for another shard's connection.
@@ -354,7 +318,7 @@ final class FetchRequests {
             let left = bytes == 0 ? part.bytesMax : max(0, part.bytesMax - bytes)
             let outcome = read(
                 item, for: part.replica, part.session, isCommittedOnly: part.isCommittedOnly,
-                bytesMax: left, minOneBatch: bytes == 0, shard)
+                bytesMax: left, minOneBatch: bytes == 0, canWait: part.watches, shard)
             bytes += outcome.byteCount
             answer.results.append(FetchPartResult(index: item.index, outcome: outcome))
         }

@@ -28,6 +28,14 @@ package struct SampledMetrics {
         page.add(
             "millrace_storage_log_size_bytes", help: "Size of all partition logs on this node.",
             [("", samples.reduce(0) { $0 + $1.logBytes })])
+        page.add(
+            "millrace_storage_stray_directories",
+            help: "Partition directories that were renamed to *-stray and still exist.",
+            [("", samples.reduce(0) { $0 + $1.strayDirectories })])
+        page.add(
+            "millrace_storage_cold_reads_total",
+            help: "Reads that disk threads loaded into the page cache for fetches.",
+            [("", samples.reduce(0) { $0 + $1.coldReads })])
         addTopics(samples.flatMap(\.topics))
         addThrottles(samples.flatMap(\.throttles).sorted { $0.labels < $1.labels })
         omittedReplicas = addReplicas(samples.flatMap(\.replicas), limit: limits.replicas)

@@ -32,6 +32,8 @@ package struct ShardSample: Sendable {
     }
 
     private(set) var logBytes: Int64 = 0
+    let strayDirectories: Int64
+    let coldReads: Int64
     private(set) var ends: [End] = []
     private(set) var replicas: [Replica] = []
     private(set) var topics: [Topic] = []
@@ -45,6 +47,8 @@ package struct ShardSample: Sendable {
         var groups = GroupOffsetsSample(offsetsMax: limits.offsets)
         shard.groupCoordinators.forEachMachine { $0.sampleOffsets(into: &groups) }
         self.groups = groups
+        strayDirectories = Int64(shard.replicas.strayCount)
+        coldReads = shard.deferredReads.loadCount
         if shard.identity.index == 0 {
             throttles = shard.identity.quotas.throttles.sample(at: shard.now.instant)
         }

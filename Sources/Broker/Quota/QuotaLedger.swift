@@ -23,6 +23,8 @@ package final class QuotaLedger: Sendable {
     private static let nameBytesMax = 256
 
     let throttles = ThrottleCounts()
+    let sentReplication = ReplicationBudgets()
+    let receivedReplication = ReplicationBudgets()
     private let state = Mutex(State())
     private let limitsAddresses = Atomic(false)
     private let window: SecuritySettings.QuotaWindow

@@ -48,6 +48,8 @@ package struct MetadataUpdate: Sendable {
     package var changed: [TopicUpdate]
     /// Whether settings of the broker changed: all topics' settings are derived anew.
     package var brokerConfigChanged: Bool
+    /// The replicas that were taken from this node since the last update. Some may be back.
+    package var removedReplicas: Set<TopicPartition> = []
 
     package init(
         view: MetadataView, deleted: [TopicID], changed: [TopicUpdate], brokerConfigChanged: Bool

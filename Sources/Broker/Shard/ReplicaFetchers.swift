@@ -207,6 +207,11 @@ final class ReplicaFetchers {
             guard let partition = shard.replicas[following.slot],
                 let position = partition.fetchPosition
             else { continue }
+            let throttle = shard.throttles.receiving(partition, at: position.offset)
+            if let until = throttle?.resumeTime(at: now) {
+                next = min(next ?? until, until)
+                continue
+            }
             leader.changed.remove(id)
             leader.forgotten.remove(id)
             (following.asked, following.askedBy, following.pausedUntil) = (position, ticket, nil)
@@ -379,6 +384,8 @@ final class ReplicaFetchers {
             leaderLogStart: Offset(answer.logStartOffset), now: shard.now)
         switch taken {
         case .staged(let append, let bytes):
+            shard.throttles.receiving(partition, at: asked.offset)?
+                .charge(bytes.count, at: shard.now.instant)
             leaders[node]?.writes += 1
             writing[slot] = node
             shard.effects.append(.write(slot, append, bytes))

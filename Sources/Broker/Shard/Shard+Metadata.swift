@@ -23,26 +23,50 @@ extension Shard {
         learnBrokers(update.view)
         quotas.update(update.view, self)
         for id in update.deleted { remove(topic: id) }
+        removeStaleReplicas(update, isFirst: isFirst)
+        if isFirst || update.brokerConfigChanged {
+            throttles.rates = ReplicationRates(update.view.config)
+        }
         if update.brokerConfigChanged { rederiveSettings(update.view) }
         for topic in update.changed { apply(topic, update.view) }
-        if isFirst {
-            // Each its own: others may know of later topics already.
-            replicas.tidyDirectory(
-                isOwn: { [identity] name in
-                    name.map { Self.owner(of: $0.topic, $0.index, among: identity.count) } ?? 0
-                        == identity.index
-                },
-                exists: { [topics] name in
-                    topics.index(name: name.topic).flatMap { topics.partition($0, name.index) }
-                        != nil
-                })
-        }
-        replicas.forgetRemoved(isFirst: isFirst, hasRemoved: !update.deleted.isEmpty)
+        let hasRemoved = !update.deleted.isEmpty || !update.removedReplicas.isEmpty
+        replicas.forgetRemoved(isFirst: isFirst, hasRemoved: hasRemoved)
         runReplicasEffects()
         if !deletions.isIdle { deletions.settle(self) }
         if !fetchers.isIdle { fetchers.askAll(self) }
         metadataRequests.settle(self)
         control(.metadataApplied(shard: identity.index, through: update.view.offset))
+    }
+
+    /// Removes the logs that the update's assignments must not reuse.
+    private func removeStaleReplicas(_ update: MetadataUpdate, isFirst: Bool) {
+        let review = DirectoryReview(
+            node: identity.settings.nodeID, image: update.view.image,
+            removed: update.removedReplicas)
+        guard !isFirst else {
+            // Each shard reviews only its own directories: the others may know newer topics.
+            return replicas.tidyDirectory(
+                isOwn: { [identity] name in
+                    name.map { Self.owner(of: $0.topic, $0.index, among: identity.count) } ?? 0
+                        == identity.index
+                },
+                verdict: { [identity] in review.verdict(on: $0, in: identity.directory) })
+        }
+        // One update can both remove a replica and add it again.
+        for id in update.removedReplicas.filter(review.hasReturned).sorted() {
+            guard let index = topics.index(id: id.topic), let name = topics[index]?.name,
+                let slot = topics.slot(of: id)
+            else { continue }
+            removeReplica(id, of: name, slot)
+            topics[index]?.partitions[Int(id.index)].slot = nil
+            runReplicasEffects()
+        }
+    }
+
+    private func removeReplica(_ id: TopicPartition, of topic: String, _ slot: PartitionSlot) {
+        fetchers.follow(nil, id, slot)
+        replicas.remove(slot)
+        coordinate(topic, id.index, on: nil)
     }
 
     /// Which lives of brokers count: this one's, and those that may be in an ISR (KIP-841).
@@ -63,6 +87,7 @@ extension Shard {
     private func apply(_ update: TopicUpdate, _ view: MetadataView) {
         let config = LogConfig(topic: update.overrides, view: view.config)
         let inSyncMin = view.inSyncMin(update.overrides)
+        throttles.configure(update.id, update.overrides)
         let index = topics.index(id: update.id) ?? insert(update)
         guard var entry = topics[index] else { preconditionFailure("the topic was just found") }
         for partition in update.partitions {
@@ -98,10 +123,7 @@ extension Shard {
         _ inSyncMin: Int, _ entry: PartitionEntry
     ) -> PartitionSlot? {
         guard partition.replicas.contains(identity.settings.nodeID) else {
-            guard let slot = entry.slot else { return nil }
-            fetchers.follow(nil, entry.id, slot)
-            replicas.remove(slot)
-            coordinate(topic.name, partition.index, on: nil)
+            if let slot = entry.slot { removeReplica(entry.id, of: topic.name, slot) }
             return nil
         }
         let known = entry.slot.flatMap { replicas[$0] }
@@ -160,6 +182,7 @@ extension Shard {
         guard let index = topics.index(id: id), let entry = topics[index] else { return }
         topics.remove(index)
         traffic[id] = nil
+        throttles.configure(id, [:])
         for partition in entry.partitions {
             if let slot = partition.slot {
                 fetchers.follow(nil, partition.id, slot)

@@ -77,6 +77,8 @@ package final class Shard {
     let groupCoordinators: CoordinatorRunner<GroupCoordinator>
     let transactions = TransactionRequests()
     let fetchers = ReplicaFetchers()
+    let deferredReads = DeferredReads()
+    var throttles: ThrottleRules
     let peerCalls = PeerCalls()
     let leadershipProofs = LeadershipProofs()
     let markers = TransactionMarkers()
@@ -109,6 +111,7 @@ package final class Shard {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
         audit = Audit(log)
+        throttles = ThrottleRules(identity)
         access = ShardAccess(policy: identity.settings.security.authorization)
         replicas = Replicas(
             of: identity.settings.nodeID, in: identity.directory, files: files, log: log,
@@ -150,6 +153,7 @@ package final class Shard {
         case .written(let slot, let append, let fault):
             replicas.written(slot, append, fault, now: now.instant)
             if !fetchers.isIdle { fetchers.written(slot, self) }
+        case .loaded(let key): deferredReads.finished(key, self)
         case .cleaned(let slot, let result): replicas.cleaned(slot, result, now: now)
         case .flushed(let slot, let job, let fault):
             replicas.flushed(slot, job, fault, now: now.instant)
@@ -361,6 +365,7 @@ package final class Shard {
             case .replicas(let leader): fetchers.tick(leader, self)
             case .leadership(let id): leadershipProofs.tick(id, self)
             case .deletion(let id): deletions.expire(id, self)
+            case .throttledReads: deferredReads.resumeThrottled(self)
             case .throttle(let key): quotas.unmute(connection(key), self)
             }
             upkeep.repeatLater(timer, now: now.instant)

@@ -20,6 +20,8 @@ package enum ShardEvent {
     case flushed(PartitionSlot, FlushJob, FileFault?)
     /// The checkpoints of `.saveStartOffsets` are on disk, or could not be written.
     case startOffsetsSaved(isWritten: Bool)
+    /// A disk thread has completed a `.load`.
+    case loaded(PageLoad.Key)
     case cleaned(PartitionSlot, CleaningJob.Report)
     /// Another node answered a call. The frame is valid as a client's is.
     case answered(PeerTicket, UnsafeRawBufferPointer)
@@ -50,6 +52,8 @@ package enum ShardEffect {
     case flush(PartitionSlot, FlushJob)
     /// Clean on the cleaner's thread, then tell `.cleaned`.
     indirect case clean(PartitionSlot, CleaningJob)
+    /// Read into the page cache on a disk thread, then report `.loaded`.
+    indirect case load(PageLoad)
     /// Remove files on a disk thread.
     case remove(RemovalJob)
     /// Remove a deleted partition's folder on a disk thread, after a delay.

@@ -32,6 +32,8 @@ enum ShardTimer: Equatable {
     case deletion(UInt64)
     /// A connection that exceeded a quota is read again.
     case throttle(ConnectionKey)
+    /// Followers that exceeded a replication throttle are served again.
+    case throttledReads
 }
 
 /// Timers of a shard, and the intervals of what is done from time to time.
@@ -70,7 +72,7 @@ struct Upkeep {
         case .files: interval = .seconds(1)
         case .inSync: interval = inSyncInterval
         case .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
-            .deletion, .throttle, .flush:
+            .deletion, .throttle, .throttledReads, .flush:
             return
         }
         timers.schedule(timer, at: now + interval)

@@ -27,6 +27,7 @@ enum ShardInput: Sendable {
     case written(Written)
     case flushed(PartitionSlot, FlushJob, FileFault?)
     case startOffsetsSaved(isWritten: Bool)
+    case loaded(PageLoad.Key)
     case cleaned(PartitionSlot, CleaningJob.Report)
     /// Give the sampler a new sample of the shard.
     case sample(ShardSampler)

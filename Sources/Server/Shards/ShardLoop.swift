@@ -152,6 +152,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             tell(.flushed(slot, job, fault))
             if isStopping { stop() }
         case .startOffsetsSaved(let isWritten): tell(.startOffsetsSaved(isWritten: isWritten))
+        case .loaded(let key): if !hasStopped { tell(.loaded(key)) }
         case .cleaned(let slot, let result): tell(.cleaned(slot, result))
         case .sample(let sampler): sampler.store(hasStopped ? nil : ShardSample(shard), of: index)
         case .serve(let listening): serve(listening)
@@ -223,6 +224,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             let settings = CleanerSettings(
                 view ?? BrokerConfigView(fixed: shard.identity.settings.config))
             around.cleaner.clean(job, of: index, settings) { inbox.post(.cleaned(slot, $0)) }
+        case .load(let job): load(job)
         case .remove(let job): remove(job)
         case .removeTree(let path, let reference, let delay): removeTree(path, reference, delay)
         case .checkpoint(let directory, let checkpoints, isUrgent: true):
@@ -332,6 +334,14 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             let fault = Self.fault { () throws(FileFault) in try job.perform() }
             time.record(UInt64(clamping: (SystemClock.instant() - begin).nanosecondsClamped))
             inbox.post(.flushed(slot, job, fault))
+        }
+    }
+
+    private func load(_ job: PageLoad) {
+        let inbox = around.shards[index]
+        around.disks.submit(lane: job.key.partition.hashValue) {
+            job.range.load()
+            inbox.post(.loaded(job.key))
         }
     }
 

@@ -115,6 +115,7 @@ final class ShardThread {
         case .send(let key, let reply): send(reply, on: key)
         case .close(let key, _): served.close(key)
         // Clients here never have so much under way.
+        case .load: preconditionFailure("simulated files are always cached")
         case .pause, .resume, .session, .configureNetwork, .configureCleaner, .wake: break
         case .post(let shard, let message): process.shards[shard].post(message)
         case .control(let message): process.control?.post(.message(message))

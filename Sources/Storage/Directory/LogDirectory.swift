@@ -305,6 +305,11 @@ package final class LogDirectory: Sendable {
         try folders().filter { $0.hasSuffix("-delete") }
     }
 
+    /// The directories that were renamed to `….<uuid>-stray`.
+    package func strayNames() throws(StorageError) -> [String] {
+        try folders().filter { $0.hasSuffix("-stray") }
+    }
+
     /// Renames a partition's folder to `<name>.<uuid>-<mark>`, as Kafka does: no partition is found
     /// under such a name.
     /// - Returns: the new name.

@@ -47,6 +47,32 @@ extension PartitionLog {
         return nil
     }
 
+    /// Returns what must be loaded so that `read` and the transfer of its slice do not wait for the
+    /// disk: first the offset index, then the batches. Returns nil if both are cached.
+    package func uncachedRange(from offset: Offset, maxBytes: Int) -> UncachedRange? {
+        guard offset >= startOffset, offset < endOffset else { return nil }
+        let segment = segments[segmentIndex(for: offset)]
+        // Faults are left to `read`, which reports them.
+        guard let file = try? segment.log.open(), file.descriptor != nil else { return nil }
+        let index = segment.indexes.offsets
+        if index.storedCount > 0, let indexFile = try? index.slot.open(),
+            let range = UncachedRange(
+                indexFile, needed: 0..<Int64(index.storedCount * index.entrySize), readAhead: 0,
+                isIndex: true)
+        {
+            return range
+        }
+        let entry = try? segment.indexes.entry(atOrBefore: offset)
+        let start = min(max(0, entry?.position ?? 0), segment.written)
+        // The entry can point to the batch before the first one that is read.
+        let count = Int64(max(maxBytes, 0)) + Self.precedingBatchBytes
+        return UncachedRange(
+            file, needed: start..<min(start + count, segment.written), readAhead: count,
+            isIndex: false)
+    }
+
+    private static let precedingBatchBytes: Int64 = 1 << 20
+
     /// Aborted transactions of which a slice that was read from `offset` on may hold records, in
     /// the order of their markers.
     package func abortedTransactions(

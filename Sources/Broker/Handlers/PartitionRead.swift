@@ -1,0 +1,74 @@
+internal import MillraceBase
+internal import MillraceProtocol
+internal import Replication
+internal import Settings
+internal import Storage
+
+/// Reads the records of one partition for a fetch whose offset and epoch were validated.
+struct PartitionRead {
+    let partition: Partition
+    let offset: Offset
+    let bytesMax: Int
+    /// Whether the first batch is returned even if it exceeds `bytesMax`.
+    let minOneBatch: Bool
+    let reader: LogReader
+    let follower: NodeID?
+    /// Whether the fetch waits if it finds no records.
+    let canWait: Bool
+
+    /// Adds the records to the outcome, or replaces it with an error.
+    /// - Returns: false if there are no records yet or the read is postponed. The partition then
+    ///   notifies its watchers when another read is worthwhile.
+    func perform(into outcome: inout FetchOutcome, _ shard: Shard) -> Bool {
+        let seen = shard.identity.seen(by: reader)
+        guard offset < partition.end(for: seen) else { return false }
+        guard bytesMax > 0 || minOneBatch else { return true }
+        let throttle = follower.flatMap { shard.throttles.sending(partition, to: $0, from: offset) }
+        guard
+            let limit = shard.deferredReads.admit(
+                partition, from: offset, bytesMax: bytesMax, throttle: throttle, canWait: canWait,
+                shard)
+        else { return false }
+        do throws(StorageError) {
+            // A batch can be larger than the transfers of a low rate.
+            try fill(&outcome, limit, minOneBatch || limit < bytesMax, seen, shard)
+            if let throttle, let slice = outcome.slice {
+                outcome.slice = try partition.wholeBatches(of: slice, from: offset)
+                throttle.charge(outcome.byteCount, at: shard.now.instant)
+            }
+            if reader == .committedOnly, let slice = outcome.slice {
+                outcome.aborted = try partition.abortedTransactions(in: slice, from: offset)
+            }
+        } catch {
+            shard.replicas.note(error)
+            outcome = FetchOutcome(errorCode: error.errorCode.rawValue)
+            return true
+        }
+        if !shard.traffic.isEmpty { shard.meter(&outcome, of: partition, offset, as: seen) }
+        return true
+    }
+
+    /// Reads records into the outcome. With `millrace.fetch.verify` they end before the first
+    /// damaged batch, and the outcome becomes CORRUPT_MESSAGE if that leaves none.
+    private func fill(
+        _ outcome: inout FetchOutcome, _ bytesMax: Int, _ minOneBatch: Bool, _ reader: LogReader,
+        _ shard: Shard
+    ) throws(StorageError) {
+        outcome.slice = try partition.read(
+            from: offset, maxBytes: bytesMax, minOneBatch: minOneBatch, as: reader)
+        guard shard.identity.settings.verifiesFetch, let slice = outcome.slice,
+            let damage = try FetchVerification.firstDamage(in: slice)
+        else { return }
+        shard.log.error(
+            "a stored batch is corrupt and is not sent: restore the partition from another "
+                + "replica, or move consumers past the offset", code: "fetch.corrupt",
+            about: partition.name,
+            ["partition": .text(partition.name), "offset": LogValue(damage.offset.rawValue)])
+        guard damage.intactBytes > 0 else {
+            outcome = FetchOutcome(errorCode: ErrorCode.corruptMessage.rawValue)
+            return
+        }
+        outcome.slice = try partition.read(
+            from: offset, maxBytes: damage.intactBytes, minOneBatch: false, as: reader)
+    }
+}
