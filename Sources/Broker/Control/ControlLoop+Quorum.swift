@@ -528,7 +528,8 @@ extension ControlLoop {
                 answer(waiting, QuorumWire.response(to: request, description))
                 return true
             case let request as UpdateFeaturesRequest where request.makesVotersDynamic:
-                let directories = replay.image.directories(of: quorum.voters, own: identity.quorum.me)
+                let own = identity.quorum.me
+                let directories = replay.image.directories(of: quorum.voters, own: own)
                 if let refusal = request.refusal(of: quorum, directories: directories) {
                     answer(waiting, refusal)
                     return true

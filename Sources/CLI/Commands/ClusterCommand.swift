@@ -21,7 +21,8 @@ enum ClusterCommand {
                 cluster and on all topics.
                 """, flags: [Flag("strict", "Exit with code 2 if there is a warning")],
             isClient: true, run: health),
-        ClusterInitCommand.command, ClusterSecureCommand.command, ReassignCommands.rebalance,
+        ClusterInitCommand.command, ClusterSecureCommand.command,
+        ClusterGrowCommand.command, ReassignCommands.rebalance,
     ]
 
     private static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {

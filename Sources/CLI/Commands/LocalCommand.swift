@@ -4,9 +4,9 @@ internal import Server
 
 /// `millrace local`: a cluster on this machine that outlives the command.
 enum LocalCommand {
-    private static let directory = Flag(
+    static let directory = Flag(
         "dir", .directory, required: true, "Use this cluster directory")
-    private static let wait = Flag(
+    static let wait = Flag(
         "timeout", .duration, "Wait this long for the nodes (default: 60s)")
     private static let nodes = Argument(
         "id", optional: true, variadic: true,
@@ -54,6 +54,7 @@ enum LocalCommand {
                     "Override a setting on all nodes"),
                 wait,
             ], run: up),
+        LocalAddCommand.command,
         Command(
             path: ["local", "down"], summary: "Stop all nodes, workers and the console",
             details: """
@@ -111,11 +112,11 @@ enum LocalCommand {
         }
     }
 
-    private static func timeout(_ invocation: Invocation) -> Duration {
+    static func timeout(_ invocation: Invocation) -> Duration {
         invocation.duration("timeout") ?? .seconds(60)
     }
 
-    private static func open(_ invocation: Invocation) throws(CLIError) -> LocalCluster {
+    static func open(_ invocation: Invocation) throws(CLIError) -> LocalCluster {
         try command { () throws(CommandError) in
             try LocalCluster(existing: invocation.text("dir") ?? "")
         }
@@ -210,7 +211,7 @@ enum LocalCommand {
         try show(cluster, invocation)
         let description = try command { () throws(CommandError) in try cluster.describe() }
         let isWhole =
-            description.nodes.allSatisfy(\.isServing)
+            description.nodes.allSatisfy { $0.isServing || $0.isDecommissioned }
             && description.workers.allSatisfy { $0.processID != nil }
             && description.console?.hasDied != true
         return isWhole ? .done : .unhealthy
@@ -313,8 +314,8 @@ enum LocalCommand {
         return finish(problems.died + problems.unclean)
     }
 
-    private static func show(
-        _ cluster: LocalCluster, _ invocation: Invocation
+    static func show(
+        _ cluster: LocalCluster, _ invocation: Invocation, members: [(String, JSONValue)] = []
     ) throws(CLIError) {
         let found = try command { () throws(CommandError) in try cluster.describe() }
         let nodes = found.nodes
@@ -332,7 +333,7 @@ enum LocalCommand {
                         node.dataDirectory, found.ca ?? "",
                     ]
                 }
-                    + otherRows(found), json: json(found)))
+                    + otherRows(found), json: json(found, members)))
         if let security = found.security, invocation.output != .json { note(security) }
         if let console = found.console, console.processID != nil, invocation.output != .json {
             Terminal.note("Console: \(console.url)")
@@ -361,6 +362,7 @@ enum LocalCommand {
     }
 
     private static func state(_ node: LocalCluster.Node) -> String {
+        if node.isDecommissioned { return "decommissioned" }
         if node.processID == nil { return node.hasDied ? "died" : "stopped" }
         if node.isPaused { return "paused" }
         return node.isServing ? "serving" : "starting"
@@ -382,7 +384,9 @@ enum LocalCommand {
         ])
     }
 
-    private static func json(_ found: LocalCluster.Description) -> JSONValue {
+    private static func json(
+        _ found: LocalCluster.Description, _ members: [(String, JSONValue)]
+    ) -> JSONValue {
         let nodes = found.nodes.map { node -> JSONValue in
             .object([
                 ("id", JSONValue(node.id)), ("pid", JSONValue(node.processID)),
@@ -411,6 +415,6 @@ enum LocalCommand {
                     })
             ),
             ("console", json(console: found.console)),
-        ] + (found.security.map(credentials) ?? []))
+        ] + (found.security.map(credentials) ?? []) + members)
     }
 }

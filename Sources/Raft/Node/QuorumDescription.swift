@@ -27,9 +27,11 @@ extension QuorumNode {
         guard let term else { return nil }
         let voters = voters.voters.map(\.key)
         // A node that fetched while the voters were static is listed once, with its directory id.
-        let identified = Set(term.tracker.followers.map(\.key).filter { $0.directory != .zero }.map(\.id))
+        let keys = term.tracker.followers.map(\.key)
+        let identified = Set(keys.filter { $0.directory != .zero }.map(\.id))
         let observers = term.tracker.followers.filter {
-            !voters.contains($0.key) && ($0.key.directory != .zero || !identified.contains($0.key.id))
+            !voters.contains($0.key)
+                && ($0.key.directory != .zero || !identified.contains($0.key.id))
                 && now.instant - $0.askedAt < FollowerTracker.sessionTimeout
         }
         return QuorumDescription(

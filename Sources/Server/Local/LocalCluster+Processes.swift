@@ -15,7 +15,7 @@ extension LocalCluster {
         let environment = SettingsLoader.environment().filter {
             !$0.key.hasPrefix("MILLRACE_") && !$0.key.hasPrefix("KAFKA_")
         }
-        let wanted = try chosen(only)
+        let wanted = try chosen(only).filter { !only.isEmpty || !$0.isDecommissioned }
         var running: [Int32] = []
         for node in wanted {
             guard node.processID == nil else {
@@ -27,7 +27,14 @@ extension LocalCluster {
                 log: node.logFile)
             try LocalFiles.write("\(started)\n", to: node.pidFile)
         }
-        for node in wanted where !node.isPaused { try waitUntilServing(node, until: deadline) }
+        for node in wanted where !node.isPaused {
+            do throws(CommandError) {
+                try waitUntilServing(node, until: deadline)
+            } catch {
+                // A node that was down learns only now that it was decommissioned.
+                guard only.isEmpty, node.isDecommissioned else { throw error }
+            }
+        }
         return running
     }
 
@@ -80,7 +87,7 @@ extension LocalCluster {
     ) throws(CommandError) -> (died: [String], unclean: [String]) {
         let deadline = ContinuousClock.now + timeout
         let wanted = try chosen(only)
-        let died = wanted.filter { $0.hasPidFile && $0.processID == nil }
+        let died = wanted.filter { $0.hasPidFile && $0.processID == nil && !$0.isDecommissioned }
         var asked: [(node: LocalNode, process: Int32)] = []
         for node in wanted {
             guard let running = node.processID else { continue }

@@ -31,7 +31,9 @@ extension LocalCluster {
     func describeSecurity() throws(CommandError) -> Security? {
         guard access(Self.passwordFile(of: "admin", in: directory), F_OK) == 0 else { return nil }
         var listeners: [ListenerSettings] = []
-        for node in nodes { listeners += try node.settings().listeners }
+        for node in nodes where !node.isDecommissioned {
+            listeners += try node.settings().listeners
+        }
         func addresses(_ name: String) -> String? {
             let found = listeners.filter { $0.name == name }.map { "\(LocalPlan.host):\($0.port)" }
             return found.isEmpty ? nil : found.joined(separator: ",")

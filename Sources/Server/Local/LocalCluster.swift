@@ -21,6 +21,7 @@ package struct LocalCluster {
         package var isPaused: Bool
         /// It was started, was not stopped, and is gone.
         package var hasDied: Bool
+        package var isDecommissioned: Bool
         package var pidFile: String
         package var dataDirectory: String
         package var logFile: String
@@ -120,8 +121,10 @@ package struct LocalCluster {
         }
         let ca = "\(directory)/ca/ca.crt"
         let submitter = "\(directory)/ca/submitter"
+        let members = found.filter { !$0.isDecommissioned }
         return Description(
-            plaintext: joined(found.compactMap(\.plaintext)), tls: joined(found.compactMap(\.tls)),
+            plaintext: joined(members.compactMap(\.plaintext)),
+            tls: joined(members.compactMap(\.tls)),
             ca: access(ca, R_OK) == 0 ? ca : nil, nodes: found, workers: describeWorkers(),
             console: describeConsole(),
             submitter: access("\(submitter).key", R_OK) == 0
@@ -138,7 +141,8 @@ package struct LocalCluster {
         return Node(
             id: settings.nodeID.rawValue, roles: roles, processID: running,
             isServing: running != nil && !isPaused && node.isServing(settings), isPaused: isPaused,
-            hasDied: running == nil && node.hasPidFile, pidFile: node.pidFile,
+            hasDied: running == nil && node.hasPidFile && !node.isDecommissioned,
+            isDecommissioned: node.isDecommissioned, pidFile: node.pidFile,
             dataDirectory: settings.logDirectories.first ?? "", logFile: node.logFile,
             configFile: node.configFile,
             ports: settings.listeners.map(\.port) + (settings.http.map { [$0.port] } ?? []),

@@ -27,6 +27,8 @@ struct LocalNode {
     var hasPidFile: Bool { process.isNoted }
     var isStarting: Bool { process.isStarting }
 
+    var isDecommissioned: Bool { (try? settings()).map { DecommissionMark($0).exists } ?? false }
+
     var isPaused: Bool { processID.map { DetachedProcess.isStopped($0) } ?? false }
 
     /// Whether the node's last stop was clean, as it noted itself.

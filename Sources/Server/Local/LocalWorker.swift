@@ -18,31 +18,46 @@ struct LocalWorker {
         return LocalFiles.text(of: configFile)?.split(separator: "\n")
             .first { $0.hasPrefix(key) }.flatMap { UInt16($0.dropFirst(key.count)) }
     }
+
+    /// The lines of its worker.properties.
+    /// - Parameters:
+    ///   - directory: of the cluster.
+    ///   - port: for its metrics.
+    ///   - servers: the addresses that the worker connects to.
+    ///   - hasTLS: whether those addresses use TLS.
+    ///   - jobServers: the addresses that its jobs connect to; nil unless the cluster is secure.
+    func settings(
+        in directory: String, port: UInt16, servers: String, hasTLS: Bool, jobServers: String?
+    ) -> [Setting] {
+        var settings: [Setting] = [
+            ("bootstrap.servers", servers), ("millrace.worker.name", name),
+            ("millrace.worker.dir", "\(folder)/work"),
+            ("millrace.http.listener", "\(LocalPlan.host):\(port)"),
+            ("millrace.worker.secrets.dir", "\(directory)/secrets"),
+        ]
+        settings +=
+            hasTLS
+            ? [("security.protocol", "SSL"), ("millrace.ssl.ca.file", "\(directory)/ca/ca.crt")]
+            : [("millrace.worker.allow.unsigned", "true")]
+        guard let jobServers else { return settings }
+        return settings + [
+            ("millrace.ssl.certificate.file", "\(folder)/worker.crt"),
+            ("millrace.ssl.key.file", "\(folder)/worker.key"),
+            (SecurityDefaults.jobBootstrapKey, jobServers),
+        ]
+    }
 }
 
 extension LocalPlan {
     /// The lines of a worker's worker.properties.
     /// - Parameter port: for its metrics.
     func settings(ofWorker number: Int, port: UInt16) -> [Setting] {
-        let folder = "\(directory)/worker-\(number)"
         func addresses(_ port: KeyPath<Ports, UInt16>) -> String {
             ports.map { "\(Self.host):\($0[keyPath: port])" }.joined(separator: ",")
         }
-        let credentials: [Setting] = [
-            ("millrace.ssl.certificate.file", "\(folder)/worker.crt"),
-            ("millrace.ssl.key.file", "\(folder)/worker.key"),
-            (SecurityDefaults.jobBootstrapKey, addresses(\.saslSSL)),
-        ]
-        return [
-            ("bootstrap.servers", addresses(isSecure ? \.mtls : hasTLS ? \.tls : \.plaintext)),
-            ("millrace.worker.name", "worker-\(number)"), ("millrace.worker.dir", "\(folder)/work"),
-            ("millrace.http.listener", "\(Self.host):\(port)"),
-            ("millrace.worker.secrets.dir", "\(directory)/secrets"),
-        ]
-            + (hasTLS
-                ? [
-                    ("security.protocol", "SSL"),
-                    ("millrace.ssl.ca.file", "\(directory)/ca/ca.crt"),
-                ] : [("millrace.worker.allow.unsigned", "true")]) + (isSecure ? credentials : [])
+        return LocalWorker(folder: "\(directory)/worker-\(number)", position: number).settings(
+            in: directory, port: port,
+            servers: addresses(isSecure ? \.mtls : hasTLS ? \.tls : \.plaintext), hasTLS: hasTLS,
+            jobServers: isSecure ? addresses(\.saslSSL) : nil)
     }
 }

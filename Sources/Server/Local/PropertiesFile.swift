@@ -48,6 +48,15 @@ struct PropertiesFile {
         lines.replaceSubrange(first...last, with: [line])
     }
 
+    /// Removes every entry of a key.
+    mutating func remove(_ key: String) {
+        while let first = entry(key).map({ $0.line - 1 }) {
+            var last = first
+            while last + 1 < lines.count, Self.isContinued(lines[last]) { last += 1 }
+            lines.removeSubrange(first...last)
+        }
+    }
+
     /// Sets a key unless it has a value.
     mutating func setDefault(_ setting: Setting) {
         if self[setting.key] == nil { set(setting.key, setting.value) }
