@@ -1,6 +1,6 @@
 package import MillraceBase
-internal import MillraceClient
-package import MillraceClientCore
+package import MillraceClient
+internal import MillraceClientCore
 internal import MillraceProtocol
 
 /// The steps that `cluster grow` still has to perform, in order.
