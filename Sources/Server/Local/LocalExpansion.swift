@@ -2,6 +2,7 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceNet
 internal import Settings
+internal import Storage
 
 /// `local add`: writes the files of one more node or worker of a local cluster.
 ///
