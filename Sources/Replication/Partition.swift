@@ -193,6 +193,15 @@ package final class Partition {
         track(.tick, now, into: &effects)
     }
 
+    /// A batch was rejected with a retriable error before it reached this partition. Its
+    /// successors must not be taken for their producer's first batch.
+    package func noteRejectedAppend(at now: Instant) { unsettle(at: now) }
+
+    /// Whether a reassignment is adding this replica, and it has not joined the ISR yet.
+    package var awaitsFirstSync: Bool {
+        assignment?.adding.contains(nodeID) == true && !inSync.contains(nodeID)
+    }
+
     /// Batches are on their way again whose successors may come first.
     private func unsettle(at now: Instant, for time: Duration = settlingTime) {
         guard !limits.mutations.contains(.unknownProducerAtAnySequence) else { return }

@@ -44,6 +44,12 @@ package struct BrokerConfigView: Sendable {
         return fixed.value(name)
     }
 
+    /// `millrace.disk.min.free.bytes`; −1 selects the default.
+    package var diskMinFreeBytes: Int64 {
+        guard case .integer(let bytes)? = value("millrace.disk.min.free.bytes") else { return -1 }
+        return bytes
+    }
+
     /// The same for one listener, whose own settings (`listener.name.<name>.…`) come first.
     package func value(_ name: String, listener: String) -> ConfigValue? {
         let own = "listener.name.\(listener.lowercased()).\(name)"

@@ -302,6 +302,7 @@ package final class ControlLoop {
                 if let cause = store.directory.offlineCause, !cause.isDiskFull {
                     request.offlineLogDirs = identity.directoryIDs
                 }
+                if store.directory.reserve.isLow { request.cordonedLogDirs = identity.directoryIDs }
                 ask(.heartbeat, request)
             case .openReplicas: replay.open()
             case .stop: sayGoodbye()

@@ -530,7 +530,8 @@ final class FetchRequests {
         let told = (highWatermark: outcome.highWatermark, logStartOffset: outcome.logStartOffset)
         let isNew =
             outcome.errorCode != 0 || outcome.byteCount > 0 || outcome.divergingEpoch >= 0
-            || outcome.preferredReplica >= 0 || stored.told == nil || stored.told?.highWatermark != told.highWatermark
+            || outcome.preferredReplica >= 0 || stored.told == nil
+            || stored.told?.highWatermark != told.highWatermark
             || stored.told?.logStartOffset != told.logStartOffset
         // An error is told again each time until it passes, as in Kafka.
         session.targets[target.key]?.told = outcome.errorCode != 0 ? nil : told

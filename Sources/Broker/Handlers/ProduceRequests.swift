@@ -157,6 +157,10 @@ final class ProduceRequests {
                     ? refusal.errorCode : .outOfOrderSequenceNumber,
                 logStartOffset: partition.startOffset.rawValue)
         }
+        guard shard.disk.admitsProduced(header.byteCount) else {
+            partition.noteRejectedAppend(at: shard.now.instant)
+            return .refused(.kafkaStorageError, "the broker's disk is almost full")
+        }
         let taken: PartitionAppend?
         do throws(RecordsError) {
             taken = try shard.replicas.append(

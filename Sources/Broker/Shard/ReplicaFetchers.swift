@@ -378,6 +378,13 @@ final class ReplicaFetchers {
         if case .frame(let range)? = answer.records {
             records = UnsafeRawBufferPointer(rebasing: frame[range])
         }
+        // Without room for the records, the high watermark and the log start offset still apply.
+        guard shard.disk.admitsReplicated(records.count, to: partition, in: shard.topics) else {
+            var offsets = answer
+            offsets.records = nil
+            try append(offsets, to: partition, slot, asked, frame, from: node, shard)
+            return pause(partition.id, of: node, for: Self.lostDelayMax, shard)
+        }
         let taken = try shard.replicas.append(
             replica: records, to: slot, answering: asked,
             leaderHighWatermark: Offset(answer.highWatermark),

@@ -200,6 +200,7 @@ extension Shard {
     private func rederiveSettings(_ view: MetadataView) {
         if identity.index == 0 {
             configureNetwork(view)
+            identity.directory.reserve.configure(minFreeBytes: view.config.diskMinFreeBytes)
             effects.append(.configureCleaner(CleanerSettings(view.config)))
         }
         for name in topics.names {

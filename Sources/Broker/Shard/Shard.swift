@@ -62,6 +62,7 @@ package final class Shard {
     package let replicas: Replicas
     var connections: [ShardConnection?] = []
     var upkeep: Upkeep
+    var disk: DiskAdmission
     var lostBrokers = LostBrokers()
 
     // What is asked of the shard: each has its requests that wait. They are told the shard with
@@ -111,6 +112,7 @@ package final class Shard {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
         audit = Audit(log)
+        disk = DiskAdmission(identity.directory.reserve)
         throttles = ThrottleRules(identity)
         access = ShardAccess(policy: identity.settings.security.authorization)
         replicas = Replicas(

@@ -123,6 +123,11 @@ extension Controller {
                 [id], context.image, lost: request.offlineLogDirs.isEmpty ? .none : id,
                 reply: .heartbeat(response))
         }
+        // A broker cordons its own directory while its disk space is low.
+        let lowDirectories = request.cordonedLogDirs ?? []
+        if lowDirectories.isEmpty == broker.isLowOnDisk {
+            records.append(Self.registrationChange(broker) { $0.cordonedLogDirs = lowDirectories })
+        }
         return Decision(election, after: records, reply: .heartbeat(response))
     }
 

@@ -4,6 +4,9 @@ internal import MillraceProtocol
 /// Chooses the brokers of new partitions.
 struct ReplicaPlacer {
     let image: ClusterImage
+    /// Whether brokers with low disk space may be used. Coordinators cannot work without their
+    /// topics, which are small.
+    var usesLowDisks = false
 
     /// Leaders go round the active brokers, from a random one on, and from rack to rack. The other
     /// replicas lie in racks that the partition has fewest of; where each round finds them moves
@@ -12,8 +15,16 @@ struct ReplicaPlacer {
     func place(
         partitions: Int, replicas: Int, using random: inout some RandomNumberGenerator
     ) throws(Refusal) -> [PartitionImage] {
-        let brokers = image.brokers.map(\.value).filter { image.acceptsNewReplicas($0.id) }
         let prefix = "Unable to replicate the partition \(replicas) time(s): "
+        let uncordoned = image.brokers.map(\.value).filter { !image.isCordoned($0.id) }
+        let brokers = uncordoned.filter { usesLowDisks || !$0.isLowOnDisk }
+        if replicas > brokers.count, replicas <= uncordoned.count {
+            let low = uncordoned.filter(\.isLowOnDisk).map { "\($0.id.rawValue)" }
+            throw Refusal(
+                .invalidReplicationFactor,
+                prefix + "Broker(s) \(low.joined(separator: ", ")) have less free disk space than "
+                    + "millrace.disk.min.free.bytes. Free disk space or lower that setting.")
+        }
         guard replicas <= brokers.count else {
             throw Refusal(
                 .invalidReplicationFactor,

@@ -18,6 +18,8 @@ package struct BrokerImage: Equatable, Sendable {
     /// Fenced brokers lead nothing and are told to nobody.
     package var isFenced: Bool { registration.fenced }
     package var isShuttingDown: Bool { registration.inControlledShutdown }
+    /// Whether its heartbeats report free space below `millrace.disk.min.free.bytes`.
+    package var isLowOnDisk: Bool { registration.cordonedLogDirs?.isEmpty == false }
     package var endpoints: [Endpoint] { registration.endPoints }
     package var directories: [Uuid] { registration.logDirs }
 

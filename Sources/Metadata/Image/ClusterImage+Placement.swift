@@ -12,6 +12,6 @@ extension ClusterImage {
 
     /// Whether automatic placement and self-repair may put a new replica on the broker.
     package func acceptsNewReplicas(_ broker: NodeID) -> Bool {
-        !isCordoned(broker)
+        !isCordoned(broker) && brokers[broker]?.isLowOnDisk != true
     }
 }

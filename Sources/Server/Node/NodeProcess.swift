@@ -25,6 +25,7 @@ package final class NodeProcess: Sendable {
     private let control: ControlRunner
     private let disks: DiskThreads
     private let cleaner: LogCleaner
+    private let diskSpace: DiskSpaceMonitor
     private let http: HTTPServer?
     private let health: NodeHealth
     private let stops: StopCount
@@ -47,6 +48,11 @@ package final class NodeProcess: Sendable {
         directory = try Self.openDirectory(settings)
         let data = directory
         health.watch("log directory") { data.offlineCause?.description }
+        data.reserve.configure(
+            minFreeBytes: BrokerConfigView(fixed: settings.config).diskMinFreeBytes)
+        diskSpace = try Self.net { [health] () throws(NetError) in
+            try DiskSpaceMonitor(data, health: health, log: sink.logger("storage"))
+        }
         let metrics = NodeMetrics()
         metrics.observe(directory)
         let parts = NodeParts(
@@ -118,6 +124,7 @@ package final class NodeProcess: Sendable {
         for thread in shardThreads { thread.join() }
         control.stop()
         disks.stop()
+        diskSpace.stop()
         http?.stop()
         guard stops.areClean else {
             log.error("failed to close the logs; the next start will recover them")

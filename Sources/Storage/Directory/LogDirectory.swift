@@ -56,6 +56,8 @@ package final class LogDirectory: Sendable {
     package let previousBrokerEpoch: Int64
     /// The checkpoints as they were found.
     package let found: DirectoryCheckpoints
+    /// The free space that the node keeps on this file system.
+    package let reserve = DiskReserve()
     private let lock: any FileLock
     private let offline = Mutex<FileFault?>(nil)
     private let isOffline = Atomic<Bool>(false)

@@ -1,4 +1,5 @@
 """Fills a small file system through a node, makes room, starts the node again, and compares.
+The disk reserve is disabled, so a write fails and the directory goes offline.
 
 usage: full_disk.py --millrace PROGRAM --dir FOLDER --disk FOLDER (a file system of 8 MiB)
 """
@@ -27,7 +28,8 @@ def main():
         assert result.returncode == status, f"local {verb}: {result.returncode}"
         return result.stdout
 
-    up = json.loads(local("up", "--config", f"log.dirs={disk}/data", "-o", "json"))
+    up = json.loads(local("up", "--config", f"log.dirs={disk}/data",
+                          "--config", "millrace.disk.min.free.bytes=0", "-o", "json"))
     bootstrap, log = up["bootstrap"]["plaintext"], up["nodes"][0]["log_file"]
     try:
         acknowledged = fill(bootstrap)

@@ -1,0 +1,70 @@
+internal import Synchronization
+
+/// Keeps part of a data directory's file system free (`millrace.disk.min.free.bytes`).
+///
+/// One thread reports samples of the free space. Between samples, shards subtract the bytes that
+/// they write, so a fast producer cannot use up the reserve unnoticed. Without a sample, nothing is
+/// restricted. Safe on any thread.
+package final class DiskReserve: Sendable {
+    /// The setting's value; negative selects the default.
+    private let setting = Atomic<Int64>(-1)
+    private let minimum = Atomic<Int64>(0)
+    private let free = Atomic<Int64>(0)
+    /// The size of the append that made the disk full; 0 while it is not full.
+    private let rejectedBytes = Atomic<Int64>(0)
+    private let low = Atomic<Bool>(false)
+
+    package init() {}
+
+    /// The threshold in force; 0 if it is disabled.
+    package var minFreeBytes: Int64 { minimum.load(ordering: .relaxed) }
+    /// The last sample, less the bytes written since.
+    package var freeBytes: Int64 { free.load(ordering: .relaxed) }
+    /// Whether the broker takes no new replicas.
+    package var isLow: Bool { low.load(ordering: .relaxed) || isFull }
+    /// Whether the broker rejects Produce requests.
+    package var isFull: Bool { rejectedBytes.load(ordering: .relaxed) > 0 }
+
+    /// Sets `millrace.disk.min.free.bytes`, which takes effect with the next sample.
+    package func configure(minFreeBytes: Int64) { setting.store(minFreeBytes, ordering: .relaxed) }
+
+    /// Takes a new measurement. A state ends only with a margin of 10%, so that it does not flap.
+    package func sampled(_ space: DiskSpace) {
+        let setting = setting.load(ordering: .relaxed)
+        let threshold = setting >= 0 ? setting : min(1 << 30, space.total / 20)
+        free.store(space.usable, ordering: .relaxed)
+        minimum.store(threshold, ordering: .relaxed)
+        let margin = low.load(ordering: .relaxed) ? threshold / 10 : 0
+        low.store(space.usable - margin < threshold, ordering: .relaxed)
+        let rejected = rejectedBytes.load(ordering: .relaxed)
+        let available = space.usable - threshold / 10
+        if threshold == 0 || available >= max(rejected, threshold / 100) {
+            _ = rejectedBytes.compareExchange(expected: rejected, desired: 0, ordering: .relaxed)
+        } else if available < 0, rejected == 0 {
+            rejectedBytes.store(1, ordering: .relaxed)
+        }
+    }
+
+    /// Subtracts written bytes from the last sample.
+    package func wrote(_ bytes: Int) { free.wrappingSubtract(Int64(bytes), ordering: .relaxed) }
+
+    /// Whether a producer's append leaves a tenth of the threshold free. After a rejection, all
+    /// appends are rejected until a sample shows room for the rejected one.
+    package func admitsProduced(_ bytes: Int) -> Bool {
+        let threshold = minFreeBytes
+        guard threshold > 0 else { return true }
+        guard !isFull else { return false }
+        if freeBytes - Int64(bytes) >= threshold / 10 { return true }
+        rejectedBytes.store(max(1, Int64(bytes)), ordering: .relaxed)
+        return false
+    }
+
+    /// Whether a follower's append leaves a twentieth of the threshold free. This is less than a
+    /// leader keeps, so that followers with equal disks can copy all that it has accepted.
+    package func admitsReplicated(_ bytes: Int) -> Bool {
+        let threshold = minFreeBytes
+        if threshold == 0 || freeBytes - Int64(bytes) >= threshold / 20 { return true }
+        rejectedBytes.max(max(1, Int64(bytes)), ordering: .relaxed)
+        return false
+    }
+}
