@@ -18,6 +18,11 @@ extension NodeSettings {
                 "metadata.log.dir=\(ignoredMetadataDirectory) has no effect: the metadata log is "
                     + "stored in \(metadataDirectory)")
         }
+        if !config.list("cordoned.log.dirs").isEmpty {
+            warnings.append(
+                "cordoned.log.dirs has no effect as a static setting: run `millrace broker drain`, "
+                    + "or set it dynamically")
+        }
         for topic in topicsWithMetrics where TopicName.refusal(of: topic) != nil {
             warnings.append(
                 "millrace.metrics.topics: '\(topic)' is not a topic name and is ignored; patterns "

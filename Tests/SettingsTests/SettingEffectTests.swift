@@ -88,6 +88,7 @@ struct SettingEffectTests {
         ("", "listener.name.other.ssl.client.auth=none"),
         ("", "millrace.ssl.ca.file=/c/ca.crt"),
         ("", "log.dir=/other"),
+        ("", "cordoned.log.dirs=*"),
         ("log.retention.ms=5\n", "log.retention.hours=3"),
         ("", "controller.quorum.fetch.max.bytes=5"),
         ("", "log.cleaner.threads=0"),
