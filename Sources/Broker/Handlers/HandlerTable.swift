@@ -187,7 +187,8 @@ extension Handler {
     ) {
         shard, context, request -> DescribeConfigsResponse in
         guard let view = shard.view else { return DescribeConfigsResponse() }
-        let response = view.describer(loggers: shard.log.sink.levels).answer(request)
+        var response = view.describer(loggers: shard.log.sink.levels).answer(request)
+        NodeStatusAnswer.add(to: &response, for: request, view.image, shard.metrics.registry)
         shard.note(context.token, response.results.lazy.map(\.errorCode))
         return response
     }

@@ -65,7 +65,7 @@ package final class ShardMetrics {
         }
     }
 
-    private let registry: MetricsRegistry
+    let registry: MetricsRegistry
     /// By API key; APIs that are not served share the first entry.
     private var apis: [API?]
     /// By API key, then error code.

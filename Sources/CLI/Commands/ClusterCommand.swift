@@ -21,6 +21,7 @@ enum ClusterCommand {
                 cluster and on all topics.
                 """, flags: [Flag("strict", "Exit with code 2 if there is a warning")],
             isClient: true, run: health),
+        ClusterRollCommand.command,
         ClusterInitCommand.command, ClusterSecureCommand.command,
         ClusterGrowCommand.command, ReassignCommands.rebalance,
     ]

@@ -119,6 +119,17 @@ package final class MetricsRegistry: Sendable {
         }.joined(separator: ",")
     }
 
+    /// The current value of each series of a gauge.
+    package func values(ofGauge name: String) -> [Double] {
+        (families.withLock { $0[name] }?.series ?? []).compactMap { series in
+            switch series.instrument {
+            case .gauge(let gauge): Double(gauge.value)
+            case .reading(let reading): reading()
+            case .counter, .histogram: nil
+            }
+        }
+    }
+
     /// All metrics in Prometheus' text format, sorted by name.
     package func prometheusText() -> String {
         let families = families.withLock { $0 }.sorted { $0.key < $1.key }

@@ -13,7 +13,7 @@ final class AdminDriver {
         /// The channel for a request of a client that normally uses this one.
         func carrying(_ api: ApiKey) -> Channel {
             switch api {
-            case .describeQuorum: .quorum
+            case .describeQuorum, .listPartitionReassignments: .quorum
             case .apiVersions: .probe
             default: self
             }
@@ -30,7 +30,9 @@ final class AdminDriver {
         /// Whether the request changes nothing, so that several brokers may receive it.
         fileprivate var isRead: Bool {
             switch api {
-            case .describeCluster, .describeConfigs, .describeQuorum, .findCoordinator: true
+            case .describeCluster, .describeConfigs, .describeQuorum, .findCoordinator,
+                .listPartitionReassignments:
+                true
             default: (request as? MetadataRequest)?.allowAutoTopicCreation == false
             }
         }

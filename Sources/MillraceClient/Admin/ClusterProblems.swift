@@ -11,6 +11,10 @@ package struct ClusterProblem: Hashable, Sendable {
         case offline = "partitions_offline"
         case belowMinimum = "partitions_below_minimum"
         case underReplicated = "partitions_under_replicated"
+        case storageOffline = "storage_offline"
+        case diskFull = "disk_full"
+        case certificateExpired = "certificate_expired"
+        case hangingTransactions = "hanging_transactions"
     }
 
     package var kind: Kind
@@ -18,12 +22,20 @@ package struct ClusterProblem: Hashable, Sendable {
     package var remedy: String
     package var nodes: [Int32] = []
     package var partitions: [NamedPartition] = []
+
+    package init(
+        kind: Kind, what: String, remedy: String, nodes: [Int32] = [],
+        partitions: [NamedPartition] = []
+    ) {
+        (self.kind, self.what, self.remedy) = (kind, what, remedy)
+        (self.nodes, self.partitions) = (nodes, partitions)
+    }
 }
 
 // What is wrong, the worst first.
 extension ClusterState {
     /// Brokers that do not serve: fenced by the controller, or silent towards us.
-    private var down: [Int32] {
+    package var down: [Int32] {
         brokers.filter { $0.isFenced || silent[$0.brokerId] != nil }.map(\.brokerId)
     }
 
@@ -97,7 +109,7 @@ extension ClusterState {
         for topic in topics {
             for part in topic.partitions where judge(part, of: topic) == kind {
                 found.append(NamedPartition(topic.name ?? "", part.partitionIndex))
-                missing.formUnion(part.replicaNodes.filter { !part.isrNodes.contains($0) })
+                missing.formUnion(Set(expectedReplicas(part, of: topic)).subtracting(part.isrNodes))
                 if kind == .offline { missing.formUnion(part.isrNodes) }
             }
         }
@@ -119,9 +131,10 @@ extension ClusterState {
     ) -> ClusterProblem.Kind? {
         if partition.leaderId < 0 { return .offline }
         // More than there are is asked of nobody.
-        let minimum = min(inSyncMin[topic.name ?? ""] ?? 1, partition.replicaNodes.count)
+        let replicas = expectedReplicas(partition, of: topic).count
+        let minimum = min(inSyncMin[topic.name ?? ""] ?? 1, replicas)
         if partition.isrNodes.count < minimum { return .belowMinimum }
-        return partition.isrNodes.count < partition.replicaNodes.count ? .underReplicated : nil
+        return partition.isrNodes.count < replicas ? .underReplicated : nil
     }
 
     private static func complaint(_ kind: ClusterProblem.Kind, isOne: Bool) -> String {

@@ -12,17 +12,33 @@ package struct ClusterState: Sendable {
     package var topics: [MetadataResponse.Topic] = []
     /// `min.insync.replicas` of the topics that have an out-of-sync replica.
     package var inSyncMin: [String: Int] = [:]
+    /// The compacted topics among those.
+    package var compacted: Set<String> = []
+    /// The replicas that reassignments are adding.
+    package var adding: [NamedPartition: [Int32]] = [:]
 
     package init(quorum: Result<Admin.Quorum, ClientError>) { self.quorum = quorum }
 
     package var partitionCount: Int { topics.reduce(0) { $0 + $1.partitions.count } }
+
+    /// The replicas that should be in sync. An adding replica counts once it has joined the ISR.
+    package func expectedReplicas(
+        _ partition: MetadataResponse.Topic.Partition, of topic: MetadataResponse.Topic
+    ) -> [Int32] {
+        guard let new = adding[NamedPartition(topic.name ?? "", partition.partitionIndex)] else {
+            return partition.replicaNodes
+        }
+        let isr = partition.isrNodes
+        return partition.replicaNodes.filter { !new.contains($0) || isr.contains($0) }
+    }
 }
 
 extension Admin {
     /// Collects the state. A node or controller that does not respond within `timeout` is recorded
     /// in the result and is not an error.
+    /// - Parameter allMinimums: Also reads the settings of topics whose replicas are all in sync.
     package func clusterState(
-        within timeout: Duration = .seconds(3)
+        within timeout: Duration = .seconds(3), allMinimums: Bool = false
     ) async throws(ClientError) -> ClusterState {
         let brokers = try await describeCluster().brokers
         async let silent = reach(brokers, within: timeout)
@@ -34,10 +50,22 @@ extension Admin {
         let degraded = topics.filter { topic in
             topic.partitions.contains { $0.isrNodes.count < $0.replicaNodes.count }
         }
-        let minimums = try await inSyncMinimums(of: degraded.compactMap(\.name))
+        // Earlier releases and clusters without a controller cannot list reassignments.
+        async let moves = degraded.isEmpty ? [] : try? limited(to: timeout).listReassignments()
+        let settings = try await settings(of: (allMinimums ? topics : degraded).compactMap(\.name))
         var state = ClusterState(quorum: await quorum)
         (state.brokers, state.silent) = (brokers, await silent)
-        (state.topics, state.inSyncMin) = (topics, minimums)
+        state.topics = topics
+        for move in await moves ?? [] { state.adding[move.partition] = move.adding }
+        for result in settings {
+            for entry in result.configs {
+                if entry.name == "min.insync.replicas" {
+                    state.inSyncMin[result.resourceName] = entry.value.flatMap { Int($0) }
+                } else if entry.value?.contains("compact") == true {
+                    state.compacted.insert(result.resourceName)
+                }
+            }
+        }
         return state
     }
 
@@ -65,23 +93,18 @@ extension Admin {
         }
     }
 
-    private func inSyncMinimums(
+    /// The result for a topic that is denied or was deleted meanwhile has no entries.
+    private func settings(
         of topics: [String]
-    ) async throws(ClientError) -> [String: Int] {
-        guard !topics.isEmpty else { return [:] }
+    ) async throws(ClientError) -> [DescribeConfigsResponse.Result] {
+        guard !topics.isEmpty else { return [] }
         var request = DescribeConfigsRequest()
         request.resources = topics.map { name in
             var resource = DescribeConfigsRequest.Resource()
             (resource.resourceType, resource.resourceName) = (2, name)
-            resource.configurationKeys = ["min.insync.replicas"]
+            resource.configurationKeys = ["min.insync.replicas", "cleanup.policy"]
             return resource
         }
-        let answer: DescribeConfigsResponse = try await ask(request, .describeConfigs)
-        var found: [String: Int] = [:]
-        for result in answer.results {
-            // A topic that was deleted meanwhile has none.
-            found[result.resourceName] = result.configs.first?.value.flatMap { Int($0) }
-        }
-        return found
+        return try await ask(request, .describeConfigs, as: DescribeConfigsResponse.self).results
     }
 }

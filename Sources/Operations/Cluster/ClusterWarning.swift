@@ -132,7 +132,7 @@ extension ClusterOperations {
     }
 
     /// Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
-    private func seesAllTopics(_ admin: Admin) async -> Bool {
+    func seesAllTopics(_ admin: Admin) async -> Bool {
         let probe = try? await admin.describeTopics(["millrace-health-check"])
         return probe?.first?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
     }

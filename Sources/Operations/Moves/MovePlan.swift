@@ -59,7 +59,7 @@ package func formattedSize(_ bytes: Int64) -> String {
 }
 
 /// Joins the first ten names and counts the others.
-func abbreviated(_ names: [some CustomStringConvertible]) -> String {
+package func abbreviated(_ names: [some CustomStringConvertible]) -> String {
     names.prefix(10).map(\.description).joined(separator: ", ")
         + (names.count > 10 ? " and \(names.count - 10) more" : "")
 }

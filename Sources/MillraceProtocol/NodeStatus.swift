@@ -1,0 +1,44 @@
+/// Facts about a broker that no Kafka API returns, for `cluster health` and `cluster roll`.
+///
+/// A broker returns them as read-only entries of DescribeConfigs, and only if the request names
+/// `NodeStatus.key`. Kafka and earlier releases return no entries.
+package struct NodeStatus: Equatable, Sendable {
+    package static let key = "millrace.node.status"
+
+    /// For each node in the broker's metadata, a value that changes with every restart: the
+    /// broker epoch, or the incarnation ID of a dedicated controller.
+    package var incarnations: [Int32: String] = [:]
+    /// The earliest expiry of the listeners' certificate chains, in seconds since 1970.
+    package var certificateExpiry: Int64?
+    package var strayDirectories = 0
+
+    package init() {}
+
+    /// Returns nil if there is no status among the entries.
+    package init?(entries: [DescribeConfigsResponse.Result.Config]) {
+        let entries = entries.filter { $0.name.hasPrefix(Self.key + ".") }
+        guard !entries.isEmpty else { return nil }
+        for entry in entries {
+            let path = entry.name.dropFirst(Self.key.count).split(separator: ".")
+            let value = entry.value ?? ""
+            if path == ["certificate", "expiry"] {
+                certificateExpiry = Int64(value)
+            } else if path == ["stray", "directories"] {
+                strayDirectories = Int(value) ?? 0
+            } else if path.count == 2, path[0] == "incarnation", let node = Int32(path[1]) {
+                incarnations[node] = value
+            }
+        }
+    }
+
+    package var entries: [DescribeConfigsResponse.Result.Config] {
+        var pairs = incarnations.sorted { $0.key < $1.key }.map { ("incarnation.\($0)", $1) }
+        if let certificateExpiry { pairs.append(("certificate.expiry", "\(certificateExpiry)")) }
+        pairs.append(("stray.directories", "\(strayDirectories)"))
+        return pairs.map { name, value in
+            var entry = DescribeConfigsResponse.Result.Config()
+            (entry.name, entry.value, entry.readOnly) = ("\(Self.key).\(name)", value, true)
+            return entry
+        }
+    }
+}

@@ -1,0 +1,113 @@
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+
+/// What the live brokers report about the incarnation of one node.
+package struct Incarnation: Sendable {
+    private let values: Set<String>
+    /// Whether the node itself reports a status; nil if it was not asked.
+    private let reportsStatus: Bool?
+
+    /// - Parameter statuses: By broker; nil for a release that reports no status.
+    package init(of node: Int32, _ statuses: [Int32: [Int32: String]?]) {
+        values = Set(statuses.values.compactMap { $0?[node] })
+        reportsStatus = statuses[node].map { $0 != nil }
+    }
+
+    /// Whether every broker that reports a status has seen the node restart since `earlier`.
+    package func follows(_ earlier: Incarnation) -> Bool {
+        guard values.isDisjoint(with: earlier.values) else { return false }
+        // After a downgrade of the last new broker, the missing status is the only evidence.
+        return !values.isEmpty || (earlier.reportsStatus == true && reportsStatus == false)
+    }
+}
+
+extension ClusterOperations {
+    private static let probeTimeout = Duration.seconds(3)
+
+    /// Observes the cluster for `cluster roll`. Throws if there is no active controller.
+    package func rollCheck() async throws(OperationError) -> RollCheck {
+        let state = try await request("cluster") { () async throws(ClientError) in
+            try await admin.clusterState(within: Self.probeTimeout, allMinimums: true)
+        }
+        return try RollCheck(state)
+    }
+
+    /// Throws if ACLs hide topics or their settings, which would make the checks incomplete.
+    package func requireRollPermissions() async throws(OperationError) {
+        var isDenied = await !seesAllTopics(admin)
+        do throws(ClientError) {
+            _ = try await admin.describeConfigs(of: .topic("millrace-health-check"))
+        } catch {
+            isDenied = isDenied || error.isAuthorizationFailure
+        }
+        guard isDenied else { return }
+        throw OperationError(
+            "cluster roll must check every partition; grant this principal Describe and "
+                + "DescribeConfigs on the cluster and on topic '*'", .denied)
+    }
+
+    /// Waits until a node may stop. Returns its incarnation, for `awaitRestart`.
+    package func prepareRestart(
+        of node: Int32, within timeout: Duration
+    ) async throws(OperationError) -> Incarnation {
+        try await retrying(for: timeout, progress: { _ in }) { () async throws(OperationError) in
+            let check = try await rollCheck()
+            if let obstacle = check.obstacle(to: node) {
+                throw OperationError("cannot restart node \(node): \(obstacle)", .rejected)
+            }
+            return try await incarnation(of: node, askingBrokers: check.liveBrokers)
+        }
+    }
+
+    /// Waits until a node has a new incarnation, serves, and is in all its ISRs.
+    /// - Parameter progress: Receives the reason for each further wait.
+    package func awaitRestart(
+        of node: Int32, since earlier: Incarnation, within timeout: Duration,
+        progress: (String) -> Void
+    ) async throws(OperationError) {
+        try await retrying(for: timeout, progress: progress) { () async throws(OperationError) in
+            let brokers = try await request("cluster") { () async throws(ClientError) in
+                try await admin.describeCluster().brokers.filter { !$0.isFenced }.map(\.brokerId)
+            }
+            guard try await incarnation(of: node, askingBrokers: brokers).follows(earlier) else {
+                throw OperationError("it has not registered again")
+            }
+            // Read after the incarnation, so that the ISRs are not those from before the restart.
+            if let lag = try await rollCheck().lag(of: node) { throw OperationError(lag) }
+        }
+    }
+
+    private func incarnation(
+        of node: Int32, askingBrokers brokers: [Int32]
+    ) async throws(OperationError) -> Incarnation {
+        let admin = admin.limited(to: Self.probeTimeout)
+        var statuses: [Int32: [Int32: String]?] = [:]
+        for broker in brokers {
+            let status = try await request("node \(broker)") { () async throws(ClientError) in
+                try await admin.status(ofBroker: broker)
+            }
+            statuses.updateValue(status?.incarnations, forKey: broker)
+        }
+        return Incarnation(of: node, statuses)
+    }
+
+    /// Repeats `body` until it succeeds. Throws a denial at once, and the last error at the end.
+    private func retrying<Value>(
+        for timeout: Duration, progress: (String) -> Void,
+        _ body: () async throws(OperationError) -> Value
+    ) async throws(OperationError) -> Value {
+        let start = ContinuousClock.now
+        while true {
+            do throws(OperationError) {
+                return try await body()
+            } catch {
+                let elapsed = ContinuousClock.now - start
+                guard error.kind != .denied, elapsed < timeout else { throw error }
+                progress(error.message)
+                let pause = min(max(elapsed / 10, .milliseconds(100)), .seconds(2))
+                guard (try? await Task.sleep(for: pause)) != nil else { throw error }
+            }
+        }
+    }
+}
