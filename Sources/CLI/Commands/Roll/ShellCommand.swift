@@ -19,7 +19,7 @@ enum ShellCommand {
         sigaddset(&signals, SIGPIPE)
         posix_spawnattr_setsigdefault(&attributes, &signals)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGDEF))
-        let words: [UnsafeMutablePointer<CChar>?] = ["sh", "-c", command].map { strdup($0) }
+        let words: [UnsafeMutablePointer<CChar>?] = [strdup("sh"), strdup("-c"), strdup(command)]
         defer { for word in words { free(word) } }
         var process: pid_t = 0
         let error = posix_spawn(&process, "/bin/sh", &actions, &attributes, words + [nil], environ)
