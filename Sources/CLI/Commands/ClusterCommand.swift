@@ -22,6 +22,7 @@ enum ClusterCommand {
                 """, flags: [Flag("strict", "Exit with code 2 if there is a warning")],
             isClient: true, run: health),
         ClusterRollCommand.command,
+        ClusterAddCommand.command,
         ClusterInitCommand.command, ClusterSecureCommand.command,
         ClusterGrowCommand.command, ReassignCommands.rebalance,
     ]

@@ -17,6 +17,9 @@ enum ClusterInitCommand {
             to the super user. Without --secure, the cluster is open to anyone who can reach it;
             millrace cluster secure closes it later.
 
+            With --gcp, DIR/gcp.sh creates the hosts on Google Compute Engine and installs them.
+            The addresses must then be private IPv4 addresses in one /24. Each zone is a rack.
+
               millrace cluster init --secure --out c \\
                 --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
             """,
@@ -38,11 +41,15 @@ enum ClusterInitCommand {
             Flag(
                 "data-dir", .text("DIR"),
                 "Store data in this directory on each host (default: /var/lib/millrace)"),
+            Flag("gcp", "Also write gcp.sh, which creates the cluster on Google Cloud"),
+            Flag(
+                "zones", .text("ZONE,..."),
+                "Spread the VMs of --gcp over these zones (default: us-central1-a, -b and -c)"),
         ], run: run)
 
-    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+    /// The nodes of `--host`. Those without a `--rack` have an empty one.
+    static func hosts(_ invocation: Invocation) throws(CLIError) -> [ClusterFolders.Host] {
         let racks = try invocation.pairs("rack")
-        let workers = try invocation.pairs("worker")
         var hosts: [ClusterFolders.Host] = []
         for (name, value) in try invocation.pairs("host") {
             let places = value.split(separator: ",", omittingEmptySubsequences: false)
@@ -52,21 +59,43 @@ enum ClusterInitCommand {
             }
             hosts.append(
                 ClusterFolders.Host(
-                    name: name, rack: racks.last { $0.key == name }?.value ?? name,
+                    name: name, rack: racks.last { $0.key == name }?.value ?? "",
                     inside: String(inside), outside: String(places.last ?? inside)))
         }
         if let unknown = racks.first(where: { rack in !hosts.contains { $0.name == rack.key } }) {
             throw .usage(
                 "--rack \(unknown.key)=\(unknown.value) does not match the name of any --host")
         }
+        return hosts
+    }
+
+    static func workers(_ invocation: Invocation) throws(CLIError) -> [ClusterFolders.Worker] {
+        try invocation.pairs("worker").map { .init(name: $0.key, address: $0.value) }
+    }
+
+    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        var hosts = try hosts(invocation)
+        let workers = try workers(invocation)
+        if invocation.has("zones"), !invocation.has("gcp") {
+            throw .usage("--zones requires --gcp")
+        }
+        let zones = invocation.text("zones")?.split(separator: ",").map(String.init)
         let directory = try LocalCommand.command { () throws(CommandError) in
-            try ClusterFolders(
-                hosts: hosts,
-                workers: workers.map { ClusterFolders.Worker(name: $0.key, address: $0.value) },
+            var cloud: GoogleCloud?
+            if invocation.has("gcp") {
+                cloud = try GoogleCloud(zones: zones ?? GoogleCloud.defaultZones)
+            }
+            for (index, host) in hosts.enumerated() {
+                let zone = try cloud?.add(host)
+                hosts[index].rack = zone ?? (host.rack.isEmpty ? host.name : host.rack)
+            }
+            for worker in workers { _ = try cloud?.add(worker) }
+            return try ClusterFolders(
+                hosts: hosts, workers: workers,
                 port: UInt16(clamping: invocation.integer("port") ?? 9092),
                 dataDirectory: invocation.text("data-dir") ?? ClusterFolders.dataDirectory,
                 isSecure: invocation.has("secure")
-            ).write(to: invocation.text("out") ?? "")
+            ).write(to: invocation.text("out") ?? "", cloud: cloud)
         }
         invocation.report(
             "Created \(directory). See its README.txt for the next steps.",

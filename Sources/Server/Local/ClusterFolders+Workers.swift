@@ -13,7 +13,7 @@ extension ClusterFolders {
         package init(name: String, address: String) { (self.name, self.address) = (name, address) }
     }
 
-    private func settings(_ worker: Worker, brokers: String) -> [Setting] {
+    func settings(_ worker: Worker, brokers: String) -> [Setting] {
         [
             ("bootstrap.servers", brokers), ("security.protocol", "SSL"),
             ("millrace.ssl.ca.file", "\(Self.installed)/ca.crt"),
@@ -22,7 +22,7 @@ extension ClusterFolders {
     }
 
     /// The same for all: who copies a folder for one more worker changes its settings only.
-    private func script(brokers: String) -> String {
+    func script(brokers: String) -> String {
         """
         #!/bin/sh
         # Run as root on the worker's host after installing the Millrace package.

@@ -23,7 +23,7 @@ package struct ClusterSecurity {
     /// The generated common names contain a slash, which `millrace cert` does not accept in a name
     /// and which no host name contains. No other certificate gets their permissions by accident.
     package static let adminName = "millrace/admin"
-    private static let workerPrefix = "worker/"
+    static let workerPrefix = "worker/"
     /// X.509 limits a common name to 64 characters.
     static let workerNameMax = 64 - workerPrefix.count
 
@@ -33,12 +33,13 @@ package struct ClusterSecurity {
     package private(set) var warnings: [String] = []
     /// The files that were created or changed, relative to `directory`.
     package private(set) var changedFiles: [String] = []
-    private var nodes: [NodeSecurityEdit] = []
-    private var workers: [(name: String, file: PropertiesFile)] = []
+    private(set) var nodes: [NodeSecurityEdit] = []
+    private(set) var workers: [(name: String, file: PropertiesFile)] = []
 
     package init(directory path: String) throws(CommandError) {
         directory = try LocalFiles.absolute(path)
-        for name in try LocalFiles.entries(of: directory) where exists("\(name)/install.sh") {
+        for name in try LocalFiles.entries(of: directory)
+        where !name.hasPrefix(".") && exists("\(name)/install.sh") {
             if exists("\(name)/server.properties") {
                 nodes.append(try NodeSecurityEdit(name: name, directory: directory))
             } else if exists("\(name)/worker.properties") {

@@ -6,6 +6,14 @@ enum InstallScript {
     private static let installed = ClusterFolders.installed
     private static let pending = "restart-pending"
 
+    /// Quotes a word for the shell, unless it is plain.
+    static func quoted(_ word: String) -> String {
+        let isPlain = word.allSatisfy {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "/._-:,".contains($0))
+        }
+        return isPlain && !word.isEmpty ? word : "'\(word.replacing("'", with: #"'\''"#))'"
+    }
+
     /// Records that a restart is due. The marker outlives a run of the script that fails.
     private static func compare(_ files: [String], unit: String) -> String {
         """

@@ -64,6 +64,14 @@ enum LocalFiles {
         }
     }
 
+    /// Writes a file and keeps its mode.
+    static func replace(_ path: String, with text: String) throws(CommandError) {
+        var previous = stat()
+        let exists = stat(path, &previous) == 0
+        try write(text, to: path, isSecret: exists)
+        if exists { chmod(path, previous.st_mode & 0o777) }
+    }
+
     /// The file's text; nil if it is not there.
     static func text(of path: String, max: Int = 1 << 20) -> String? {
         guard let file = fopen(path, "re") else { return nil }

@@ -9,6 +9,8 @@ struct NodeSecurityEdit {
 
     let name: String
     private(set) var file: PropertiesFile
+    /// The settings before any edit.
+    let settings: NodeSettings
     /// The inter-broker listener's port.
     let brokerPort: UInt16
     /// The advertised address of the SSL listener.
@@ -37,6 +39,7 @@ struct NodeSecurityEdit {
                     + "at most 65532")
         }
         (self.name, self.file, brokerPort) = (name, file, brokers.port)
+        self.settings = settings
         clientAddress = .init(host: host, port: advertised)
         saslListener = .init(host: clients.host, port: clients.port + 3)
         let sasl = listener("SASL_SSL")
@@ -101,7 +104,7 @@ struct NodeSecurityEdit {
         file.set(key, (elements + [element]).joined(separator: ","))
     }
 
-    private static func settings(of file: PropertiesFile) throws(CommandError) -> NodeSettings {
+    static func settings(of file: PropertiesFile) throws(CommandError) -> NodeSettings {
         do throws(ConfigError) {
             return try SettingsLoader.settings(
                 from: ServerConfig(file: (file.path, file.text), environment: [:], overrides: []))

@@ -1,0 +1,232 @@
+internal import Glibc
+internal import MillraceBase
+package import MillraceNet
+internal import Settings
+
+/// `millrace cluster add`: new nodes and workers for a directory from `cluster init`.
+///
+/// The initializer checks everything and changes nothing. Each host's directory appears atomically.
+package struct ClusterAddition {
+    /// A node to be added.
+    package struct Node {
+        package let host: ClusterFolders.Host
+        package let id: Int32
+        let file: PropertiesFile
+    }
+
+    /// An absolute path.
+    package let directory: String
+    package private(set) var nodes: [Node] = []
+    package let workers: [ClusterFolders.Worker]
+    package let areControllers: Bool
+    /// Whether the directory has no submitter key yet, and gets one.
+    package let addsSubmitter: Bool
+    let cluster: ClusterDirectory
+    let cloud: GoogleCloud?
+    private let folders: ClusterFolders
+    /// The zones of the new hosts by name, on Google Cloud.
+    private var zones: [String: String] = [:]
+
+    /// - Parameter hosts: an empty rack means the default: the host's name, or a zone.
+    package init(
+        directory path: String, hosts: [ClusterFolders.Host], areControllers: Bool,
+        workers: [ClusterFolders.Worker]
+    ) throws(CommandError) {
+        cluster = try ClusterDirectory(path: path)
+        directory = cluster.path
+        (self.workers, self.areControllers) = (workers, areControllers)
+        folders = try ClusterFolders(
+            hosts: hosts, workers: workers, port: cluster.template.brokerPort - 1,
+            dataDirectory: cluster.template.settings.metadataDirectory, isSecure: cluster.isSecure)
+        addsSubmitter = !workers.isEmpty && !cluster.has("submitter.crt")
+        cloud = try GoogleCloud(existing: directory)
+        try cluster.checkUnused(hosts: hosts, workers: workers)
+        if var cloud {
+            for host in hosts { zones[host.name] = try cloud.add(host) }
+            for worker in workers { zones[worker.name] = try cloud.add(worker) }
+        }
+        guard let last = Int32(exactly: Int(cluster.lastNodeID) + hosts.count) else {
+            throw CommandError("no node id is left after \(cluster.lastNodeID)")
+        }
+        let added = areControllers ? hosts.map(\.inside) : []
+        for (index, var host) in hosts.enumerated() {
+            host.rack = zones[host.name] ?? (host.rack.isEmpty ? host.name : host.rack)
+            let id = last - Int32(hosts.count - 1 - index)
+            let file = try cluster.settings(
+                for: host, id: id, isController: areControllers, newControllers: added)
+            nodes.append(Node(host: host, id: id, file: file))
+        }
+    }
+
+    /// The node whose settings the new nodes copy.
+    package var templateName: String { cluster.template.name }
+
+    /// The `acl grant` flags that the new workers need, one principal per element.
+    var grants: [String] {
+        guard cluster.isSecure else { return [] }
+        return (addsSubmitter ? ["--submitter User:submitter"] : [])
+            + workers.map { "--worker User:\(ClusterSecurity.workerPrefix)\($0.name)" }
+    }
+
+    package func write(signedBy authority: CertificateAuthority) throws(CommandError) {
+        // First, so that an interrupted run cannot give the same id to two hosts.
+        if let last = nodes.last {
+            try LocalFiles.write(
+                "\(last.id)\n", to: "\(directory)/\(ClusterDirectory.lastNodeIDFile)")
+        }
+        if addsSubmitter {
+            try issue("submitter", usage: .submitter, as: "submitter", in: directory, authority)
+        }
+        try updateExistingNodes()
+        for node in nodes {
+            try create(node.host.name) { (folder) throws(CommandError) in
+                try write(node, to: folder, authority)
+            }
+            if var cloud = try GoogleCloud(existing: directory) {
+                _ = try cloud.add(node.host)
+                try cloud.writeHosts(to: directory)
+            }
+        }
+        for worker in workers {
+            try create(worker.name) { (folder) throws(CommandError) in
+                try write(worker, to: folder, authority)
+            }
+            if var cloud = try GoogleCloud(existing: directory) {
+                _ = try cloud.add(worker)
+                try cloud.writeHosts(to: directory)
+            }
+        }
+    }
+
+    /// A replacement host must find the new controllers, and a reinstalled cluster the new ACLs.
+    private func updateExistingNodes() throws(CommandError) {
+        for node in cluster.nodes {
+            if areControllers, !nodes.isEmpty {
+                var file = node.file
+                cluster.setControllers(in: &file, adding: nodes.map(\.host.inside))
+                try LocalFiles.replace(file.path, with: file.text)
+            }
+            let path = "\(directory)/\(node.name)/\(InstallScript.grantsFile)"
+            let lines = (LocalFiles.text(of: path) ?? "").split(whereSeparator: \.isNewline)
+            let missing = grants.filter { !lines.contains($0[...]) }
+            guard !missing.isEmpty else { continue }
+            try LocalFiles.replace(
+                path, with: (lines.map(String.init) + missing).map { $0 + "\n" }.joined())
+        }
+    }
+
+    private func create(
+        _ name: String, _ fill: (String) throws(CommandError) -> Void
+    ) throws(CommandError) {
+        let partial = "\(directory)/.\(name).partial"
+        try LocalFiles.makeDirectory(partial)
+        for file in try LocalFiles.entries(of: partial) { unlink("\(partial)/\(file)") }
+        // During a CA rotation, the nodes trust more than the CA in ca/.
+        let trusted = "\(directory)/\(templateName)/ca.crt"
+        guard let ca = LocalFiles.text(of: trusted) else {
+            throw CommandError("cannot read \(trusted): copy ca/ca.crt there")
+        }
+        try LocalFiles.write(ca, to: "\(partial)/ca.crt")
+        try fill(partial)
+        guard rename(partial, "\(directory)/\(name)") == 0 else {
+            throw CommandError("cannot create \(directory)/\(name): \(NetError.text(of: errno))")
+        }
+    }
+
+    private func write(
+        _ node: Node, to folder: String, _ authority: CertificateAuthority
+    ) throws(CommandError) {
+        try issue(
+            node.host.name, names: node.host.certificateNames, usage: .both, as: "node", in: folder,
+            authority)
+        try LocalFiles.write(node.file.text, to: "\(folder)/server.properties", isSecret: true)
+        let grants = "\(directory)/\(templateName)/\(InstallScript.grantsFile)"
+        if let text = LocalFiles.text(of: grants) {
+            try LocalFiles.write(text, to: "\(folder)/\(InstallScript.grantsFile)")
+        }
+        try LocalFiles.write(
+            folders.script(for: node.host, isFounder: false), to: "\(folder)/install.sh")
+    }
+
+    private func write(
+        _ worker: ClusterFolders.Worker, to folder: String, _ authority: CertificateAuthority
+    ) throws(CommandError) {
+        let path = "\(folder)/worker.properties"
+        let brokers = cluster.bootstrap
+        try LocalFiles.write(
+            cluster.workerTemplate?.text
+                ?? "# Generated by millrace cluster add.\n"
+                + ClusterDefaults.text(folders.settings(worker, brokers: brokers)),
+            to: path, isSecret: true)
+        var file = try PropertiesFile(path: path)
+        file.set("millrace.worker.name", worker.name)
+        file.set("bootstrap.servers", brokers)
+        if cluster.isSecure {
+            try issue(
+                ClusterSecurity.workerPrefix + worker.name, usage: .client, as: "worker",
+                in: folder, authority)
+            file.set("millrace.ssl.certificate.file", "\(ClusterFolders.installed)/worker.crt")
+            file.set("millrace.ssl.key.file", "\(ClusterFolders.installed)/worker.key")
+            if file["millrace.worker.job.certificate.file"] == nil {
+                file.set(SecurityDefaults.jobBootstrapKey, cluster.saslBootstrap)
+            }
+        }
+        try LocalFiles.write(file.text, to: path, isSecret: true)
+        try LocalFiles.write(folders.script(brokers: brokers), to: "\(folder)/install.sh")
+    }
+
+    private func issue(
+        _ commonName: String, names: [String] = [], usage: CertificateAuthority.Usage,
+        as file: String, in folder: String, _ authority: CertificateAuthority
+    ) throws(CommandError) {
+        do throws(NetError) {
+            try authority.issue(commonName: commonName, names: names, usage: usage, days: 825)
+                .write(to: folder, name: file)
+        } catch {
+            throw CommandError(error.description)
+        }
+    }
+}
+
+extension ClusterAddition {
+    /// What the operator does next, with the commands.
+    package var nextSteps: [String] {
+        let path = InstallScript.quoted(directory)
+        var connect = [
+            "export MILLRACE_BOOTSTRAP_SERVER=\(InstallScript.quoted(cluster.bootstrap)) "
+                + "MILLRACE_CA=\(path)/ca/ca.crt"
+        ]
+        if cluster.isSecure {
+            connect.append("export MILLRACE_CERT=\(path)/admin.crt MILLRACE_KEY=\(path)/admin.key")
+        }
+        var steps: [(title: String, commands: [String])] = []
+        if !nodes.isEmpty || !grants.isEmpty {
+            steps.append(("Connect as the administrator", connect))
+        }
+        if !grants.isEmpty {
+            steps.append(("Create the workers' ACLs", grants.map { "millrace acl grant \($0)" }))
+        }
+        if cloud != nil {
+            let command = "sh \(path)/\(GoogleCloud.scriptFile) PROJECT millrace_*.deb"
+            steps.append(("Create and install the new VMs", [command]))
+        } else {
+            let hosts =
+                nodes.map { ($0.host.name, $0.host.inside) } + workers.map { ($0.name, $0.address) }
+            let commands = hosts.flatMap { name, address in
+                let target = address.contains(":") ? "'root@[\(address)]'" : "root@\(address)"
+                return [
+                    "scp -r \(path)/\(name) \(target):millrace-init",
+                    "ssh root@\(address) sh millrace-init/install.sh",
+                ]
+            }
+            steps.append(
+                ("Install the Millrace package on each new host, then its files", commands))
+        }
+        if !nodes.isEmpty {
+            let title = "Add new controllers to the quorum and replicate the internal topics"
+            steps.append((title, ["millrace cluster grow"]))
+            steps.append(("Move partitions to the new nodes", ["millrace cluster rebalance"]))
+        }
+        return steps.map { "\($0.title):" + $0.commands.map { "\n    \($0)" }.joined() }
+    }
+}

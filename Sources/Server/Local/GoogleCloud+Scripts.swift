@@ -1,0 +1,231 @@
+internal import MillraceBase
+
+/// The scripts that create and install a cluster on Google Compute Engine.
+extension GoogleCloud {
+    static let readme = """
+
+        Google Cloud
+
+        gcp.sh creates the VMs in gcp-hosts.txt and performs the installation steps above:
+
+            sh gcp.sh PROJECT PATH/TO/millrace.deb
+
+        """
+
+    func write(
+        to directory: String, clusterID: Uuid, port: UInt16, dataDirectory: String
+    ) throws(CommandError) {
+        try writeHosts(to: directory)
+        let port = Int(port)
+        let sasl = port + 3 <= UInt16.max ? ",tcp:\(port + 3)" : ""
+        let header = """
+            #!/bin/sh
+            # Creates this Millrace cluster on Google Compute Engine and installs it.
+            # It keeps existing resources and data, so you can run it again at any time.
+            #
+            #   sh gcp.sh PROJECT PACKAGE.deb
+            #
+            # MACHINE_TYPE, DISK_TYPE and DISK_SIZE in the environment override the defaults below.
+            set -eu
+            prefix=millrace-\(String(clusterID.high >> 32, radix: 16))
+            region=\(InstallScript.quoted(region))
+            subnet=\(InstallScript.quoted(subnet ?? ""))
+            client_ports=tcp:\(port)\(sasl)
+            node_ports=tcp:\(port + 1),tcp:\(port + 2)
+
+            """
+        try LocalFiles.write(
+            header + Self.helpers + Self.resources + Self.installation,
+            to: "\(directory)/\(Self.scriptFile)")
+        try LocalFiles.write(
+            Self.hostScript(dataDirectory: dataDirectory), to: "\(directory)/gcp-host.sh")
+    }
+
+    private static let helpers = #"""
+        machine_type=${MACHINE_TYPE:-n2-standard-4}
+        disk_type=${DISK_TYPE:-pd-balanced}
+        disk_size=${DISK_SIZE:-200GB}
+
+        fail() { echo "gcp.sh: $1" >&2; exit "${2:-1}"; }
+        [ $# = 2 ] || fail 'usage: sh gcp.sh PROJECT PACKAGE.deb' 64
+        project=$1
+        [ -f "$2" ] || fail "the package $2 does not exist: build it with make package" 64
+        command -v gcloud >/dev/null || fail 'gcloud is missing: install the Google Cloud CLI'
+        # gcloud reads a colon in a path as a VM's name, so the package is copied under a plain one.
+        staging=$(mktemp -d)
+        trap 'rm -rf "$staging"' EXIT
+        cp -- "$2" "$staging/millrace.deb"
+        cd -- "$(dirname -- "$0")"
+
+        compute() { gcloud compute "$@" --project="$project" --quiet </dev/null; }
+        exists() { compute "$@" >/dev/null 2>&1; }
+        remote() { compute ssh "$prefix-$name" --zone="$zone" --tunnel-through-iap --command="$1"; }
+
+        # Calls a function for each host, with role, name, address and zone set.
+        # Hosts whose directories have been removed are skipped.
+        each() {
+            while read -r role name address zone <&3; do
+                case $role in node | worker) [ ! -d "$name" ] || "$1" ;; esac
+            done 3<gcp-hosts.txt
+        }
+
+
+        """#
+
+    private static let resources = #"""
+        firewall() {
+            rule=$prefix-$1
+            shift
+            exists firewall-rules describe "$rule" ||
+                compute firewall-rules create "$rule" --network="$prefix" "$@"
+        }
+
+        # A network of its own has no default rules: only these ports are open.
+        create_network() {
+            exists networks describe "$prefix" ||
+                compute networks create "$prefix" --subnet-mode=custom
+            exists networks subnets describe "$prefix" --region="$region" ||
+                compute networks subnets create "$prefix" --region="$region" \
+                    --network="$prefix" --range="$subnet"
+            firewall nodes --allow="$node_ports" \
+                --source-tags="$prefix-node" --target-tags="$prefix-node"
+            firewall clients --allow="$client_ports" \
+                --source-ranges="$subnet" --target-tags="$prefix-node"
+            firewall metrics --allow=tcp:9644,tcp:9645 \
+                --source-ranges="$subnet" --target-tags="$prefix-node,$prefix-worker"
+            # Identity-Aware Proxy connects from this range.
+            firewall ssh --allow=tcp:22 \
+                --source-ranges=35.235.240.0/20 --target-tags="$prefix-node,$prefix-worker"
+        }
+
+        create_vm() {
+            vm=$prefix-$name
+            exists addresses describe "$vm" --region="$region" ||
+                compute addresses create "$vm" --region="$region" \
+                    --subnet="$prefix" --addresses="$address"
+            set --
+            if [ "$role" = node ]; then
+                exists disks describe "$vm-data" --zone="$zone" ||
+                    compute disks create "$vm-data" --zone="$zone" \
+                        --size="$disk_size" --type="$disk_type"
+                set -- --disk="name=$vm-data,device-name=millrace-data,auto-delete=no"
+            fi
+            exists instances describe "$vm" --zone="$zone" ||
+                compute instances create "$vm" --zone="$zone" --machine-type="$machine_type" \
+                    --image-family=debian-12 --image-project=debian-cloud --boot-disk-size=50GB \
+                    --subnet="$prefix" --private-network-ip="$address" --tags="$prefix-$role" \
+                    --no-service-account --no-scopes "$@"
+        }
+
+
+        """#
+
+    private static let installation = #"""
+        # Copies a host's files, including its private key, over SSH, and mounts its disk.
+        prepare() {
+            echo "Preparing $name."
+            tries=0
+            until remote 'rm -rf millrace-upload && mkdir -m 700 millrace-upload'; do
+                tries=$((tries + 1))
+                [ "$tries" -lt 30 ] || fail "cannot connect to $prefix-$name with SSH"
+                sleep 5
+            done
+            compute scp --zone="$zone" --tunnel-through-iap \
+                "./$name"/* ./gcp-host.sh "$staging/millrace.deb" "$prefix-$name:millrace-upload/"
+            disk=
+            [ "$role" != node ] || disk=/dev/disk/by-id/google-millrace-data
+            state=$(remote "sudo sh millrace-upload/gcp-host.sh $disk")
+            case $state in
+            *state=installed*) installed="$installed $name " has_data=true ;;
+            *state=data*) has_data=true ;;
+            *state=empty*) ;;
+            *) fail "unexpected output from $name: $state" ;;
+            esac
+        }
+
+        run_install() { remote "sudo sh /root/millrace-init/install.sh $*"; }
+        is_installed() { case $installed in *" $name "*) true ;; *) false ;; esac; }
+
+        # Only the first node creates the cluster, and only if no node's disk has data.
+        create_cluster() {
+            [ "$role" = node ] && [ "$has_data" = false ] || return 0
+            grep -q -e --new-cluster "$name/install.sh" ||
+                fail "no disk has data, and $name cannot create a cluster: run cluster init again"
+            run_install --new-cluster
+            has_data=true
+        }
+
+        # New VMs start together, because a node is not ready until the quorum has a majority.
+        start_new_node() {
+            if [ "$role" = node ] && ! is_installed; then
+                run_install &
+                pending="$pending $!"
+            fi
+        }
+
+        # These run one at a time, because changed settings restart a node.
+        update_node() { if [ "$role" = node ] && is_installed; then run_install; fi; }
+        install_worker() { if [ "$role" = worker ]; then run_install; fi; }
+
+        installed='' pending='' has_data=false failed=false
+        create_network
+        each create_vm
+        each prepare
+        each create_cluster
+        each start_new_node
+        for job in $pending; do wait "$job" || failed=true; done
+        [ "$failed" = false ] || fail 'a node is not ready: fix the cause and run this script again'
+        each update_node
+        each install_worker
+        echo "The cluster is ready. The names of its resources start with $prefix."
+
+        """#
+
+    private static func hostScript(dataDirectory: String) -> String {
+        #"""
+        #!/bin/sh
+        # gcp.sh runs this as root on each VM. It mounts the data disk, if one is given, installs
+        # the package, and reports whether the node has data.
+        set -eu
+        # shellcheck disable=SC2016 # the path is literal
+        data='\#(dataDirectory)'
+        disk=${1:-}
+        upload=$(cd "$(dirname "$0")" && pwd)
+        if [ -n "$disk" ]; then
+            [ -e "$disk" ] || { echo "The data disk $disk is not attached." >&2; exit 1; }
+            # blkid exits with 2 if it finds no file system or partition table.
+            status=0
+            blkid -p "$disk" >/dev/null || status=$?
+            [ "$status" != 2 ] || mkfs.ext4 -q -m 0 "$disk" >&2
+            mkdir -p "$data"
+            grep -q "^$disk " /etc/fstab ||
+                printf '%s %s ext4 defaults,noatime,nofail 0 2\n' \
+                    "$disk" "$(printf %s "$data" | sed 's/ /\\040/g')" >>/etc/fstab
+            # Without its disk, the node would format an empty directory on the boot disk.
+            mkdir -p /etc/systemd/system/millrace.service.d
+            printf '[Unit]\nRequiresMountsFor="%s"\n' "$data" \
+                >/etc/systemd/system/millrace.service.d/disk.conf
+            systemctl daemon-reload
+            mountpoint -q "$data" || mount "$data"
+        fi
+        if ! dpkg -s millrace 2>/dev/null | grep -q '^Status: install ok installed'; then
+            export DEBIAN_FRONTEND=noninteractive
+            apt-get update -qq >&2
+            apt-get install -qq -o DPkg::Lock::Timeout=300 "$upload/millrace.deb" >&2
+        fi
+        rm -rf "$upload/millrace.deb" /root/millrace-init
+        chown -R root:root "$upload"
+        mv "$upload" /root/millrace-init
+        if [ -z "$disk" ] || [ ! -e "$data/meta.properties" ]; then
+            echo state=empty
+        elif [ -e /etc/millrace/node.crt ]; then
+            echo state=installed
+        else
+            # The user's id may differ from that on the disk's previous VM.
+            chown -R millrace:millrace "$data"
+            echo state=data
+        fi
+
+        """#
+    }
+}
