@@ -46,7 +46,12 @@ extension Admin {
         var request = DeleteGroupsRequest()
         request.groupsNames = [group]
         let answer: DeleteGroupsResponse = try await coordinated(group, request, .deleteGroups)
-        for result in answer.results { try Self.check(result.errorCode, group) }
+        for result in answer.results { try Self.check(result.errorCode, group: group) }
+    }
+
+    /// A denial names the group, because it reaches users of jobs and consumers without context.
+    private static func check(_ code: Int16, group: String) throws(ClientError) {
+        try check(code, ErrorCode(rawValue: code) == .groupAuthorizationFailed ? group : nil)
     }
 
     /// All that a group has committed.
@@ -60,7 +65,7 @@ extension Admin {
         request.groups = [entry]
         let answer: OffsetFetchResponse = try await coordinated(group, request, .offsetFetch)
         guard let found = answer.groups.first else { throw .malformed("no group in the response") }
-        try Self.check(found.errorCode, group)
+        try Self.check(found.errorCode, group: group)
         var offsets: [NamedPartition: CommittedOffset] = [:]
         for topic in found.topics {
             for part in topic.partitions {
