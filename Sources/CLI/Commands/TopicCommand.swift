@@ -34,7 +34,7 @@ enum TopicCommand {
             arguments: [Argument("name", variadic: true, "Topic names")],
             flags: [dryRun, yes], isClient: true, run: delete),
         Command(
-            path: ["topic", "alter"], summary: "Change the partition count or the replication factor of a topic",
+            path: ["topic", "alter"], summary: "Add partitions or change the replication factor",
             details: """
                 Adding partitions changes which partition each key maps to.
 

@@ -136,7 +136,8 @@ struct Command: Sendable {
     /// Whether it takes `--watch`: what shows a state and changes nothing can be repeated.
     var isWatchable: Bool {
         hasOutput && path.count == 2
-            && ["list", "describe", "status", "info", "health", "progress", "reassignments"].contains(path.last)
+            && ["list", "describe", "status", "info", "health", "progress", "reassignments"]
+                .contains(path.last)
     }
 
     /// Its own flags, then those that it shares with others.

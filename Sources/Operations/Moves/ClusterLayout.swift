@@ -48,7 +48,7 @@ package struct ClusterLayout: Sendable {
 
         /// The replicas before the running move.
         package var origin: [Int32] {
-            isMoving ? replicas.filter { !adding.contains($0) } + removing : replicas
+            isMoving ? (replicas + removing).filter { !adding.contains($0) } : replicas
         }
     }
 
