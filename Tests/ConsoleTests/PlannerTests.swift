@@ -221,12 +221,12 @@ struct PlannerTests {
         ]
         #expect(estimates == [nil, .seconds(8)])
         let other = NamedPartition("t", 1)
-        let behind = [Int64(0), 5, 10].map { time in
-            monitor.fallingBehind(
-                [
-                    first: .init(size: 100 + 2 * time, left: 100 + time),
-                    other: .init(size: 100 + time, left: 100 - time),
-                ], at: .seconds(time))
+        var behind: [[NamedPartition]] = []
+        for time: Int64 in [0, 5, 10] {
+            let losing = CopyMonitor.Sample(size: 100 + 2 * time, left: 100 + time)
+            let gaining = CopyMonitor.Sample(size: 100 + time, left: 100 - time)
+            let samples = [first: losing, other: gaining]
+            behind.append(monitor.fallingBehind(samples, at: .seconds(time)))
         }
         #expect(behind == [[], [], [first]])
     }

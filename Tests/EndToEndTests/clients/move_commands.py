@@ -136,7 +136,7 @@ try:
     run(["produce", "t", *login()], text="\n".join(RECORDS) + "\n")
     for check in (check_refusals, check_rebalance, check_drain, check_cancel_and_resume, check_decommission):
         check()
-    assert sorted(run(["consume", "t", "--from", "start", "--until", "end", *login()]).splitlines()) == RECORDS
+    assert sorted(run(["consume", "t", "-e", *login()]).splitlines()) == RECORDS
     print("moved, rebalanced, drained and decommissioned: ok")
 finally:
     run(["local", "down", "--dir", options.dir])
