@@ -36,8 +36,9 @@ package struct RemainingQuorum: Sendable {
     }
 
     fileprivate init(
-        without id: Int32, _ state: Admin.Quorum.State, _ layout: ClusterLayout
+        without id: Int32, _ quorum: Admin.Quorum, _ layout: ClusterLayout
     ) throws(OperationError) {
+        let state = quorum.state
         // The leader reports its current time as its own last fetch.
         let now = state.currentVoters.map(\.lastFetchTimestamp).max() ?? 0
         let down = layout.brokers.filter { !$0.isLive }.map(\.id)
@@ -48,8 +49,7 @@ package struct RemainingQuorum: Sendable {
                 let id = voter.replicaId
                 return (id, id == state.leaderId || (fetches && !down.contains(id)))
             })
-        guard !removesVoter || state.currentVoters.allSatisfy({ $0.replicaDirectoryId != .zero })
-        else {
+        guard !removesVoter || !quorum.hasStaticVoters else {
             throw OperationError(
                 "node \(id) is a static voter, which cannot be removed; run millrace cluster grow "
                     + "first to make the voters dynamic", .rejected)
@@ -90,15 +90,15 @@ extension ClusterOperations {
     /// Checks that the cluster can do without a node, and plans its removal.
     package func planDecommission(_ id: Int32) async throws(OperationError) -> DecommissionPlan {
         let layout = try await layout()
-        let state = try await retrying("quorum") { () async throws(ClientError) in
-            try await admin.describeQuorum().state
+        let current = try await retrying("quorum") { () async throws(ClientError) in
+            try await admin.describeQuorum()
         }
         let isBroker = layout.brokers.contains { $0.id == id }
         let hasReplicas = layout.partitions.contains { ($0.replicas + $0.removing).contains(id) }
-        if !hasReplicas, !state.currentVoters.contains(where: { $0.replicaId == id }) {
+        if !hasReplicas, !current.state.currentVoters.contains(where: { $0.replicaId == id }) {
             _ = try layout.broker(id)
         }
-        let quorum = try RemainingQuorum(without: id, state, layout)
+        let quorum = try RemainingQuorum(without: id, current, layout)
         let others = layout.brokers.count { $0.id != id && $0.isLive }
         guard others > 0 else {
             throw OperationError(
@@ -110,7 +110,7 @@ extension ClusterOperations {
     }
 
     /// Removes the vote and the registration of a drained node. Each step may already be done.
-    package func removeNode(_ id: Int32) async throws(OperationError) {
+    package func removeNode(_ id: Int32, isBroker: Bool) async throws(OperationError) {
         try await retrying("quorum") { () async throws(ClientError) in
             let voters = try await admin.describeQuorum().state.currentVoters
             guard let voter = voters.first(where: { $0.replicaId == id }) else { return }
@@ -118,12 +118,17 @@ extension ClusterOperations {
                 try await admin.removeVoter(id, directory: voter.replicaDirectoryId)
             } catch .refused(.voterNotFound, _) {}
         }
+        guard isBroker else { return }
+        // The mark makes the node exit once it is unregistered, instead of registering again.
+        try await retrying("broker \(id)") { () async throws(ClientError) in
+            try await admin.alterConfigs(
+                of: .broker(NodeID(id)), [("millrace.decommissioned", "true")],
+                throughAnyBroker: true)
+        }
         try await retrying("broker \(id)") { () async throws(ClientError) in
             do throws(ClientError) {
                 try await admin.unregisterBroker(id)
             } catch .refused(.brokerIdNotRegistered, _) {}
         }
-        // The node is gone either way. The setting only affects a new node with the same ID.
-        try? await setCordoned(false, broker: id)
     }
 }

@@ -142,9 +142,7 @@ extension ClusterOperations {
         }
         var layout = ClusterLayout(
             brokers: brokers, partitions: partitions.sorted { $0.name < $1.name })
-        // Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
-        let probe = try await admin.describeTopics(["millrace-layout-check"]).first
-        layout.hasAllTopics = probe?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
+        layout.hasAllTopics = await seesAllTopics(admin)
         return layout
     }
 

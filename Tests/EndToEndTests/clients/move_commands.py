@@ -31,13 +31,11 @@ def local(verb, *flags):
 
 def login(user="admin"):
     return [
-        f"--bootstrap-server={cluster['bootstrap']['mtls' if user == 'admin' else 'sasl_ssl']}",
+        f"--bootstrap-server={cluster['bootstrap']['sasl_ssl']}",
         f"--ca={cluster['ca']}",
-    ] + (
-        [f"--cert={cluster['client']['cert']}", f"--key={cluster['client']['key']}"]
-        if user == "admin"
-        else [f"--sasl-user={user}", f"--sasl-password-file={cluster['users'][user]['password_file']}"]
-    )
+        f"--sasl-user={user}",
+        f"--sasl-password-file={cluster['users'][user]['password_file']}",
+    ]
 
 
 def millrace(line):

@@ -102,8 +102,8 @@ enum BrokerCommand {
         let first = try plan()
         var (latest, isRemoved) = (first, false)
         MoveFlow.show(first.drain, invocation)
-        let vote = first.quorum.removesVoter ? "loses its vote and " : ""
-        note("node \(id) \(vote)is unregistered; afterwards, \(outcome(first))")
+        let vote = first.quorum.removesVoter ? " and its vote" : ""
+        note("without node \(id)\(vote), \(outcome(first))")
         if !invocation.has("dry-run") {
             try invocation.confirm("Decommission node \(id) permanently?")
             try perform { () async throws(OperationError) in
@@ -115,7 +115,9 @@ enum BrokerCommand {
                 return latest.drain
             }
             if isRemoved {
-                try perform { () async throws(OperationError) in try await cluster.removeNode(id) }
+                try perform { () async throws(OperationError) in
+                    try await cluster.removeNode(id, isBroker: first.isBroker)
+                }
                 note("decommissioned node \(id); \(outcome(latest))")
             } else {
                 note("run this command again to remove node \(id)")
