@@ -16,6 +16,15 @@ package struct JobPool: Sendable {
         package var reports: [JobReport]
         /// The worker that `--on` names, if it is not running.
         package var absentWorker: String?
+        /// Whether any worker is connected to the cluster.
+        package var hasWorkers = true
+
+        /// Whether the job should run, but no worker that may run it is connected.
+        package var lacksWorker: Bool {
+            guard case .success(let record) = record else { return false }
+            return record.processes > 0 && record.isFinished != true
+                && (!hasWorkers || absentWorker != nil)
+        }
 
         package var running: Int { reports.sum(of: \.state.running) }
         package var restarts: Int { reports.sum(of: \.state.restarts) }
@@ -71,6 +80,7 @@ package struct JobPool: Sendable {
             // Workers of an older version reject a job with --on, also if it is not theirs.
             job.reports.removeAll { !record.mayRun(on: $0.worker) && $0.state.running == 0 }
             job.absentWorker = living.contains(where: record.mayRun) ? nil : record.worker
+            job.hasWorkers = !living.isEmpty
             return job
         }
     }

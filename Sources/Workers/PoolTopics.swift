@@ -8,7 +8,7 @@ package enum PoolTopics {
     /// Pieces of executables: `SHA-256/OFFSET` → bytes.
     static let executables = "__millrace_executables"
     /// The job's name → its `JobRecord`.
-    static let jobs = "__millrace_jobs"
+    package static let jobs = "__millrace_jobs"
     /// `JOB/WORKER` → `JobReport`.
     static let status = "__millrace_status"
     /// The group of the workers.

@@ -115,6 +115,27 @@ package final class WorkerProcess: Sendable {
         return false
     }
 
+    /// Logs why the cluster is unreachable, because the group member and the consumers retry
+    /// silently.
+    private func logDisconnections(_ admin: Admin) async {
+        let admin = admin.limited(to: .seconds(5))
+        var failures = 0
+        while (try? await Task.sleep(for: .seconds(5))) != nil {
+            do throws(ClientError) {
+                _ = try await admin.describeCluster()
+                if failures > 0 { log.info("reconnected to the cluster") }
+                failures = 0
+            } catch {
+                if failures % 12 == 0, !Task.isCancelled {
+                    log.warn(
+                        "disconnected from the cluster; retrying", code: "worker.disconnected",
+                        ["cause": "\(error)"])
+                }
+                failures += 1
+            }
+        }
+    }
+
     private func work(_ admin: Admin) async throws(ClientError) {
         let post = post
         let jobs = TopicWatch(topic: PoolTopics.jobs, client: client, log: log) {
@@ -127,6 +148,7 @@ package final class WorkerProcess: Sendable {
                 post.yield(.tick)
             }
         }
+        let probe = Task { await logDisconnections(admin) }
         log.info(
             "worker started",
             [
@@ -141,6 +163,7 @@ package final class WorkerProcess: Sendable {
             if await worker.take(event) { break }
         }
         ticker.cancel()
+        probe.cancel()
         watch.cancel()
         await watch.value
         await worker.close()

@@ -13,12 +13,13 @@ enum ClusterCommand {
             summary:
                 "Check the cluster and suggest a fix for each problem",
             details: """
-                Checks nodes, controllers and partitions. The exit code is 2 if there is a problem.
-                Use -o wide to list every affected partition.
+                Checks nodes, controllers, partitions, disks, certificates, transactions and
+                workers. The exit code is 2 if there is a problem. Use -o wide to list every
+                affected partition.
 
-                Warnings, such as open access for anonymous clients, change the exit code only with
-                --strict. With ACLs, a complete check needs Describe and DescribeConfigs on the
-                cluster and on all topics.
+                Warnings, such as too few voters or open access for anonymous clients, change the
+                exit code only with --strict. With ACLs, a check that lacks a permission is skipped
+                with a warning that names it.
                 """, flags: [Flag("strict", "Exit with code 2 if there is a warning")],
             isClient: true, run: health),
         ClusterRollCommand.command,

@@ -49,6 +49,11 @@ enum ClusterInitCommand {
 
     /// The nodes of `--host`. Those without a `--rack` have an empty one.
     static func hosts(_ invocation: Invocation) throws(CLIError) -> [ClusterFolders.Host] {
+        if let path = invocation.text("data-dir"), let hidden = UnitSandbox.parent(hiding: path) {
+            throw .usage(
+                "--data-dir \(path) cannot be used, because the systemd unit hides \(hidden) "
+                    + "from the node; choose a directory such as /var/lib/millrace or /srv/millrace")
+        }
         let racks = try invocation.pairs("rack")
         var hosts: [ClusterFolders.Host] = []
         for (name, value) in try invocation.pairs("host") {

@@ -28,12 +28,15 @@ enum WorkerCommand {
         sigemptyset(&signals)
         for number in [SIGTERM, SIGINT] { sigaddset(&signals, number) }
         pthread_sigmask(SIG_BLOCK, &signals, nil)
+        let systemd = SystemdNotifier()
         let sink = LogSink(level: settings.logLevel, format: settings.logFormat)
         sink.logger("worker").warn(settings: settings.warnings)
         let worker: WorkerProcess
         do throws(PoolError) {
             worker = try WorkerProcess(settings, log: sink.logger("worker"))
         } catch { throw CLIError(error.description) }
+        // The worker may start before its cluster, so readiness does not wait for a connection.
+        systemd?.send("READY=1")
         let ended = Task.detached { () -> PoolError? in
             do throws(PoolError) { try await worker.run() } catch {
                 // Nobody else would wake the main thread.

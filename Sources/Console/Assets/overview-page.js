@@ -6,7 +6,14 @@ import { LagLoader, lagTime } from "./lags.js";
 import { Table } from "./table.js";
 import { badge, card, emptyState, link, notice, stateBadge, tile } from "./widgets.js";
 
-const SEVERE_PROBLEMS = ["partitions_offline", "no_controller", "partitions_below_minimum"];
+const SEVERE_PROBLEMS = [
+  "partitions_offline",
+  "no_controller",
+  "partitions_below_minimum",
+  "storage_offline",
+  "disk_full",
+  "certificate_expired",
+];
 const SHOWN_PARTITIONS = 5;
 const SHOWN_ROWS = 5;
 const HEALTHY_JOB_STATES = ["running", "finished", "halted"];

@@ -32,7 +32,7 @@ package struct ClusterHealth: Sendable {
 }
 
 extension ClusterOperations {
-    /// Checks nodes, controllers and partitions. A node that takes longer than `timeout` to
+    /// Checks nodes, controllers, partitions, transactions and jobs. A node that takes longer than `timeout` to
     /// respond is reported as down.
     package func clusterHealth(
         within timeout: Duration = .seconds(3)
@@ -46,8 +46,9 @@ extension ClusterOperations {
                     + "cluster; grant it with millrace acl create --principal User:NAME "
                     + "--operation Describe --cluster", .denied)
         }
+        let findings = await findings(about: state, within: timeout)
         return ClusterHealth(
-            problems: state.problems, warnings: await warnings(about: state, within: timeout),
+            problems: state.problems + findings.problems, warnings: findings.warnings,
             nodeCount: state.brokers.count, partitionCount: state.partitionCount)
     }
 }

@@ -1,16 +1,20 @@
 internal import MillraceAuth
-internal import MillraceBase
-internal import MillraceClient
-internal import MillraceClientCore
-internal import MillraceProtocol
 
 /// A risk that `cluster health` reports although the cluster works.
 package struct ClusterWarning: Sendable {
     /// The JSON value of `kind`.
     package enum Kind: String, Sendable {
         case openAccess = "open_access"
-        /// The caller lacks a permission that one of the checks needs.
+        /// A check was denied or timed out.
         case incomplete = "incomplete_check"
+        case fewVoters = "too_few_voters"
+        case unreplicatedInternalTopics = "internal_topics_unreplicated"
+        case unreplicatedTopics = "topics_unreplicated"
+        case certificateExpiring = "certificate_expiring"
+        case diskLow = "disk_low"
+        case tombstonesKept = "tombstones_kept"
+        case strayDirectories = "stray_directories"
+        case noWorker = "worker_disconnected"
     }
 
     package let kind: Kind
@@ -62,7 +66,7 @@ package enum OpenAccess: CaseIterable, Sendable {
             }
     }
 
-    fileprivate func warning(nodes: [Int32]) -> ClusterWarning {
+    func warning(nodes: [Int32]) -> ClusterWarning {
         let (cause, remedy) =
             switch self {
             case .noAuthorizer:
@@ -82,58 +86,9 @@ package enum OpenAccess: CaseIterable, Sendable {
                     "create ACLs for all clients, then remove that setting"
                 )
             }
-        let named =
-            (nodes.count == 1 ? "node " : "nodes ") + nodes.map { "\($0)" }.joined(separator: ", ")
         return ClusterWarning(
             kind: .openAccess,
-            what: "the cluster is open to anyone who can reach \(named): \(cause)", remedy: remedy,
-            nodes: nodes)
-    }
-}
-
-extension ClusterOperations {
-    /// Checks the security settings of the brokers that respond.
-    func warnings(about state: ClusterState, within timeout: Duration) async -> [ClusterWarning] {
-        let admin = admin.limited(to: timeout)
-        var open: [OpenAccess: [Int32]] = [:]
-        var (isDenied, hasAuthorizer) = (false, false)
-        var unchecked: [Int32] = []
-        let live = state.brokers.filter { !$0.isFenced && state.silent[$0.brokerId] == nil }
-        for id in live.map(\.brokerId).sorted() {
-            do throws(ClientError) {
-                var settings: [String: String] = [:]
-                for entry in try await admin.describeConfigs(of: .broker(NodeID(id))) {
-                    settings[entry.name] = entry.value
-                }
-                if let cause = OpenAccess(settings: settings) { open[cause, default: []] += [id] }
-                hasAuthorizer = hasAuthorizer || AuthorizationPolicy { settings[$0] }.isEnabled
-            } catch {
-                if case .refused(.clusterAuthorizationFailed, _) = error { isDenied = true }
-                unchecked.append(id)
-            }
-        }
-        var warnings = OpenAccess.allCases.compactMap { cause in open[cause].map(cause.warning) }
-        if !unchecked.isEmpty {
-            warnings.append(
-                ClusterWarning(
-                    kind: .incomplete, what: "the security settings were not checked",
-                    remedy: isDenied
-                        ? "grant this principal DescribeConfigs on the cluster"
-                        : "run the check again", nodes: unchecked))
-        }
-        if isDenied || hasAuthorizer, await !seesAllTopics(admin) {
-            warnings.append(
-                ClusterWarning(
-                    kind: .incomplete,
-                    what: "only the topics that this principal can describe were checked",
-                    remedy: "grant it Describe and DescribeConfigs on topic '*'"))
-        }
-        return warnings
-    }
-
-    /// Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
-    func seesAllTopics(_ admin: Admin) async -> Bool {
-        let probe = try? await admin.describeTopics(["millrace-health-check"])
-        return probe?.first?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
+            what: "the cluster is open to anyone who can reach \(nodeList(nodes)): \(cause)",
+            remedy: remedy, nodes: nodes)
     }
 }

@@ -58,7 +58,9 @@ package struct JobDescription: Sendable {
 
     private var definitionProblem: String? {
         if case .failure(let error) = job.record { return error.description }
-        guard let worker = job.absentWorker, state == .waiting else { return nil }
+        guard let worker = job.absentWorker, state == .waiting else {
+            return job.lacksWorker ? "no worker is connected; start one, or check its log" : nil
+        }
         return "worker \(worker) is unknown or not running, and the job runs only there (--on)"
     }
 

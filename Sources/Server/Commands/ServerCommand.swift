@@ -14,6 +14,7 @@ package enum ServerCommand {
         for number in [SIGTERM, SIGINT] { sigaddset(&signals, number) }
         pthread_sigmask(SIG_BLOCK, &signals, nil)
         signal(SIGPIPE, SIG_IGN)
+        let systemd = SystemdNotifier()
         let sink = LogSink(level: settings.logLevel, format: settings.logFormat)
         sink.setNode(settings.nodeID)
         let mark = DecommissionMark(settings)
@@ -34,12 +35,36 @@ package enum ServerCommand {
                     "port": LogValue(listener.port),
                 ])
         }
-        var number: Int32 = 0
-        while sigwait(&signals, &number) != 0 {}
+        let number = awaitSignal(&signals, reportingOn: node, to: systemd)
+        // systemd treats an exit without READY=1 as a failure, even after a requested stop.
+        systemd?.send("READY=1\nSTOPPING=1\nSTATUS=Stopping")
         sink.logger("node").info("stopping", ["signal": LogValue(number)])
         let isClean = node.stop()
         guard mark.exists else { return isClean ? 0 : 1 }
         sink.logger("node").info("\(mark.message)")
         return 0
+    }
+
+    /// Waits for a signal. Reports readiness when the node serves, or after ten seconds: a node
+    /// may be waiting for a quorum that forms only when the operator starts the next host.
+    private static func awaitSignal(
+        _ signals: inout sigset_t, reportingOn node: NodeProcess, to systemd: SystemdNotifier?
+    ) -> Int32 {
+        if let systemd {
+            var deadline: ContinuousClock.Instant? = .now + .seconds(10)
+            while !node.isServing {
+                if let due = deadline, due <= .now {
+                    systemd.send("READY=1\nSTATUS=Not serving yet: loading logs or no quorum")
+                    deadline = nil
+                }
+                var interval = timespec(tv_sec: 0, tv_nsec: 50_000_000)
+                let number = sigtimedwait(&signals, nil, &interval)
+                if number > 0 { return number }
+            }
+            systemd.send("READY=1\nSTATUS=Serving")
+        }
+        var number: Int32 = 0
+        while sigwait(&signals, &number) != 0 {}
+        return number
     }
 }

@@ -1,0 +1,193 @@
+package import MillraceClient
+package import MillraceClientCore
+package import MillraceProtocol
+
+/// The findings of `cluster health` beyond the availability of nodes and partitions.
+///
+/// A finding is a problem if clients are affected now, and a warning otherwise.
+package struct HealthFindings: Sendable {
+    /// What one broker reports about itself. A part is missing if its request failed.
+    package struct Broker: Sendable {
+        package let id: Int32
+        package var settings: [String: String]?
+        package var directories: [DescribeLogDirsResponse.Result]?
+        package var status: NodeStatus?
+        var isDenied = false
+
+        package init(id: Int32) { self.id = id }
+    }
+
+    private static let certificateWarningDays: Int64 = 30
+
+    package private(set) var problems: [ClusterProblem] = []
+    package private(set) var warnings: [ClusterWarning] = []
+
+    /// - Parameter now: Seconds since 1970.
+    package init(_ state: ClusterState, brokers: [Broker], now: Int64) {
+        var open: [OpenAccess: [Int32]] = [:]
+        for broker in brokers {
+            if let cause = broker.settings.flatMap(OpenAccess.init) {
+                open[cause, default: []].append(broker.id)
+            }
+        }
+        warnings = OpenAccess.allCases.compactMap { cause in open[cause].map(cause.warning) }
+        checkVoters(state)
+        checkReplication(state)
+        checkTombstones(state)
+        for broker in brokers {
+            checkDisks(of: broker)
+            checkStatus(of: broker, now: now)
+        }
+        let unchecked = brokers.filter { $0.settings == nil || $0.directories == nil }
+        guard !unchecked.isEmpty else { return }
+        warn(
+            .incomplete, "security settings, certificates and disks were not fully checked",
+            unchecked.contains(where: \.isDenied)
+                ? "grant this principal DescribeConfigs on the cluster" : "run the check again",
+            nodes: unchecked.map(\.id))
+    }
+
+    mutating func warn(
+        _ kind: ClusterWarning.Kind, _ what: String, _ remedy: String, nodes: [Int32] = []
+    ) {
+        warnings.append(ClusterWarning(kind: kind, what: what, remedy: remedy, nodes: nodes))
+    }
+
+    private mutating func fail(
+        _ kind: ClusterProblem.Kind, _ what: String, _ remedy: String, node: Int32
+    ) {
+        problems.append(ClusterProblem(kind: kind, what: what, remedy: remedy, nodes: [node]))
+    }
+
+    private mutating func checkVoters(_ state: ClusterState) {
+        guard case .success(let quorum) = state.quorum else { return }
+        let voters = quorum.state.currentVoters.map(\.replicaId).sorted()
+        let nodes = Set(voters + state.brokers.map(\.brokerId))
+        guard voters.count == 2 || (voters.count == 1 && nodes.count >= 3) else { return }
+        warn(
+            .fewVoters,
+            "the controller quorum has only \(voters.count == 1 ? "1 voter" : "2 voters") and "
+                + "tolerates no failure",
+            "run three nodes with the controller role, then millrace cluster grow", nodes: voters)
+    }
+
+    private mutating func checkReplication(_ state: ClusterState) {
+        guard state.brokers.count > 1 else { return }
+        let names = state.topics.filter { $0.partitions.contains { $0.replicaNodes.count == 1 } }
+            .compactMap(\.name).sorted()
+        let (system, user) = (names.filter(Self.isInternal), names.filter { !Self.isInternal($0) })
+        if !system.isEmpty {
+            warn(
+                .unreplicatedInternalTopics,
+                "internal topics have one replica, so one failed node can stop consumer groups, "
+                    + "transactions or jobs: \(abbreviated(system))", "run millrace cluster grow")
+        }
+        if !user.isEmpty {
+            warn(
+                .unreplicatedTopics,
+                "topics have one replica and are unavailable while its node is down: "
+                    + abbreviated(user),
+                "run millrace topic alter \(user.count == 1 ? user[0] : "TOPIC") "
+                    + "--replication-factor \(min(3, state.brokers.count))")
+        }
+    }
+
+    private static func isInternal(_ topic: String) -> Bool {
+        ["__consumer_offsets", "__transaction_state"].contains(topic)
+            || topic.hasPrefix("__millrace_")
+    }
+
+    private mutating func checkTombstones(_ state: ClusterState) {
+        for node in state.brokers.filter(\.isFenced).map(\.brokerId) {
+            let topics = state.topics.filter { topic in
+                state.compacted.contains(topic.name ?? "")
+                    && topic.partitions.contains {
+                        $0.replicaNodes.contains(node) && !$0.isrNodes.contains(node)
+                    }
+            }.compactMap(\.name).sorted()
+            guard !topics.isEmpty else { continue }
+            warn(
+                .tombstonesKept,
+                "compacted topics keep their tombstones and grow until node \(node) returns: "
+                    + abbreviated(topics),
+                "start it; if it is permanently lost, run millrace broker decommission \(node)",
+                nodes: [node])
+        }
+    }
+
+    private mutating func checkDisks(of broker: Broker) {
+        let remedy =
+            "free or add disk space, lower retention, or move replicas with millrace partition "
+            + "reassign"
+        for directory in broker.directories ?? [] {
+            let name = "\(directory.logDir) on node \(broker.id)"
+            if ErrorCode(rawValue: directory.errorCode) == .kafkaStorageError {
+                fail(
+                    .storageOffline, "\(name) is offline after a disk fault",
+                    "find the cause in the node's log, fix it and restart the node", node: broker.id
+                )
+                continue
+            }
+            guard directory.usableBytes >= 0 else { continue }
+            // A release without this setting keeps no reserve and fails when the disk is full.
+            let configured = broker.settings?["millrace.disk.min.free.bytes"].flatMap { Int64($0) }
+            let reserve =
+                configured.flatMap { $0 >= 0 ? $0 : nil } ?? min(1 << 30, directory.totalBytes / 20)
+            let free = "\(name) has \(formattedSize(directory.usableBytes)) free"
+            if configured != nil, directory.usableBytes < reserve / 10 {
+                fail(.diskFull, "\(free): writes are rejected", remedy, node: broker.id)
+            } else if directory.usableBytes < reserve {
+                warn(
+                    .diskLow,
+                    "\(free), less than millrace.disk.min.free.bytes (\(formattedSize(reserve)))",
+                    remedy, nodes: [broker.id])
+            }
+        }
+    }
+
+    private mutating func checkStatus(of broker: Broker, now: Int64) {
+        guard let status = broker.status else { return }
+        if let expiry = status.certificateExpiry {
+            let name = "a certificate of node \(broker.id) or its CA"
+            let remedy = "run millrace cert renew and copy the new certificate to the node"
+            let days = (max(expiry, now) - now) / 86400
+            if expiry <= now {
+                fail(.certificateExpired, "\(name) has expired", remedy, node: broker.id)
+            } else if days < Self.certificateWarningDays {
+                let left = days == 0 ? "less than a day" : days == 1 ? "1 day" : "\(days) days"
+                warn(.certificateExpiring, "\(name) expires in \(left)", remedy, nodes: [broker.id])
+            }
+        }
+        guard status.strayDirectories > 0 else { return }
+        let path = broker.directories?.first?.logDir ?? "DATA_DIR"
+        warn(
+            .strayDirectories,
+            "node \(broker.id) has partition directories that belong to no topic "
+                + "(\(status.strayDirectories))",
+            "delete \(path)/*-stray on that node unless you need their records", nodes: [broker.id])
+    }
+
+    package mutating func add(hanging: [(partition: NamedPartition, producerID: Int64)]) {
+        guard let first = hanging.first else { return }
+        let others = "; list the others with millrace transaction find-hanging --older-than 0s"
+        problems.append(
+            ClusterProblem(
+                kind: .hangingTransactions,
+                what: hanging.count == 1
+                    ? "a hanging transaction blocks read_committed consumers"
+                    : "\(hanging.count) hanging transactions block read_committed consumers",
+                remedy: "run millrace transaction abort \(first.partition.topic):"
+                    + "\(first.partition.index) --producer-id \(first.producerID)"
+                    + (hanging.count > 1 ? others : ""),
+                partitions: Set(hanging.map(\.partition)).sorted()))
+    }
+
+    package mutating func add(jobsWithoutWorker jobs: [String]) {
+        guard !jobs.isEmpty else { return }
+        warn(
+            .noWorker,
+            "jobs are not running because no worker for them is connected: "
+                + abbreviated(jobs),
+            "start a worker, or look for worker.disconnected in its log")
+    }
+}

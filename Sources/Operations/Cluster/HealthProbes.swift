@@ -1,0 +1,150 @@
+internal import Glibc
+internal import MillraceAuth
+internal import MillraceBase
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import Workers
+
+// The requests behind `HealthFindings`.
+extension ClusterOperations {
+    /// A transaction with a more recent record is not checked, which keeps the check cheap.
+    private static let hangingAfterSeconds: Int64 = 10
+
+    /// Runs the probes concurrently, each for at most `timeout`.
+    func findings(about state: ClusterState, within timeout: Duration) async -> HealthFindings {
+        let (quick, now) = (limited(to: timeout), Int64(time(nil)))
+        // Requests to a frozen leader would only time out, and that node is already a problem.
+        let isResponsive =
+            !state.brokers.contains { !$0.isFenced && state.silent[$0.brokerId] != nil }
+            && !state.topics.contains { $0.partitions.contains { $0.leaderId < 0 } }
+        async let hanging = Self.result(within: timeout) { () async throws(ClientError) in
+            isResponsive ? try await quick.hangingTransactions(in: state, now: now) : ([], false)
+        }
+        async let jobs = Self.result(within: timeout) { () async throws(ClientError) in
+            isResponsive ? try await quick.jobsWithoutWorker(in: state) : []
+        }
+        let brokers = await quick.reports(of: state.brokers.map(\.brokerId), except: state.down)
+        var findings = HealthFindings(state, brokers: brokers, now: now)
+        let hasAcls = brokers.contains { broker in
+            broker.isDenied || AuthorizationPolicy { broker.settings?[$0] }.isEnabled
+        }
+        if hasAcls, await !seesAllTopics(quick.admin) {
+            findings.warn(
+                .incomplete, "only the topics that this principal can describe were checked",
+                "grant it Describe and DescribeConfigs on topic '*'")
+        }
+        func skip(_ subject: String, isDenied: Bool, requires permissions: String) {
+            findings.warn(
+                .incomplete, "\(subject) were not fully checked",
+                isDenied ? "grant this principal \(permissions)" : "run the check again")
+        }
+        let transactionAcls = "Read on topic '*' and Describe on transactional ID '*'"
+        switch await hanging {
+        case .success(let (found, isDenied)):
+            findings.add(hanging: found)
+            if isDenied { skip("transactions", isDenied: true, requires: transactionAcls) }
+        case .failure(let error):
+            skip("transactions", isDenied: error.kind == .denied, requires: transactionAcls)
+        }
+        switch await jobs {
+        case .success(let names): findings.add(jobsWithoutWorker: names)
+        case .failure(let error):
+            skip("workers", isDenied: error.kind == .denied, requires: "the ACLs for job list")
+        }
+        return findings
+    }
+
+    /// Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
+    func seesAllTopics(_ admin: Admin) async -> Bool {
+        let probe = try? await admin.describeTopics(["millrace-health-check"])
+        return probe?.first?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
+    }
+
+    private func reports(of brokers: [Int32], except down: [Int32]) async -> [HealthFindings.Broker]
+    {
+        await withTaskGroup(of: HealthFindings.Broker.self) { group in
+            for id in brokers where !down.contains(id) { group.addTask { await report(of: id) } }
+            var reports: [HealthFindings.Broker] = []
+            for await report in group { reports.append(report) }
+            return reports.sorted { $0.id < $1.id }
+        }
+    }
+
+    private func report(of id: Int32) async -> HealthFindings.Broker {
+        var report = HealthFindings.Broker(id: id)
+        do throws(ClientError) {
+            report.directories = try await admin.describeLogDirs(of: NodeID(id), partitions: [])
+            report.status = try await admin.status(ofBroker: id)
+            let entries = try await admin.describeConfigs(of: .broker(NodeID(id)))
+            report.settings = entries.reduce(into: [:]) { $0[$1.name] = $1.value }
+        } catch {
+            report.isDenied = error.isAuthorizationFailure
+        }
+        return report
+    }
+
+    private func hangingTransactions(
+        in state: ClusterState, now: Int64
+    ) async throws(ClientError) -> (
+        found: [(partition: NamedPartition, producerID: Int64)], isDenied: Bool
+    ) {
+        let partitions = state.topics.flatMap { topic in
+            topic.partitions.map { NamedPartition(topic.name ?? "", $0.partitionIndex) }
+        }
+        guard !partitions.isEmpty else { return ([], false) }
+        var (open, isDenied): ([(NamedPartition, Admin.PartitionProducer)], Bool) = ([], false)
+        for (partition, result) in try await admin.producers(of: partitions) {
+            switch result {
+            case .failure(let error): isDenied = isDenied || error.isAuthorizationFailure
+            case .success(let producers):
+                open += producers.filter {
+                    $0.currentTxnStartOffset >= 0
+                        && $0.lastTimestamp <= (now - Self.hangingAfterSeconds) * 1000
+                }.map { (partition, $0) }
+            }
+        }
+        guard !open.isEmpty else { return ([], isDenied) }
+        // Coordinators omit denied IDs from a listing, so their transactions would seem to hang.
+        if state.topics.contains(where: { $0.name == "__transaction_state" }) {
+            _ = try await admin.describeTransaction("millrace-health-check")
+        }
+        var found: [(partition: NamedPartition, producerID: Int64)] = []
+        for (partition, producer) in open.sorted(by: { $0.0 < $1.0 }) where !Task.isCancelled {
+            if try await admin.isHanging(producer, in: partition) {
+                found.append((partition, producer.producerId))
+            }
+        }
+        return (found, isDenied)
+    }
+
+    private func jobsWithoutWorker(in state: ClusterState) async throws(ClientError) -> [String] {
+        guard state.topics.contains(where: { $0.name == PoolTopics.jobs }) else { return [] }
+        let pool = JobPool(try await readerSettings(), admin)
+        return try await pool.jobs().filter(\.lacksWorker).map(\.name)
+    }
+
+    /// Returns after `timeout` even if `body` is still waiting for a response.
+    private static func result<Value: Sendable>(
+        within timeout: Duration, _ body: @escaping @Sendable () async throws(ClientError) -> Value
+    ) async -> Result<Value, OperationError> {
+        let (results, continuation) = AsyncStream<Result<Value, OperationError>>.makeStream()
+        let work = Task {
+            do throws(ClientError) {
+                continuation.yield(.success(try await body()))
+            } catch {
+                continuation.yield(.failure(OperationError(error)))
+            }
+        }
+        let timer = Task {
+            try? await Task.sleep(for: timeout)
+            continuation.finish()
+        }
+        defer {
+            work.cancel()
+            timer.cancel()
+        }
+        for await result in results { return result }
+        return .failure(OperationError("the check timed out", .unreachable))
+    }
+}
