@@ -97,6 +97,10 @@ class Scenario:
         self.set_config("", "millrace.repair.after.ms", "100")
         self.wait_for_replicas(SPARE, [1, 2])
         assert any("repair.started" in line for line in self.cluster.lines())
+        self.cluster.local("start", "--node", 3)
+        self.set_config("3", "cordoned.log.dirs", "")
+        self.move(ORDERS, [3])
+        self.wait_for_writes()
 
     def set_config(self, broker, name, value):
         """Sends the request to node 1. Admin clients would send it to the named broker, which is stopped."""
