@@ -86,6 +86,23 @@ struct FollowerTests {
         #expect(try harness.fetched() == ["a", "b"])
     }
 
+    @Test(arguments: ["millrace.reassignment.rate", "follower.replication.throttled.rate"])
+    func aThrottledFollowerKeepsItsSessionAndResumesAtTheRate(rate: String) throws {
+        let harness = try harness()
+        let id = harness.makeTopic(
+            "t", ["follower.replication.throttled.replicas": "0:1"], leader: 2, replicas: [1, 2],
+            isr: [2], adding: rate.hasPrefix("millrace") ? [1] : [])
+        try harness.configureBroker(rate, "10000")
+        // The burst is 1000 bytes, so the debt is about 0.9 s.
+        let value = String(repeating: "x", count: 10_000)
+        try answer(try call(harness).ticket, harness, [(id, partition([value], mark: 5))])
+        #expect(try call(harness).1.topics.isEmpty)
+        harness.pass(.milliseconds(850))
+        #expect(harness.calls.isEmpty)
+        harness.pass(.milliseconds(100))
+        #expect(try call(harness).1.topics.first?.partitions.first?.fetchOffset == 1)
+    }
+
     @Test func reportsItsEndOffsetOnlyAfterTheSync() throws {
         let harness = try harness()
         harness.holdsSyncs = true

@@ -238,7 +238,8 @@ final class ShardHarness {
     func makeTopic(
         _ name: String, partitions: Int32 = 1, _ overrides: [String: String] = [:],
         incarnation: UInt64 = 7, in chosen: Range<Int>? = nil, leader: Int32 = 1,
-        epoch: Int32 = 0, replicas: [Int32] = [1], isr: [Int32]? = nil, change: Int32? = nil
+        epoch: Int32 = 0, replicas: [Int32] = [1], isr: [Int32]? = nil, change: Int32? = nil,
+        adding: [Int32] = [], removed: Set<TopicPartition> = []
     ) -> TopicID {
         let id = TopicID(
             Uuid(high: incarnation, low: name.utf8.reduce(0) { $0 &* 31 &+ UInt64($1) }))
@@ -252,10 +253,10 @@ final class ShardHarness {
             (record.partitionId, record.topicId) = (index, id.uuid)
             (record.replicas, record.isr) = (replicas, isr ?? replicas)
             (record.leader, record.leaderEpoch) = (leader, epoch)
-            record.partitionEpoch = change ?? epoch
+            (record.partitionEpoch, record.addingReplicas) = (change ?? epoch, adding)
             note(.partition(record))
         }
-        let update = MetadataUpdate(
+        var update = MetadataUpdate(
             view: view,
             deleted: [],
             changed: [
@@ -265,9 +266,11 @@ final class ShardHarness {
                         TopicUpdate.Partition(
                             index: $0, leader: NodeID(leader), leaderEpoch: LeaderEpoch(epoch),
                             partitionEpoch: change ?? epoch, replicas: replicas.map { NodeID($0) },
-                            isr: (isr ?? replicas).map { NodeID($0) })
+                            isr: (isr ?? replicas).map { NodeID($0) },
+                            adding: adding.map { NodeID($0) })
                     }, overrides: overrides)
             ], brokerConfigChanged: false)
+        update.removedReplicas = removed
         for shard in chosen ?? shards.indices { tell(shard, .message(.metadata(update))) }
         return id
     }

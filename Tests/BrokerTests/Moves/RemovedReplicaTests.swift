@@ -1,0 +1,92 @@
+import Broker
+import MillraceBase
+import Replication
+import Storage
+import Testing
+
+/// The directories of replicas that were moved away or deleted.
+struct RemovedReplicaTests {
+    private let harness: ShardHarness
+    private let partition: TopicPartition
+
+    /// Node 1 leads `t-0` in epoch 3 and has one record.
+    init() throws {
+        harness = try ShardHarness()
+        partition = TopicPartition(topic: harness.makeTopic("t", epoch: 3), index: 0)
+        _ = try harness.produce("t", ["old"])
+    }
+
+    /// The directories of `t-0`, as `open`, `delete` or `stray`.
+    private func directories(_ harness: ShardHarness) throws -> [String] {
+        try harness.fileSystem.list("/data").map(\.name).filter { $0.hasPrefix("t-0") }
+            .map { $0 == "t-0" ? "open" : String($0.split(separator: "-").last ?? "") }.sorted()
+    }
+
+    private func recordsAsLeader(_ harness: ShardHarness) throws -> [String] {
+        harness.makeTopic("t", epoch: 9)
+        try harness.fetch("t")
+        return try harness.fetched()
+    }
+
+    @Test func aRemovedReplicaIsDeletedAndReturnsEmpty() throws {
+        harness.makeTopic("t", leader: 2, epoch: 4, replicas: [2])
+        #expect(try directories(harness) == ["delete"] && harness.removed.count == 1)
+        #expect(try recordsAsLeader(harness) == [])
+    }
+
+    @Test func aReplicaThatMovedDuringDowntimeIsDeletedAtStartup() throws {
+        let next = try harness.restarted()
+        next.makeTopic("t", leader: 2, epoch: 4, replicas: [2])
+        #expect(try directories(next) == ["delete"] && next.removed.count == 1)
+        #expect(try recordsAsLeader(next) == [])
+        #expect(!next.directory.hasLostRecords)
+    }
+
+    @Test func metadataOlderThanTheLogDeletesNothing() throws {
+        let next = try harness.restarted()
+        next.makeTopic("t", leader: 2, epoch: 1, replicas: [2])
+        #expect(try directories(next) == ["stray"] && next.removed.isEmpty)
+    }
+
+    @Test(arguments: [true, false])
+    func anUnknownTopicIsDeletedOnlyIfItsDeletionWasReplayed(wasReplayed: Bool) throws {
+        let next = try harness.restarted()
+        next.makeTopic("other", removed: wasReplayed ? [partition] : [])
+        #expect(try directories(next) == [wasReplayed ? "delete" : "stray"])
+        #expect(next.shards[0].replicas.strayCount == (wasReplayed ? 0 : 1))
+    }
+
+    @Test func straysAreCountedUntilAnOperatorDeletesThem() throws {
+        var next = try harness.restarted()
+        next.makeTopic("other")
+        next = try next.restarted()
+        next.makeTopic("other")
+        #expect(next.shards[0].replicas.strayCount == 1)
+        let stray = try #require(try next.directory.strayNames().first)
+        try next.fileSystem.removeTree("/data/" + stray)
+        #expect(next.shards[0].replicas.strayCount == 0)
+    }
+
+    @Test(arguments: [true, false])
+    func aReplicaThatIsRemovedAndAddedInOneUpdateStartsEmpty(restarts: Bool) throws {
+        let next = restarts ? try harness.restarted() : harness
+        next.makeTopic(
+            "t", leader: 2, epoch: 4, replicas: [2, 1], isr: [2], adding: [1], removed: [partition])
+        #expect(try directories(next) == ["delete", "open"])
+        #expect(try recordsAsLeader(next) == [])
+    }
+
+    @Test func aReplayedRemovalKeepsAReplicaThatIsInSyncAgain() throws {
+        let next = try harness.restarted()
+        next.makeTopic(
+            "t", leader: 2, epoch: 4, replicas: [2, 1, 3], isr: [2, 1], adding: [1, 3],
+            removed: [partition])
+        #expect(try recordsAsLeader(next) == ["old"])
+    }
+
+    @Test func anInterruptedCopyResumesAfterARestart() throws {
+        let next = try harness.restarted()
+        next.makeTopic("t", leader: 2, epoch: 4, replicas: [2, 1], isr: [2], adding: [1])
+        #expect(try recordsAsLeader(next) == ["old"])
+    }
+}
