@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security screenshot lint docs package clean help
+.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-changes screenshot lint docs package clean help
 
 MINUTES ?= 60
 SEED ?= 1
@@ -66,6 +66,10 @@ bench-console: deps ## Benchmark the web console: make bench-console [ONLY=laten
 bench-security: ## Benchmark authentication, ACLs and quotas: make bench-security [BASELINE=binary] [ONLY=cpu,...]
 	swift build -c release --product millrace
 	@Benchmarks/security $(if $(BASELINE),--baseline $(BASELINE)) $(if $(ONLY),--only $(ONLY))
+
+bench-changes: ## Benchmark moves, rolling restarts and rebalance plans: make bench-changes [ONLY=move,...]
+	swift build -c release --product millrace
+	@Benchmarks/changes $(if $(ONLY),--only $(ONLY))
 
 bench-analytics: deps ## Benchmark learning and graphs: make bench-analytics [ONLY=kmeans,pagerank,...]
 	for product in LearningBench GraphBench; do swift build -c release --product $$product; done

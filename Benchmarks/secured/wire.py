@@ -62,13 +62,13 @@ def crc32c(data: bytes) -> int:
     return crc ^ 0xFFFFFFFF
 
 
-def produce_request(value_bytes: int) -> bytes:
-    """Return a Produce v3 with acks=1 and one record for partition 0 of TOPIC."""
+def produce_request(value_bytes: int, topic: str = TOPIC, acks: int = 1) -> bytes:
+    """Return a Produce v3 with one record for partition 0."""
     record = b"\0\0\0\1" + varint(value_bytes) + b"x" * value_bytes + b"\0"
     now = int(time.time() * 1000)
     checked = struct.pack(">hiqqqhii", 0, 0, now, now, -1, -1, -1, 1) + varint(len(record)) + record
     batch = struct.pack(">q", 0) + sized(struct.pack(">ibI", -1, 2, crc32c(checked)) + checked)
-    return frame(0, 3, struct.pack(">hhii", -1, 1, 30_000, 1) + string(TOPIC) + struct.pack(">ii", 1, 0) + sized(batch))
+    return frame(0, 3, struct.pack(">hhii", -1, acks, 30_000, 1) + string(topic) + struct.pack(">ii", 1, 0) + sized(batch))
 
 
 @functools.cache

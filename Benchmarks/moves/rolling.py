@@ -1,0 +1,44 @@
+"""Measure the longest gap between acknowledgements during `cluster roll`."""
+import json
+import shlex
+import subprocess
+import time
+from typing import Any
+
+from moves.cluster import Cluster, wait_until
+from streaming.processes import BENCHMARKS, run
+
+TOPIC = "probed"
+PARTITIONS = 12
+
+
+def ask(probe: "subprocess.Popen[str]", commands: str) -> Any:
+    """Send commands to load/probe.c and return its report."""
+    assert probe.stdin and probe.stdout
+    probe.stdin.write(commands)
+    return json.loads(probe.stdout.readline())
+
+
+def is_ready(report: Any) -> bool:
+    return len(report["gap_ms"]) == PARTITIONS and report["in_sync"] == 3 and -1 not in report["leaders"]
+
+
+def measure(cluster: Cluster) -> None:
+    program = cluster.directory / "probe"
+    run("cc", "-O2", "-o", program, BENCHMARKS / "load/probe.c")
+    cluster.command("topic", "create", TOPIC, "--partitions", str(PARTITIONS))
+    restart = " && ".join(
+        shlex.join([str(cluster.millrace), "local", verb, "--dir", str(cluster.directory)]) + " --node {id} >&2"
+        for verb in ("stop", "start"))
+    with subprocess.Popen([program, cluster.bootstrap, TOPIC], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          bufsize=1) as probe:
+        try:
+            wait_until("all replicas are in sync", lambda: is_ready(ask(probe, "tell\n")), interval=0.1)
+            ask(probe, "mark\ntell\n")
+            start = time.monotonic()
+            cluster.command("cluster", "roll", "--exec", restart, "-y")
+            report = ask(probe, "tell\n")
+        finally:
+            probe.kill()
+    print(f"roll: 3 nodes in {time.monotonic() - start:.1f} s; {report['acks']} acknowledgements; longest gap on one of "
+          f"{PARTITIONS} partitions {max(report['gap_ms']):.0f} ms (target: at most 200 ms)", flush=True)
