@@ -14,7 +14,6 @@ from secured.wire import Connection, check, produce_request
 MOVED = "moved"
 OTHER = "other"
 MIB = 1 << 20
-BATCH_BYTES = 250_000
 UNTHROTTLED = (1 << 63) - 1
 
 
@@ -23,12 +22,12 @@ def produce(connection: Connection, request: bytes, topic: str) -> None:
     check("Produce", connection.receive(), 14 + len(topic))
 
 
-def fill(cluster: Cluster, mebibytes: int) -> None:
+def fill(cluster: Cluster, mebibytes: int, batch_bytes: int) -> None:
     """Create the topic to move, on node 1."""
     cluster.create_topic(MOVED, "1")
-    request = produce_request(BATCH_BYTES, MOVED)
+    request = produce_request(batch_bytes, MOVED)
     with closing(Connection(cluster.address(1))) as connection:
-        for _ in range(mebibytes * MIB // BATCH_BYTES):
+        for _ in range(mebibytes * MIB // batch_bytes):
             produce(connection, request, MOVED)
 
 

@@ -30,10 +30,12 @@ struct PartitionRead {
                 shard)
         else { return false }
         do throws(StorageError) {
-            // A batch can be larger than the transfers of a low rate.
+            // A batch can be larger than a throttled transfer.
             try fill(&outcome, limit, minOneBatch || limit < bytesMax, seen, shard)
             if let throttle, let slice = outcome.slice {
-                outcome.slice = try partition.wholeBatches(of: slice, from: offset)
+                if slice.byteCount == limit {
+                    outcome.slice = try partition.wholeBatches(of: slice, from: offset)
+                }
                 throttle.charge(outcome.byteCount, at: shard.now.instant)
             }
             if reader == .committedOnly, let slice = outcome.slice {

@@ -28,7 +28,7 @@ final class DeferredReads {
         throttle: ReplicationThrottle?, canWait: Bool, _ shard: Shard
     ) -> Int? {
         if let throttle, postpone(partition, for: throttle, shard) { return nil }
-        let limit = min(bytesMax, throttle?.transferBytes ?? .max)
+        let limit = min(bytesMax, throttle?.transferBytes(at: shard.now.instant) ?? .max)
         if partition.isRecent(offset) { return limit }
         let isCold = postponeIfCold(partition, offset, limit, canWait: canWait, shard)
         return isCold ? nil : limit

@@ -4,6 +4,8 @@ internal import MillraceBase
 struct ReplicationThrottle {
     /// A throttled replica is checked again after this time at most, so rate changes apply soon.
     private static let delayMaxSeconds = 0.1
+    /// The smallest transfer, as time at the rate.
+    private static let transferSeconds = 0.002
 
     private var limits: [(budget: ReplicationBudget, rate: Int64)] = []
 
@@ -14,8 +16,14 @@ struct ReplicationThrottle {
         if limits.isEmpty { return nil }
     }
 
-    /// The size of one transfer: a tenth of a second at the lowest rate.
-    var transferBytes: Int { Int(max(1, (limits.map(\.rate).min() ?? .max) / 10)) }
+    /// Returns the size of the next transfer. Transfers are small, because other partitions share
+    /// their connection. On a slow link the balance grows between fetches, and so do the transfers.
+    func transferBytes(at now: Instant) -> Int {
+        let sizes = limits.map { budget, rate in
+            max(1, Double(rate) * Self.transferSeconds, budget.charge(0, rate: rate, at: now))
+        }
+        return Int(sizes.reduce(Double(Int32.max), min))
+    }
 
     /// Returns when to try again, or nil if a transfer may start now.
     func resumeTime(at now: Instant) -> Instant? {
