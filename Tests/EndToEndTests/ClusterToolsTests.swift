@@ -164,7 +164,7 @@ struct ClusterToolsTests {
         }
         #expect(try await cluster.page("/readyz", of: 2) == "ready\n")
         let health = try await cluster.page("/healthz?verbose", of: 2)
-        #expect(health.contains("[+] controller: ok\n[+] log directory"), "\(health)")
+        #expect(health.contains("[+] controller: ok\n[+] disk space: ok"), "\(health)")
         #expect(health.contains("partitions led here are under-replicated\n"), "\(health)")
     }
 

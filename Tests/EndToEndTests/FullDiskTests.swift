@@ -6,14 +6,23 @@ import Testing
 struct FullDiskTests {
     @Test(.enabled(if: SmallDisk.isAvailable, "needs the right to mount a file system"))
     func aFullDiskRefusesAndLosesNothingAcknowledged() async throws {
+        try await run("full_disk.py", megabytes: 8)
+    }
+
+    @Test(.enabled(if: SmallDisk.isAvailable, "needs the right to mount a file system"))
+    func theReserveRejectsProducersAndRecoversWithoutARestart() async throws {
+        try await run("disk_reserve.py", megabytes: 32)
+    }
+
+    private func run(_ script: String, megabytes: Int) async throws {
         let folder = try Program.temporaryFolder("full")
         let disk = folder.appending(path: "disk")
-        try SmallDisk.mount(at: disk, megabytes: 8)
+        try SmallDisk.mount(at: disk, megabytes: megabytes)
         defer {
             SmallDisk.unmount(disk)
             try? FileManager.default.removeItem(at: folder)  // nothing depends on its removal
         }
-        try await Story.run("full_disk.py", ["--disk", disk.path])
+        try await Story.run(script, ["--disk", disk.path])
     }
 }
 

@@ -157,7 +157,11 @@ final class ProduceRequests {
                     ? refusal.errorCode : .outOfOrderSequenceNumber,
                 logStartOffset: partition.startOffset.rawValue)
         }
-        guard shard.disk.admitsProduced(header.byteCount) else {
+        // An oversized batch gets its own error below, and must not mark the disk as full.
+        guard
+            header.byteCount > partition.log.config.batchBytesMax
+                || shard.disk.admitsProduced(header.byteCount)
+        else {
             partition.noteRejectedAppend(at: shard.now.instant)
             return .refused(.kafkaStorageError, "the broker's disk is almost full")
         }

@@ -28,7 +28,8 @@ package final class DiskReserve: Sendable {
     /// Sets `millrace.disk.min.free.bytes`, which takes effect with the next sample.
     package func configure(minFreeBytes: Int64) { setting.store(minFreeBytes, ordering: .relaxed) }
 
-    /// Takes a new measurement. A state ends only with a margin of 10%, so that it does not flap.
+    /// Takes a new measurement. A state ends only with a margin, so that it does not flap. The
+    /// margin never exceeds the threshold, however large the rejected append was.
     package func sampled(_ space: DiskSpace) {
         let setting = setting.load(ordering: .relaxed)
         let threshold = setting >= 0 ? setting : min(1 << 30, space.total / 20)
@@ -38,7 +39,7 @@ package final class DiskReserve: Sendable {
         low.store(space.usable - margin < threshold, ordering: .relaxed)
         let rejected = rejectedBytes.load(ordering: .relaxed)
         let available = space.usable - threshold / 10
-        if threshold == 0 || available >= max(rejected, threshold / 100) {
+        if threshold == 0 || available >= max(min(rejected, threshold), threshold / 100) {
             _ = rejectedBytes.compareExchange(expected: rejected, desired: 0, ordering: .relaxed)
         } else if available < 0, rejected == 0 {
             rejectedBytes.store(1, ordering: .relaxed)

@@ -73,6 +73,8 @@ def majority():
 def disk():
     """A lost one's place takes an empty one; when that is full, its node stops writing until there is room."""
     victim = cluster.leader(load.topic)
+    # Without a reserve, the next write after the filler fails.
+    hosts.lab("on", victim, "echo millrace.disk.min.free.bytes=0 >>/etc/millrace/server.properties")
     hosts.lab("on", victim, f"mount -t tmpfs -o size=64m tmpfs {DATA} && systemctl restart millrace")
     goes_on(f"{victim} has an empty disk")
     mended()
