@@ -17,6 +17,24 @@ struct HostTests {
         try await Story.run("hosts_faults.py", inOwnNetwork: true, timeout: .seconds(300))
     }
 
+    @Test func clusterAddAndGoogleCloudScriptWriteCorrectFiles() async throws {
+        try await Story.run("host_files.py")
+    }
+
+    @Test func addedHostJoinsAndBackupIsRestoredAtNewAddresses() async throws {
+        try await Story.run("restore.py")
+    }
+
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
+    func soakMaintenancePageWorksAsWritten() async throws {
+        try await Story.run("maintenance_page.py", inOwnNetwork: true, timeout: .seconds(600))
+    }
+
+    @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
+    func soakGoogleCloudScriptInstallsClusterInLab() async throws {
+        try await Story.run("google_cloud.py", inOwnNetwork: true, timeout: .seconds(600))
+    }
+
     @Test(.enabled("only under make soak, and as root") { try await Lab.isSoaking() })
     func soakOpenClusterIsSecuredUnderLoad() async throws {
         try await Story.run("secure_migration.py", inOwnNetwork: true, timeout: .seconds(400))

@@ -26,7 +26,7 @@ class Hosts:
         signal.pthread_sigmask(signal.SIG_SETMASK, [])
         os.makedirs(f"{folder}/admin/bin")
         os.symlink(program, f"{folder}/admin/bin/millrace")
-        self.environment = {**os.environ, "LAB": f"{folder}/lab",
+        self.environment = {**os.environ, "LAB": f"{folder}/lab", "XDG_STATE_HOME": f"{folder}/state",
                             "PATH": f"{folder}/admin/bin:{LAB}:{os.environ['PATH']}"}
         subprocess.run([ROOT / "deploy/package", program, f"{folder}/admin"], check=True, stdout=subprocess.DEVNULL)
         self.lab("up", *(f"{name}={address}" for name, address in {**addresses, **self.workers}.items()))

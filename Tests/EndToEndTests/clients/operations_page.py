@@ -82,6 +82,7 @@ try:
     cluster.wait_for_voters([1, 2, 3])
     log = hosts.log(cluster.names[leader]).read_text()
     assert "broker.duplicate" not in log, "it takes itself for another process"
+    wait_until_healthy()
     follow("Rolling restart")
     follow("Change a host's settings")
     assert "72" in hosts.run("sh", "-c", "millrace config describe broker 2 | grep log.retention.hours")

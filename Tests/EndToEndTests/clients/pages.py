@@ -8,7 +8,7 @@ from hosts import ROOT
 
 TEXT = "\n".join(path.read_text(encoding="utf-8") for path in sorted((ROOT / "docs/operations").glob("*.md")))
 NODES = dict(re.findall(r"--host (\w+)=(10\.77\.[\d.]+)", TEXT)[:3])
-WORKERS = dict(re.findall(r"--worker (\w+)=(10\.77\.[\d.]+)", TEXT))
+WORKERS = dict(re.findall(r"--worker (\w+)=(10\.77\.[\d.]+)", TEXT)[:1])
 
 
 def follow(hosts, heading, host="b"):

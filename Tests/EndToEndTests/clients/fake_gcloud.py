@@ -1,0 +1,146 @@
+"""A stand-in for `gcloud compute` that validates and records its calls. It never uses the network.
+
+$FAKE_GCLOUD is the directory of its state. With $LAB, the VMs are hosts of deploy/lab; otherwise
+ssh and scp are only recorded. The flags below are a subset of those in Google's reference.
+"""
+import ipaddress
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+# Command: (required flags, optional flags). A trailing = marks a flag with a value.
+COMMANDS = {
+    "networks create": ("subnet-mode=", ""),
+    "networks subnets create": ("network= range= region=", ""),
+    "firewall-rules create": ("network= allow= target-tags=", "source-tags= source-ranges="),
+    "addresses create": ("region= subnet= addresses=", ""),
+    "disks create": ("zone= size= type=", ""),
+    "instances create": ("zone= machine-type= image-family= image-project= subnet= private-network-ip= tags=",
+                         "boot-disk-size= disk= no-service-account no-scopes"),
+    "networks describe": ("", ""),
+    "networks subnets describe": ("region=", ""),
+    "firewall-rules describe": ("", ""),
+    "addresses describe": ("region=", ""),
+    "disks describe": ("zone=", ""),
+    "instances describe": ("zone=", ""),
+    "ssh": ("zone= command= tunnel-through-iap", ""),
+    "scp": ("zone= tunnel-through-iap", ""),
+}
+
+
+def install(directory):
+    """Writes `directory/bin/gcloud`, and returns the environment variables that select it."""
+    program = pathlib.Path(directory, "bin/gcloud")
+    program.parent.mkdir(parents=True)
+    program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -IS "{pathlib.Path(__file__).resolve()}" "$@"\n')
+    program.chmod(0o755)
+    return {"FAKE_GCLOUD": str(directory), "PATH": f"{program.parent}:{os.environ['PATH']}"}
+
+
+def calls(directory):
+    """Returns and forgets the recorded calls."""
+    assert not pathlib.Path(directory, "errors").exists(), pathlib.Path(directory, "errors").read_text()
+    log = pathlib.Path(directory, "calls")
+    found = [json.loads(line) for line in log.read_text().splitlines()]
+    log.unlink()
+    return found
+
+
+def require(condition, problem):
+    """The script ignores the output of `describe`, so errors are recorded too."""
+    if not condition:
+        with open(f"{os.environ['FAKE_GCLOUD']}/errors", "a", encoding="utf-8") as file:
+            print(f"{problem}: {sys.argv}", file=file)
+        raise SystemExit(f"gcloud stand-in: {problem}")
+
+
+def parse(words):
+    plain = [word for word in words if not word.startswith("--")]
+    command = next((name for name in COMMANDS if plain[:len(name.split()) + 1] == ["compute", *name.split()]), None)
+    require(command, "unknown command")
+    given = [word[2:].partition("=") for word in words if word.startswith("--")]
+    required, optional = (set(names.split()) for names in COMMANDS[command])
+    required |= {"project=", "quiet"}
+    require(required <= {name + equals for name, equals, _ in given} <= required | optional, "wrong flags")
+    require(all(value or not equals for _, equals, value in given), "empty value")
+    return command, plain[len(command.split()) + 1:], {name: value for name, _, value in given}
+
+
+def resource(kind, name):
+    return pathlib.Path(os.environ["FAKE_GCLOUD"], f"{kind} {name}")
+
+
+def load(kind, name, zone=None):
+    require(resource(kind, name).exists(), f"{kind} {name} does not exist")
+    flags = json.loads(resource(kind, name).read_text())
+    require(zone in (None, flags.get("zone")), f"{kind} {name} is in another zone")
+    return flags
+
+
+def create(kind, name, flags):
+    require(re.fullmatch(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?", name), "invalid name")
+    require(not resource(kind, name).exists(), "the resource already exists")
+    if "network" in flags:
+        load("networks", flags["network"])
+    if "subnet" in flags:
+        subnet = load("networks subnets", flags["subnet"])
+        usable = list(ipaddress.ip_network(subnet["range"]))[2:-2]
+        require(ipaddress.ip_address(flags.get("addresses") or flags["private-network-ip"]) in usable, "bad address")
+        require((flags.get("region") or flags["zone"].rpartition("-")[0]) == subnet["region"], "wrong region")
+    if kind == "firewall-rules":
+        require("source-tags" in flags or "source-ranges" in flags, "a rule without a source is open to the internet")
+    disk = dict(pair.split("=") for pair in flags["disk"].split(",")) if "disk" in flags else None
+    if disk:
+        load("disks", disk["name"], flags["zone"])
+    if kind == "instances" and "LAB" in os.environ:
+        boot(flags["private-network-ip"], disk)
+    resource(kind, name).write_text(json.dumps(flags))
+
+
+def boot(address, disk):
+    """Gives a lab host `sudo`, an `apt-get` that does not update, and an image file as its disk."""
+    subprocess.run(["ssh", address, """
+        printf '#!/bin/sh\\nexec "$@"\\n' >/usr/local/bin/sudo
+        printf '#!/bin/sh\\n[ "$1" = update ] || exec /usr/bin/apt-get "$@"\\n' >/usr/local/bin/apt-get
+        chmod +x /usr/local/bin/sudo /usr/local/bin/apt-get"""], check=True)
+    if disk:
+        image = pathlib.Path(os.environ["FAKE_GCLOUD"], f"{disk['name']}.img")
+        with open(image, "ab") as file:
+            file.truncate(1 << 30)
+        host = next(path.parent for path in pathlib.Path(os.environ["LAB"]).glob("*/address")
+                    if path.read_text().strip() == address)
+        os.link(image, host / f"home/google-{disk['device-name']}")
+
+
+def connect(command, words, flags):
+    name, _, path = words[-1].partition(":")
+    address = load("instances", name, flags["zone"])["private-network-ip"]
+    require(all(":" not in source and os.path.isfile(source) for source in words[:-1]), "invalid source file")
+    if "LAB" not in os.environ:
+        if "gcp-host.sh" in flags.get("command", ""):
+            print("state=installed" if resource("installed", name).exists() else "state=empty")
+        if "install.sh" in flags.get("command", ""):
+            resource("installed", name).touch()
+        return 0
+    if command == "scp":
+        return subprocess.call(["scp", *words[:-1], f"{address}:{path}"])
+    # The lab shares /dev with this machine, so its disks are in /root.
+    return subprocess.call(["ssh", address, flags["command"].replace("/dev/disk/by-id/", "/root/")])
+
+
+def main():
+    command, words, flags = parse(sys.argv[1:])
+    with open(f"{os.environ['FAKE_GCLOUD']}/calls", "a", encoding="utf-8") as file:
+        file.write(json.dumps({"call": command, "words": words, **flags}) + "\n")
+    require(len(words) > 1 if command == "scp" else len(words) == 1, "wrong number of arguments")
+    kind, _, verb = command.rpartition(" ")
+    if verb == "describe":
+        return 0 if resource(kind, words[0]).exists() else 1
+    return create(kind, words[0], flags) if verb == "create" else connect(command, words, flags)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,117 @@
+"""Checks the files of `cluster add`, and runs the script of `cluster init --gcp` against a recording stand-in.
+
+    host_files.py --millrace PATH --dir DIR
+"""
+import argparse
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+
+import fake_gcloud
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--millrace", required=True)
+parser.add_argument("--dir", required=True)
+options = parser.parse_args()
+root = pathlib.Path(options.dir)
+cloud = root / "cloud"
+environment = {**{key: value for key, value in os.environ.items() if key != "LAB"}, **fake_gcloud.install(cloud)}
+assert shutil.which("gcloud", path=environment["PATH"]) == str(cloud / "bin/gcloud")
+
+
+def run(*words, status=0):
+    result = subprocess.run([str(word) for word in words], cwd=root, env=environment, capture_output=True, text=True,
+                            timeout=100, check=False)
+    assert result.returncode == status, result
+    return result.stderr if status else result.stdout
+
+
+def cluster(*words, status=0):
+    return run(options.millrace, "cluster", *words, status=status)
+
+
+def settings(path):
+    return dict(line.split("=", 1) for line in path.read_text(encoding="utf-8-sig").splitlines() if "=" in line)
+
+
+def contents(directory):
+    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+def check_open_cluster():
+    files = root / "open"
+    cluster("init", "--out", files, "--port", 7000, "--host=a=10.0.0.1", "--host=b=10.0.0.2", "--host=c=10.0.0.3")
+    shutil.rmtree(files / "c")
+    edited = (files / "b/server.properties").read_text() + "log.retention.hours=72\n"
+    (files / "b/server.properties").write_bytes(("\ufeff" + edited.replace("\n", "\r\n")).encode())
+    before = contents(files)
+    plan = cluster("add", "--dir", files, "--host=d=10.0.0.4", "--worker=w=10.0.0.9", "--dry-run", "-o", "json")
+    assert json.loads(plan)["nodes"][0]["id"] == 4, plan
+    for flags, status, message in [
+        (["--host=a=10.0.0.7"], 1, "already exists"), (["--host=d=10.0.0.2"], 1, "is the address of b"),
+        (["--host=d=10.0.0.4", "--worker=d=10.0.0.5"], 64, "duplicate"), (["--host=../d=10.0.0.4"], 64, "not a valid"),
+        (["--worker=w=10.0.0.9", "--controller"], 64, "requires --host"), ([], 64, "nothing to add"),
+    ]:
+        assert message in cluster("add", "--dir", files, *flags, status=status), flags
+    assert contents(files) == before
+
+    output = cluster("add", "--dir", files, "--host=d=10.0.0.4,d.example", "--controller", "--worker=w=10.0.0.9")
+    assert "millrace cluster grow" in output and "millrace cluster rebalance" in output and "acl" not in output, output
+    node = settings(files / "d/server.properties")
+    assert (node["node.id"], node["broker.rack"], node["log.retention.hours"]) == ("4", "d", "72"), node
+    assert node["advertised.listeners"] == "SSL://d.example:7000,INTERNAL://10.0.0.4:7001,CONTROLLER://10.0.0.4:7002"
+    for name in "ad":
+        servers = settings(files / name / "server.properties")["controller.quorum.bootstrap.servers"]
+        assert servers == "10.0.0.1:7002,10.0.0.2:7002,10.0.0.4:7002", servers
+    script = (files / "d/install.sh").read_text()
+    assert "d is ready" in script and "localhost:7001" in script and "--new-cluster" not in script, script
+    run("openssl", "verify", "-CAfile", files / "ca/ca.crt", "-verify_hostname", "d.example", files / "d/node.crt")
+    assert (files / "submitter.key").stat().st_mode & 0o077 == 0 and not (files / "w/worker.key").exists()
+    shutil.rmtree(files / "d")
+    added = json.loads(cluster("add", "--dir", files, "--host=e=10.0.0.4", "-o", "json"))
+    assert added["nodes"] == [{"name": "e", "id": 5, "rack": "e", "controller": False}], added
+    assert "CONTROLLER" not in settings(files / "e/server.properties")["listeners"]
+
+
+def check_google_cloud():
+    files, package = root / "it's a $cluster", root / "a: b.deb"
+    package.touch()
+    for flags, message in [
+        (["--host=a=10.0.0.1"], "ends in 2 to 253"), (["--host=A=10.0.0.2"], "not a valid VM name"),
+        (["--host=a=10.0.0.2", "--host=b=10.0.1.2"], "outside"), (["--host=a=10.0.0.2", "--zones=$(x)"], "valid zone"),
+        (["--host=a=10.0.0.2", "--zones=us-east1-b,us-west1-b"], "one region"),
+    ]:
+        assert message in cluster("init", "--gcp", "--out", files, *flags, status=64), flags
+    cluster("init", "--gcp", "--secure", "--out", files, "--data-dir=/srv/a b;c",
+            "--host=a=10.0.0.2", "--host=b=10.0.0.3", "--host=c=10.0.0.4")
+    if shutil.which("shellcheck"):
+        run("shellcheck", files / "gcp.sh", files / "gcp-host.sh")
+    run("sh", files / "gcp.sh", "my project", package.name)
+    calls = fake_gcloud.calls(cloud)
+    assert {call["project"] for call in calls} == {"my project"}
+    machines = [call for call in calls if call["call"] == "instances create"]
+    zones = [settings(files / name / "server.properties")["broker.rack"] for name in "abc"]
+    assert [vm["zone"] for vm in machines] == zones and len(set(zones)) == 3, machines
+    assert all("auto-delete=no" in vm["disk"] for vm in machines), machines
+    (rule,) = [call for call in calls if "9093" in call.get("allow", "") or "9094" in call.get("allow", "")]
+    assert rule["source-tags"] == machines[0]["tags"] and "source-ranges" not in rule, rule
+    keys = [word for call in calls for word in call["words"] if word.endswith(".key")]
+    assert keys == [f"./{name}/node.key" for name in "abc"], keys
+    assert [call["words"] for call in calls if "--new-cluster" in call.get("command", "")] == [machines[0]["words"]]
+
+    output = cluster("add", "--dir", files, "--worker=w=10.0.0.9")
+    for grant in ("--submitter User:submitter", "--worker User:worker/w"):
+        assert f"millrace acl grant {grant}" in output and grant in (files / "a/grants").read_text(), output
+    assert settings(files / "w/worker.properties")["millrace.worker.job.bootstrap.servers"].startswith("10.0.0.2:9095")
+    run("sh", files / "gcp.sh", "my project", package.name)
+    calls = fake_gcloud.calls(cloud)
+    created = [(call["call"], call["words"][0][-2:]) for call in calls if call["call"].endswith("create")]
+    assert created == [("addresses create", "-w"), ("instances create", "-w")], created
+    assert not any("--new-cluster" in call.get("command", "") for call in calls)
+
+
+check_open_cluster()
+check_google_cloud()
+print("cluster add and gcp.sh: ok")
