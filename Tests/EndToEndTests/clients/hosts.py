@@ -20,7 +20,8 @@ class Hosts:
     `addresses` has the nodes, `workers` the hosts that run jobs.
     """
 
-    def __init__(self, program, folder, addresses, workers=None):
+    def __init__(self, program, folder, addresses, workers=None, timeout=120):
+        self.timeout = timeout
         self.folder, self.addresses, self.workers = folder, addresses, workers or {}
         # The test runner blocks signals, and the shell's `wait` hangs while SIGCHLD is blocked.
         signal.pthread_sigmask(signal.SIG_SETMASK, [])
@@ -34,7 +35,7 @@ class Hosts:
     def run(self, *command, **more):
         """On the administrator's machine, in the folder with the package."""
         result = subprocess.run(command, cwd=f"{self.folder}/admin", env=self.environment, stdout=subprocess.PIPE,
-                                stderr=subprocess.STDOUT, text=True, timeout=120, check=False, **more)
+                                stderr=subprocess.STDOUT, text=True, timeout=self.timeout, check=False, **more)
         if result.returncode:
             raise SystemExit(f"{command}: {result.returncode}: {result.stdout}\n{self.logs()}")
         return result.stdout

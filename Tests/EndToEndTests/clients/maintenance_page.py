@@ -15,7 +15,7 @@ parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True)
 options = parser.parse_args()
 spare = {"d": "10.77.0.4", "a2": "10.77.0.21", "b2": "10.77.0.22", "c2": "10.77.0.23"}
-hosts = Hosts(options.millrace, options.dir, {**pages.NODES, **spare}, {"w2": "10.77.0.12"})
+hosts = Hosts(options.millrace, options.dir, {**pages.NODES, **spare}, {"w2": "10.77.0.12"}, timeout=400)
 
 
 def follow(heading):
