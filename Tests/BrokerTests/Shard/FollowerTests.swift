@@ -86,6 +86,31 @@ struct FollowerTests {
         #expect(try harness.fetched() == ["a", "b"])
     }
 
+    @Test func withTheRackSelectorItServesUpToItsHighWatermarkWhileInSync() throws {
+        let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+        let harness = try ShardHarness(
+            settings: ["replica.selector.class=\(selector)", "broker.rack=near"])
+        try harness.addBroker(2)
+        func errorCode(at offset: Int64) throws -> Int16 {
+            try harness.fetch("t", from: offset)
+            return try harness.answer(.fetch, version: 12, as: FetchResponse.self).body
+                .responses[0].partitions[0].errorCode
+        }
+        let id = harness.makeTopic("t", leader: 2, replicas: [1, 2])
+        let (first, request) = try call(harness)
+        #expect(request.rackId == "near")
+        try answer(first, harness, [(id, partition(["a"], mark: 0))])
+        try harness.fetch("t")
+        #expect(try harness.fetched().isEmpty, "the record is not committed yet")
+        try harness.fetch("t", waitMs: 10_000)
+        try answer(try call(harness).ticket, harness, [(id, partition([], mark: 3))])
+        #expect(try harness.fetched() == ["a"])
+        #expect(try errorCode(at: 3) == ErrorCode.offsetNotAvailable.rawValue)
+        #expect(try errorCode(at: 4) == ErrorCode.offsetOutOfRange.rawValue)
+        harness.makeTopic("t", leader: 2, epoch: 1, replicas: [1, 2], isr: [2])
+        #expect(try errorCode(at: 0) == ErrorCode.notLeaderOrFollower.rawValue)
+    }
+
     @Test(arguments: ["millrace.reassignment.rate", "follower.replication.throttled.rate"])
     func aThrottledFollowerKeepsItsSessionAndResumesAtTheRate(rate: String) throws {
         let harness = try harness()
