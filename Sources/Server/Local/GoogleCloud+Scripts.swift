@@ -64,7 +64,9 @@ extension GoogleCloud {
         # Calls a function for each host, with role, name, address and zone set.
         # Hosts whose directories have been removed are skipped.
         each() {
-            while read -r role name address zone <&3; do
+            while read -r role name address zone <&3 || [ -n "$role" ]; do
+                # The file may have been saved with CRLF line endings.
+                zone=${zone%%[!a-z0-9-]*}
                 case $role in node | worker) [ ! -d "$name" ] || "$1" ;; esac
             done 3<gcp-hosts.txt
         }
@@ -218,7 +220,7 @@ extension GoogleCloud {
         mv "$upload" /root/millrace-init
         if [ -z "$disk" ] || [ ! -e "$data/meta.properties" ]; then
             echo state=empty
-        elif [ -e /etc/millrace/node.crt ]; then
+        elif [ -e /etc/millrace/node.crt ] && [ ! -e /etc/millrace/millrace.restart-pending ]; then
             echo state=installed
         else
             # The user's id may differ from that on the disk's previous VM.

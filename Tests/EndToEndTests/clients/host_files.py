@@ -105,6 +105,8 @@ def check_google_cloud():
     for grant in ("--submitter User:submitter", "--worker User:worker/w"):
         assert f"millrace acl grant {grant}" in output and grant in (files / "a/grants").read_text(), output
     assert settings(files / "w/worker.properties")["millrace.worker.job.bootstrap.servers"].startswith("10.0.0.2:9095")
+    listed = files / "gcp-hosts.txt"
+    listed.write_bytes(b"\xef\xbb\xbf" + listed.read_bytes().strip().replace(b"\n", b"\r\n"))
     run("sh", files / "gcp.sh", "my project", package.name)
     calls = fake_gcloud.calls(cloud)
     created = [(call["call"], call["words"][0][-2:]) for call in calls if call["call"].endswith("create")]
