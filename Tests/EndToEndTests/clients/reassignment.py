@@ -11,6 +11,7 @@ from pathlib import Path
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import NewTopic
+from kafka.errors import KafkaConnectionError
 
 from cluster import Cluster
 
@@ -45,9 +46,19 @@ class Scenario:
         count = self.sent
         self.wait("acknowledgements", lambda: len(self.acknowledged) > count + 50)
 
+    def call(self, method, *arguments):
+        """Metadata lists a stopped broker for ten seconds, and kafka-python fails if it picks that broker."""
+        for _ in range(30):
+            try:
+                return method(self.admin, *arguments)
+            except KafkaConnectionError:
+                self.admin.close()
+                self.admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap.split(",")[:2])
+        raise AssertionError(f"{method.__name__} reached no broker\n{self.cluster.logs()}")
+
     def reassign(self, partition, replicas):
         """Returns the error code."""
-        error = self.admin.alter_partition_reassignments({partition: replicas})[partition]
+        error = self.call(KafkaAdminClient.alter_partition_reassignments, {partition: replicas})[partition]
         return error.errno if error else 0
 
     def move(self, partition, replicas):
@@ -82,16 +93,14 @@ class Scenario:
     def cancel_and_repair(self):
         self.move(SPARE, [1, 3])
         self.cluster.local("stop", "--node", 3)
-        self.admin.close()
-        self.admin = KafkaAdminClient(**self.cluster.kafka_python())
         # The adding replica never joins the ISR, and must not count for min.insync.replicas=2.
         assert self.reassign(ORDERS, [2, 3]) == 0
         self.wait_for_writes()
         expected = {ORDERS: {"replicas": [2, 3], "adding_replicas": [3], "removing_replicas": []}}
-        assert self.admin.list_partition_reassignments() == expected
+        assert self.call(KafkaAdminClient.list_partition_reassignments) == expected
         self.move(ORDERS, [2])
         assert self.reassign(ORDERS, [3]) == 0 and self.reassign(ORDERS, None) == 0
-        assert self.admin.list_partition_reassignments() == {}
+        assert self.call(KafkaAdminClient.list_partition_reassignments) == {}
         self.set_config("3", "cordoned.log.dirs", "*")
         assert self.reassign(ORDERS, [3]) == 39
         self.set_config("", "millrace.repair.after.ms", "100")
