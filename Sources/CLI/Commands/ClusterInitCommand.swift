@@ -52,7 +52,7 @@ enum ClusterInitCommand {
         if let path = invocation.text("data-dir"), let hidden = UnitSandbox.parent(hiding: path) {
             throw .usage(
                 "--data-dir \(path) cannot be used, because the systemd unit hides \(hidden) "
-                    + "from the node; choose a directory such as /var/lib/millrace or /srv/millrace")
+                    + "from the node; choose a directory such as /srv/millrace")
         }
         let racks = try invocation.pairs("rack")
         var hosts: [ClusterFolders.Host] = []

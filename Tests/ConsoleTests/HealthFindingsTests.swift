@@ -1,0 +1,117 @@
+import MillraceClient
+import MillraceClientCore
+import MillraceProtocol
+import Operations
+import Testing
+
+/// The problems and warnings of `cluster health` beyond availability.
+struct HealthFindingsTests {
+    private static let now: Int64 = 1_800_000_000
+
+    /// The findings for a cluster whose broker 1 is secure and has 50 of 100 GiB free.
+    private func findings(
+        _ state: ClusterState = ClusterState(),
+        _ change: (inout HealthFindings.Broker) -> Void = { _ in }
+    ) -> HealthFindings {
+        var directory = DescribeLogDirsResponse.Result()
+        (directory.logDir, directory.totalBytes, directory.usableBytes) = (
+            "/d", 100 << 30, 50 << 30
+        )
+        var broker = HealthFindings.Broker(id: 1)
+        broker.settings = ["listeners": "SASL_SSL://:9092", "millrace.disk.min.free.bytes": "-1"]
+        (broker.directories, broker.status) = ([directory], NodeStatus())
+        change(&broker)
+        return HealthFindings(state, brokers: [broker], now: Self.now)
+    }
+
+    private func kinds(_ findings: HealthFindings) -> [String] {
+        findings.problems.map { "problem \($0.kind.rawValue)" }
+            + findings.warnings.map(\.kind.rawValue)
+    }
+
+    @Test func ordinaryClustersHaveNoFindings() {
+        #expect(kinds(findings(ClusterState().with("a", replicas: [1, 2]))).isEmpty)
+        let single = ClusterState(brokers: [1], voters: [1])
+            .with("a", replicas: [1]).with("__consumer_offsets", replicas: [1])
+        #expect(kinds(findings(single)).isEmpty)
+    }
+
+    @Test(arguments: [[1], [1, 2]] as [[Int32]])
+    func warnsAboutTooFewVoters(voters: [Int32]) {
+        #expect(kinds(findings(ClusterState(voters: voters))) == ["too_few_voters"])
+    }
+
+    @Test func warnsAboutUnreplicatedTopics() {
+        let state = ClusterState().with("a", replicas: [1]).with("__millrace_jobs", replicas: [2])
+        let found = findings(state)
+        #expect(kinds(found) == ["internal_topics_unreplicated", "topics_unreplicated"])
+        #expect(
+            found.warnings.map(\.remedy) == [
+                "run millrace cluster grow", "run millrace topic alter a --replication-factor 3",
+            ])
+    }
+
+    @Test func warnsAboutTombstonesKeptForAFencedBroker() {
+        var state = ClusterState().with("a", replicas: [1, 2, 3], isr: [1, 2])
+        #expect(kinds(findings(state.fencing(3))).isEmpty)
+        state.compacted = ["a"]
+        #expect(kinds(findings(state)).isEmpty)
+        #expect(kinds(findings(state.fencing(3))) == ["tombstones_kept"])
+    }
+
+    @Test func gradesDiskSpace() {
+        func disk(free: Int64, reserve: String? = "-1") -> [String] {
+            kinds(
+                findings {
+                    $0.directories?[0].usableBytes = free
+                    $0.settings?["millrace.disk.min.free.bytes"] = reserve
+                })
+        }
+        #expect(disk(free: 1 << 30).isEmpty)
+        #expect(disk(free: 1 << 29) == ["disk_low"])
+        #expect(disk(free: 1 << 20) == ["problem disk_full"])
+        #expect(disk(free: 1 << 20, reserve: nil) == ["disk_low"])
+        #expect(disk(free: 1 << 20, reserve: "0").isEmpty)
+        #expect(disk(free: -1).isEmpty)
+        let offline = findings { $0.directories?[0].errorCode = 56 }
+        #expect(kinds(offline) == ["problem storage_offline"])
+    }
+
+    @Test func gradesCertificateExpiry() {
+        func expiring(inDays days: Int64) -> [String] {
+            kinds(findings { $0.status?.certificateExpiry = Self.now + days * 86400 })
+        }
+        #expect(expiring(inDays: 30).isEmpty)
+        #expect(expiring(inDays: 2) == ["certificate_expiring"])
+        #expect(expiring(inDays: -1) == ["problem certificate_expired"])
+    }
+
+    @Test func warnsAboutStrayDirectoriesAndSkippedChecks() {
+        #expect(kinds(findings { $0.status?.strayDirectories = 2 }) == ["stray_directories"])
+        #expect(kinds(findings { $0.settings = nil }) == ["incomplete_check"])
+    }
+
+    @Test func reportsHangingTransactionsAndJobsWithoutAWorker() {
+        var found = findings()
+        found.add(hanging: [(NamedPartition("a", 3), 4711)])
+        found.add(jobsWithoutWorker: ["WordCount"])
+        #expect(kinds(found) == ["problem hanging_transactions", "worker_disconnected"])
+        #expect(found.problems[0].remedy == "run millrace transaction abort a:3 --producer-id 4711")
+    }
+
+    @Test func aPartitionThatIsBeingMovedIsNotUnderReplicated() {
+        var state = ClusterState().with("a", replicas: [2, 3, 1], isr: [1], minimum: 2)
+        #expect(state.problems.map(\.kind) == [.belowMinimum])
+        state.adding = [NamedPartition("a", 0): [2, 3]]
+        #expect(state.problems.isEmpty)
+        state.adding = [NamedPartition("a", 0): [3]]
+        #expect(state.problems.map(\.nodes) == [[2]])
+    }
+
+    @Test func nodeStatusSurvivesItsEncoding() {
+        var status = NodeStatus()
+        (status.incarnations, status.certificateExpiry) = ([1: "7", 2: "x.y"], Self.now)
+        #expect(NodeStatus(entries: status.entries) == status)
+        #expect(NodeStatus(entries: []) == nil)
+    }
+}
