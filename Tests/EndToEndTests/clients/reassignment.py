@@ -11,7 +11,7 @@ from pathlib import Path
 
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import NewTopic
-from kafka.errors import KafkaConnectionError
+from kafka.errors import KafkaConnectionError, NodeNotReadyError
 
 from cluster import Cluster
 
@@ -51,7 +51,7 @@ class Scenario:
         for _ in range(30):
             try:
                 return method(self.admin, *arguments)
-            except KafkaConnectionError:
+            except (KafkaConnectionError, NodeNotReadyError):
                 self.admin.close()
                 self.admin = KafkaAdminClient(bootstrap_servers=self.cluster.bootstrap.split(",")[:2])
         raise AssertionError(f"{method.__name__} reached no broker\n{self.cluster.logs()}")
