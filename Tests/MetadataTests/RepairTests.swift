@@ -62,12 +62,32 @@ import Testing
 
     @Test func secondFencedBrokerPausesRepairs() throws {
         var term = try cluster()
+        try term.create("other", on: [NodeID(1), NodeID(4)])
         try term.die(NodeID(4))
         try term.pass(Self.delay)
         #expect(term.repairs == [.paused(fenced: [NodeID(2), NodeID(4)])])
         try term.heartbeat(NodeID(4))
         try term.pass(.seconds(1))
         #expect(term.layout()?.adding == [5])
+    }
+
+    @Test func repairedBrokerDoesNotPauseLaterRepairs() throws {
+        var term = try cluster()
+        try term.pass(Self.delay)
+        try term.sync([1, 3, 5])
+        try term.die(NodeID(3))
+        try term.pass(Self.delay - .seconds(1))
+        #expect(term.layout()?.adding == [])
+        try term.pass(.seconds(1))
+        #expect(term.layout()?.adding == [4] && term.layout()?.removing == [3])
+    }
+
+    @Test func unusableReplacementIsExchanged() throws {
+        var term = try cluster()
+        try term.pass(Self.delay)
+        try term.cordon(5)
+        for _ in 0..<2 { try term.pass(.seconds(1)) }
+        #expect(term.layout()?.replicas == [4, 1, 3, 2])
     }
 
     @Test func returningBrokerCancelsUnfinishedRepairs() throws {

@@ -11,11 +11,12 @@ extension RepairNotice {
         case .cancelled(let partitions):
             log.warn(
                 "cancelled unfinished repairs: the fenced broker returned, or its replacement "
-                    + "was unregistered", code: "repair.cancelled",
+                    + "accepts no new replicas", code: "repair.cancelled",
                 ["partitions": Self.list(partitions)])
         case .paused(let fenced):
             log.warn(
-                "self-repair is paused while more than one broker is fenced", code: "repair.paused",
+                "self-repair is paused while more than one fenced broker holds replicas",
+                code: "repair.paused",
                 ["brokers": Self.list(fenced.map { "\($0.rawValue)" })])
         case .blocked(let broker, let partitions):
             log.warn(

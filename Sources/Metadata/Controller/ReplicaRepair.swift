@@ -6,7 +6,7 @@ package enum RepairNotice: Equatable, Sendable {
     case started(NodeID, partitions: [String])
     /// The unfinished repairs of these partitions were cancelled.
     case cancelled(partitions: [String])
-    /// No repair starts while all these brokers are fenced.
+    /// No repair starts while all these brokers are fenced and hold replicas.
     case paused(fenced: [NodeID])
     /// These partitions have no leader or no broker for a new replica.
     case blocked(NodeID, partitions: [String])
@@ -65,12 +65,14 @@ struct ReplicaRepair: Sendable {
         let cancelled = cancelObsolete(image, &election)
         // New moves are planned from an image that includes the cancellations.
         guard cancelled.isEmpty else { return [.cancelled(partitions: cancelled)] }
-        guard let delay, let (fenced, since) = fencedSince.min(by: { $0.value < $1.value }),
-            now >= since + delay
-        else { return [] }
-        guard fencedSince.count == 1 else {
-            return report(.paused(fenced: fencedSince.keys.sorted()))
+        guard let delay else { return [] }
+        // A broker stays fenced after its repair, and must not pause later ones.
+        let holders = fencedSince.filter { id, _ in
+            image.topics.contains { $0.value.partitions.contains { $0.replicas.contains(id) } }
         }
+        guard let (fenced, since) = holders.min(by: { $0.value < $1.value }), now >= since + delay
+        else { return [] }
+        guard holders.count == 1 else { return report(.paused(fenced: holders.keys.sorted())) }
         return replace(fenced, image, &election)
     }
 
@@ -79,7 +81,7 @@ struct ReplicaRepair: Sendable {
         return obstacle == notice ? [] : [notice]
     }
 
-    /// Cancels the moves whose broker has returned, or whose replacement was unregistered.
+    /// Cancels the moves whose broker has returned, or whose replacement takes no replicas.
     private mutating func cancelObsolete(
         _ image: ClusterImage, _ election: inout LeaderElection
     ) -> [String] {
@@ -87,7 +89,10 @@ struct ReplicaRepair: Sendable {
         for (id, move) in moves.sorted(by: { $0.key < $1.key }) {
             // A cordoned broker is being drained, which needs the move.
             let hasReturned = image.isActive(move.fenced) && !image.isCordoned(move.fenced)
-            guard hasReturned || !image.brokers.contains(move.replacement),
+            let isUsable =
+                image.brokers.contains(move.replacement)
+                && image.acceptsNewReplicas(move.replacement)
+            guard hasReturned || !isUsable,
                 let topic = image.topics[id.topic], let partition = topic[partition: id.index],
                 !partition.dependsOnAddingReplicas
             else { continue }
