@@ -61,8 +61,10 @@ package struct ConfigChangePreparation {
             if key.type == ConfigResourceType.brokerLogger.rawValue {
                 return changeLoggers(resource, validateOnly: request.validateOnly)
             }
-            // Any broker forwards a cordon, so that a broker that is down can be drained.
-            if names == [ClusterImage.cordonSetting] { return nil }
+            // Any broker forwards these, so that a node that is down can be drained and removed.
+            if names == [ClusterImage.cordonSetting] || names == ["millrace.decommissioned"] {
+                return nil
+            }
             return unusable(key) { values in
                 for config in resource.configs {
                     switch Operation(rawValue: config.configOperation) {

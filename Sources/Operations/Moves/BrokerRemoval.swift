@@ -110,7 +110,7 @@ extension ClusterOperations {
     }
 
     /// Removes the vote and the registration of a drained node. Each step may already be done.
-    package func removeNode(_ id: Int32, isBroker: Bool) async throws(OperationError) {
+    package func removeNode(_ id: Int32) async throws(OperationError) {
         try await retrying("quorum") { () async throws(ClientError) in
             let voters = try await admin.describeQuorum().state.currentVoters
             guard let voter = voters.first(where: { $0.replicaId == id }) else { return }
@@ -118,7 +118,6 @@ extension ClusterOperations {
                 try await admin.removeVoter(id, directory: voter.replicaDirectoryId)
             } catch .refused(.voterNotFound, _) {}
         }
-        guard isBroker else { return }
         // The mark makes the node exit once it is unregistered, instead of registering again.
         try await retrying("broker \(id)") { () async throws(ClientError) in
             try await admin.alterConfigs(

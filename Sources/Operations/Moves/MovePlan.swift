@@ -9,12 +9,16 @@ package struct Move: Sendable, Equatable {
     package var bytes: Int64
     /// Whether the cluster is already running this move.
     package var isRunning: Bool
+    /// The replica sets for which the move is valid: the one it was planned from, and the result
+    /// of the move that was running then.
+    let expectedReplicas: [Set<Int32>]
 
     init(_ partition: ClusterLayout.Partition, to target: [Int32]) {
         let origin = partition.origin
         (self.partition, from, to) = (partition.name, origin, target)
         bytes = partition.bytes * Int64(target.count { !origin.contains($0) })
         isRunning = partition.isMoving && target == partition.replicas
+        expectedReplicas = [Set(partition.replicas + partition.removing), Set(partition.replicas)]
     }
 
     /// The brokers that get a new replica.

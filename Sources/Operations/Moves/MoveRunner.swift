@@ -33,9 +33,11 @@ private struct MoveRunner {
     private let start = ContinuousClock.now
     private var queued: [Move]
     private var running: [Move]
+    /// How many of the first queued moves have been checked, and may have reached the controller.
+    private var verifiedCount = 0
     /// When each running move was first found neither in progress nor complete.
     private var missingSince: [NamedPartition: Duration] = [:]
-    /// Moves that another client cancelled or replaced.
+    /// Moves that another client cancelled, replaced or outdated.
     private var abandoned: [NamedPartition] = []
     private var samples: [NamedPartition: CopyMonitor.Sample] = [:]
     private var monitor = CopyMonitor()
@@ -57,6 +59,7 @@ private struct MoveRunner {
             try await cluster.retrying("reassignment") { () async throws(ClientError) in
                 try await submit(Self.batchSize)
             }
+            try checkAbandoned()
         }
     }
 
@@ -75,12 +78,7 @@ private struct MoveRunner {
                 if !isFailing { warnings.append("\(error); retrying until the moves complete") }
                 (isFailing, missingSince) = (true, [:])
             }
-            guard abandoned.isEmpty else {
-                throw OperationError(
-                    "another client cancelled or replaced the move of "
-                        + "\(abbreviated(abandoned.sorted())); run the command again for a new plan"
-                )
-            }
+            try checkAbandoned()
             report(progress())
             let hasAdvanced = queued.count + running.count < before
             pause = hasAdvanced ? .milliseconds(50) : min(pause * 2, .milliseconds(500))
@@ -111,6 +109,9 @@ private struct MoveRunner {
     private mutating func submit(_ limit: Int) async throws(ClientError) {
         let batch = queued.prefix(max(0, limit))
         guard !batch.isEmpty else { return }
+        abandoned += try await outdated(batch.dropFirst(verifiedCount))
+        guard abandoned.isEmpty else { return }
+        verifiedCount = max(verifiedCount, batch.count)
         let failures = try await cluster.admin.reassign(
             batch.map { ($0.partition, $0.to) },
             allowsReplicationFactorChange: plan.changesReplicationFactor)
@@ -120,15 +121,32 @@ private struct MoveRunner {
         }
         running += batch
         queued.removeFirst(batch.count)
+        verifiedCount -= batch.count
     }
 
-    /// Removes the moves that have ended and measures the others.
-    private mutating func poll() async throws(ClientError) {
+    /// Returns the partitions whose replicas have changed since the plan was made. A difference
+    /// must last for two seconds, because the responding broker may be behind the controller.
+    private func outdated(_ moves: ArraySlice<Move>) async throws(ClientError) -> [NamedPartition] {
+        var suspects = Array(moves)
+        for attempt in 0...10 where !suspects.isEmpty {
+            // A cancelled task only checks sooner.
+            if attempt > 0 { try? await Task.sleep(for: .milliseconds(200)) }
+            let states = try await states(of: suspects)
+            suspects.removeAll { move in
+                states[move.partition].map { move.expectedReplicas.contains(Set($0.replicaNodes)) }
+                    ?? true
+            }
+        }
+        return suspects.map(\.partition)
+    }
+
+    /// The metadata of the moves' topics, without those that were deleted.
+    private func states(
+        of moves: [Move]
+    ) async throws(ClientError) -> [NamedPartition: MetadataResponse.Topic.Partition] {
         let admin = cluster.admin.limited(to: ClusterOperations.brokerTimeout)
-        var targets: [NamedPartition: [Int32]] = [:]
-        for move in try await admin.listReassignments() { targets[move.partition] = move.target }
         var states: [NamedPartition: MetadataResponse.Topic.Partition] = [:]
-        for topic in try await admin.describeTopics(Set(running.map(\.partition.topic)).sorted()) {
+        for topic in try await admin.describeTopics(Set(moves.map(\.partition.topic)).sorted()) {
             let code = ErrorCode(rawValue: topic.errorCode)
             guard code == .none || code == .unknownTopicOrPartition else {
                 throw .refused(code, "topic \(topic.name ?? "")")
@@ -137,6 +155,22 @@ private struct MoveRunner {
                 states[NamedPartition(topic.name ?? "", state.partitionIndex)] = state
             }
         }
+        return states
+    }
+
+    private func checkAbandoned() throws(OperationError) {
+        guard !abandoned.isEmpty else { return }
+        throw OperationError(
+            "another client changed the replicas or cancelled the move of "
+                + "\(abbreviated(abandoned.sorted())); run the command again for a new plan")
+    }
+
+    /// Removes the moves that have ended and measures the others.
+    private mutating func poll() async throws(ClientError) {
+        let admin = cluster.admin.limited(to: ClusterOperations.brokerTimeout)
+        var targets: [NamedPartition: [Int32]] = [:]
+        for move in try await admin.listReassignments() { targets[move.partition] = move.target }
+        let states = try await states(of: running)
         running = running.filter { move in
             let name = move.partition
             if targets[name].map(Set.init) == Set(move.to) {

@@ -116,7 +116,7 @@ enum BrokerCommand {
             }
             if isRemoved {
                 try perform { () async throws(OperationError) in
-                    try await cluster.removeNode(id, isBroker: first.isBroker)
+                    try await cluster.removeNode(id)
                 }
                 note("decommissioned node \(id); \(outcome(latest))")
             } else {
