@@ -120,9 +120,11 @@ extension ClusterOperations {
         }
         // The mark makes the node exit once it is unregistered, instead of registering again.
         try await retrying("broker \(id)") { () async throws(ClientError) in
-            try await admin.alterConfigs(
-                of: .broker(NodeID(id)), [("millrace.decommissioned", "true")],
-                throughAnyBroker: true)
+            do throws(ClientError) {
+                try await admin.alterConfigs(
+                    of: .broker(NodeID(id)), [("millrace.decommissioned", "true")],
+                    throughAnyBroker: true)
+            } catch .refused(.brokerIdNotRegistered, _) {}
         }
         try await retrying("broker \(id)") { () async throws(ClientError) in
             do throws(ClientError) {
