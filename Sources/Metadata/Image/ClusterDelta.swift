@@ -33,6 +33,8 @@ package struct ClusterDelta: Equatable, Sendable {
     package internal(set) var hasTokenChange = false
     /// Whether records that this version cannot interpret were added or removed.
     package internal(set) var hasOpaqueChange = false
+    /// Whether a dedicated controller registered again. `cluster roll` asks the brokers for that.
+    var hasControllerRestart = false
 
     var changedConfigs = PersistentMap<ConfigResource, Bool>()
     var changedBrokers = PersistentMap<NodeID, Bool>()
@@ -42,7 +44,7 @@ package struct ClusterDelta: Equatable, Sendable {
     package var isEmpty: Bool {
         topics.isEmpty && changedConfigs.isEmpty && changedBrokers.isEmpty && !hasFeatureChange
             && !hasAclChange && !hasCredentialChange && !hasQuotaChange && !hasTokenChange
-            && !hasOpaqueChange
+            && !hasOpaqueChange && !hasControllerRestart
     }
 
     /// What `image` is from nothing: after a snapshot was loaded.

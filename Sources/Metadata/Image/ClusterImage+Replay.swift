@@ -62,7 +62,10 @@ extension ClusterImage {
             try change(record.id, record.epoch, &delta) { $0.setFenced(false) }
         case .brokerRegistrationChange(let record):
             try change(record.brokerId, record.brokerEpoch, &delta) { $0.apply(record) }
-        case .registerController(let record): controllers[NodeID(record.controllerId)] = record
+        case .registerController(let record):
+            let id = NodeID(record.controllerId)
+            if controllers[id] != nil, brokers[id] == nil { delta.hasControllerRestart = true }
+            controllers[id] = record
         case .config(let record): replay(record, &delta)
         case .featureLevel(let record):
             try Self.check(record)

@@ -16,9 +16,9 @@ for each in ports:
     each.bind(("127.0.0.1", 0))
 addresses = [f"127.0.0.1:{each.getsockname()[1]}" for each in ports]
 voters = ",".join(f"{node}@{address}" for node, address in enumerate(addresses[:3 if options.without_quorum else 1], 1))
-settings = ["node.id=1", "process.roles=broker,controller", f"log.dirs={options.dir}/data", "controller.listener.names=CONTROLLER",
+settings = ["node.id=1", "process.roles=broker,controller", f"log.dirs={options.dir}/data",
             f"listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://{addresses[0]}", f"controller.quorum.voters={voters}",
-            "millrace.http.listener=127.0.0.1:0"]
+            "controller.listener.names=CONTROLLER", "millrace.http.listener=127.0.0.1:0"]
 flags = [f"--override={setting}" for setting in settings]
 subprocess.run([options.millrace, "storage", "format", "--cluster-id=bWlsbHJhY2Utbm90aWZ5MQ", *flags], check=True)
 
@@ -38,7 +38,7 @@ with subprocess.Popen([options.millrace, "server", *flags], env={**os.environ, "
         node.kill()
 
 for path in ["/home/a/data", "/srv/../tmp//data"]:
-    init = subprocess.run([options.millrace, "cluster", "init", "--host=a=127.0.0.1", f"--out={options.dir}/init", "--data-dir", path],
-                          capture_output=True, text=True, check=False)
+    init = subprocess.run([options.millrace, "cluster", "init", "--host=a=127.0.0.1", f"--out={options.dir}/init",
+                           "--data-dir", path], capture_output=True, text=True, check=False)
     assert init.returncode == 64 and "the systemd unit hides" in init.stderr, init
 print("systemd: ok")
