@@ -48,7 +48,10 @@ try:
     assert brokers_with_replicas(cluster) == {1, 2, 3, 4}
     follow("Retire a host")
     assert brokers_with_replicas(cluster) == {1, 2, 3}
-    assert spare["d"] not in hosts.run("millrace", "cluster", "describe")
+    # The broker that answers may not have applied the change yet.
+    deadline = time.monotonic() + 20
+    while spare["d"] in (nodes := hosts.run("millrace", "cluster", "describe")):
+        assert time.monotonic() < deadline, f"{nodes}\n{hosts.logs()}"
     for heading in ("Rolling restart", "Rolling upgrade"):
         before = process_ids()
         follow(heading)
