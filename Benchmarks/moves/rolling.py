@@ -12,10 +12,15 @@ TOPIC = "probed"
 PARTITIONS = 12
 
 
-def ask(probe: "subprocess.Popen[str]", commands: str) -> Any:
-    """Send commands to load/probe.c and return its report."""
-    assert probe.stdin and probe.stdout
-    probe.stdin.write(commands)
+def send(probe: "subprocess.Popen[str]", command: str) -> None:
+    assert probe.stdin
+    probe.stdin.write(f"{command}\n")
+
+
+def read_report(probe: "subprocess.Popen[str]") -> Any:
+    """Return what load/probe.c has observed since the last `mark`."""
+    assert probe.stdout
+    send(probe, "tell")
     return json.loads(probe.stdout.readline())
 
 
@@ -33,11 +38,11 @@ def measure(cluster: Cluster) -> None:
     with subprocess.Popen([program, cluster.bootstrap, TOPIC], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                           bufsize=1) as probe:
         try:
-            wait_until("all replicas are in sync", lambda: is_ready(ask(probe, "tell\n")), interval=0.1)
-            ask(probe, "mark\ntell\n")
+            wait_until("all replicas are in sync", lambda: is_ready(read_report(probe)), interval=0.1)
+            send(probe, "mark")
             start = time.monotonic()
             cluster.command("cluster", "roll", "--exec", restart, "-y")
-            report = ask(probe, "tell\n")
+            report = read_report(probe)
         finally:
             probe.kill()
     print(f"roll: 3 nodes in {time.monotonic() - start:.1f} s; {report['acks']} acknowledgements; longest gap on one of "
