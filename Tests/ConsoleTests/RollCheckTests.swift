@@ -67,6 +67,7 @@ struct RollCheckTests {
         #expect(seen(nil, "9").follows(seen(nil, nil)))
         #expect(seen(nil, nil).follows(seen(nil, "7")))
         #expect(!seen(nil, nil).follows(seen(nil, nil)))
+        #expect(seen(nil, nil).isUndetectable && !seen("7", nil).isUndetectable)
     }
 
     @Test func substitutesOnlyPlainHosts() throws {

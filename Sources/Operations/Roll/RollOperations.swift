@@ -14,6 +14,9 @@ package struct Incarnation: Sendable {
         reportsStatus = statuses[node].map { $0 != nil }
     }
 
+    /// Whether the node serves on a release without a status, and no other broker reports on it.
+    package var isUndetectable: Bool { values.isEmpty && reportsStatus == false }
+
     /// Whether every broker that reports a status has seen the node restart since `earlier`.
     package func follows(_ earlier: Incarnation) -> Bool {
         guard values.isDisjoint(with: earlier.values) else { return false }
@@ -24,6 +27,8 @@ package struct Incarnation: Sendable {
 
 extension ClusterOperations {
     private static let probeTimeout = Duration.seconds(3)
+    /// How long a node of an earlier release may keep serving after the restart command returns.
+    private static let undetectableTimeout = Duration.seconds(15)
 
     /// Observes the cluster for `cluster roll`. Throws if there is no active controller.
     package func rollCheck() async throws(OperationError) -> RollCheck {
@@ -66,15 +71,28 @@ extension ClusterOperations {
         of node: Int32, since earlier: Incarnation, within timeout: Duration,
         progress: (String) -> Void
     ) async throws(OperationError) {
-        try await retrying(for: timeout, progress: progress) { () async throws(OperationError) in
+        let deadline = ContinuousClock.now + Self.undetectableTimeout
+        let isDetectable = try await retrying(for: timeout, progress: progress) {
+            () async throws(OperationError) -> Bool in
             let brokers = try await request("cluster") { () async throws(ClientError) in
                 try await admin.describeCluster().brokers.filter { !$0.isFenced }.map(\.brokerId)
             }
-            guard try await incarnation(of: node, askingBrokers: brokers).follows(earlier) else {
-                throw OperationError("it has not registered again")
+            let current = try await incarnation(of: node, askingBrokers: brokers)
+            guard current.follows(earlier) else {
+                guard current.isUndetectable else {
+                    throw OperationError("it has not registered again")
+                }
+                guard .now < deadline else { return false }
+                throw OperationError("it still runs a release without restart detection")
             }
             // Read after the incarnation, so that the ISRs are not those from before the restart.
             if let lag = try await rollCheck().lag(of: node) { throw OperationError(lag) }
+            return true
+        }
+        guard isDetectable else {
+            throw OperationError(
+                "it still runs a release without restart detection, so the command must also "
+                    + "upgrade it", .rejected)
         }
     }
 
