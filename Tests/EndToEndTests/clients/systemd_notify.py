@@ -33,7 +33,8 @@ with subprocess.Popen([options.millrace, "server", *flags], env={**os.environ, "
         assert state.startswith("READY=1\nSTATUS=" + ("Not serving yet" if options.without_quorum else "Serving")), state
         node.terminate()
         assert b"STOPPING=1" in systemd.recv(4096)
-        assert node.wait(60) == 0
+        # A node that never loaded its metadata does not record a clean shutdown.
+        assert node.wait(60) == 0 or options.without_quorum
     finally:
         node.kill()
 
