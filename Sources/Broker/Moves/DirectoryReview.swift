@@ -6,13 +6,14 @@ internal import Storage
 /// Decides what happens to a partition directory that a broker finds at startup.
 ///
 /// The image includes the broker's new registration, so it is at least as new as the directory,
-/// unless the controllers were restored from a backup. A directory is therefore deleted only on
-/// evidence that its replica was removed. Any other unassigned directory is kept as a stray.
+/// unless the controllers were restored from a backup. A directory is therefore deleted only
+/// if the broker replayed the removal of its replica, and the log has no leader epoch from after
+/// that removal. Any other unassigned directory is kept as a stray.
 struct DirectoryReview {
     let node: NodeID
     let image: ClusterImage
     /// The replicas that the replayed metadata log took from the node.
-    let removed: Set<TopicPartition>
+    let removed: [TopicPartition: LeaderEpoch]
 
     func verdict(on name: String, in directory: LogDirectory) -> DirectoryVerdict {
         let assigned = PartitionName(name).flatMap {
@@ -22,17 +23,16 @@ struct DirectoryReview {
         guard !isAssigned || !removed.isEmpty, let stored = StoredReplica(name, in: directory)
         else { return isAssigned ? .keep : .stray }
         let partition = image.topics[stored.id.topic]?[partition: stored.id.index]
-        if partition?.replicas.contains(node) == true {
-            return hasReturned(stored.id) ? .delete(stored) : isAssigned ? .keep : .stray
+        let wasRemoved = removed[stored.id].map(stored.precedes) ?? false
+        guard partition?.replicas.contains(node) == true else {
+            return wasRemoved ? .delete(stored) : .stray
         }
-        // Removing a replica raises the leader epoch.
-        let wasMoved = partition.map { stored.precedes($0.leaderEpoch) } ?? false
-        return wasMoved || removed.contains(stored.id) ? .delete(stored) : .stray
+        return wasRemoved && hasReturned(stored.id) ? .delete(stored) : isAssigned ? .keep : .stray
     }
 
     /// Whether a replica was removed and is being added again, and no election can need its log.
     func hasReturned(_ id: TopicPartition) -> Bool {
-        guard removed.contains(id), let partition = image.topics[id.topic]?[partition: id.index]
+        guard removed[id] != nil, let partition = image.topics[id.topic]?[partition: id.index]
         else { return false }
         let candidates =
             partition.isr + partition.eligibleLeaders + partition.lastKnownEligibleLeaders

@@ -49,7 +49,8 @@ package struct MetadataUpdate: Sendable {
     /// Whether settings of the broker changed: all topics' settings are derived anew.
     package var brokerConfigChanged: Bool
     /// The replicas that were taken from this node since the last update. Some may be back.
-    package var removedReplicas: Set<TopicPartition> = []
+    /// Each has the first leader epoch after its removal.
+    package var removedReplicas: [TopicPartition: LeaderEpoch] = [:]
 
     package init(
         view: MetadataView, deleted: [TopicID], changed: [TopicUpdate], brokerConfigChanged: Bool

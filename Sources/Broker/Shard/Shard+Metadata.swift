@@ -53,7 +53,7 @@ extension Shard {
                 verdict: { [identity] in review.verdict(on: $0, in: identity.directory) })
         }
         // One update can both remove a replica and add it again.
-        for id in update.removedReplicas.filter(review.hasReturned).sorted() {
+        for id in update.removedReplicas.keys.filter(review.hasReturned).sorted() {
             guard let index = topics.index(id: id.topic), let name = topics[index]?.name,
                 let slot = topics.slot(of: id)
             else { continue }

@@ -36,22 +36,25 @@ struct RemovedReplicaTests {
 
     @Test func aReplicaThatMovedDuringDowntimeIsDeletedAtStartup() throws {
         let next = try harness.restarted()
-        next.makeTopic("t", leader: 2, epoch: 4, replicas: [2])
+        next.makeTopic("t", leader: 2, epoch: 4, replicas: [2], removed: [partition: 4])
         #expect(try directories(next) == ["delete"] && next.removed.count == 1)
         #expect(try recordsAsLeader(next) == [])
         #expect(!next.directory.hasLostRecords)
     }
 
-    @Test func metadataOlderThanTheLogDeletesNothing() throws {
+    /// The backup shows no removal, or one from before the replica returned. Elections followed.
+    @Test(arguments: [true, false])
+    func metadataRestoredFromABackupDeletesNothing(hasOldRemoval: Bool) throws {
         let next = try harness.restarted()
-        next.makeTopic("t", leader: 2, epoch: 1, replicas: [2])
+        next.makeTopic(
+            "t", leader: 2, epoch: 8, replicas: [2], removed: hasOldRemoval ? [partition: 2] : [:])
         #expect(try directories(next) == ["stray"] && next.removed.isEmpty)
     }
 
     @Test(arguments: [true, false])
     func anUnknownTopicIsDeletedOnlyIfItsDeletionWasReplayed(wasReplayed: Bool) throws {
         let next = try harness.restarted()
-        next.makeTopic("other", removed: wasReplayed ? [partition] : [])
+        next.makeTopic("other", removed: wasReplayed ? [partition: .max] : [:])
         #expect(try directories(next) == [wasReplayed ? "delete" : "stray"])
         #expect(next.shards[0].replicas.strayCount == (wasReplayed ? 0 : 1))
     }
@@ -71,7 +74,8 @@ struct RemovedReplicaTests {
     func aReplicaThatIsRemovedAndAddedInOneUpdateStartsEmpty(restarts: Bool) throws {
         let next = restarts ? try harness.restarted() : harness
         next.makeTopic(
-            "t", leader: 2, epoch: 4, replicas: [2, 1], isr: [2], adding: [1], removed: [partition])
+            "t", leader: 2, epoch: 4, replicas: [2, 1], isr: [2], adding: [1],
+            removed: [partition: 4])
         #expect(try directories(next) == ["delete", "open"])
         #expect(try recordsAsLeader(next) == [])
     }
@@ -80,7 +84,7 @@ struct RemovedReplicaTests {
         let next = try harness.restarted()
         next.makeTopic(
             "t", leader: 2, epoch: 4, replicas: [2, 1, 3], isr: [2, 1], adding: [1, 3],
-            removed: [partition])
+            removed: [partition: 4])
         #expect(try recordsAsLeader(next) == ["old"])
     }
 

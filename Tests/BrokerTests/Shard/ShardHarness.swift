@@ -239,7 +239,7 @@ final class ShardHarness {
         _ name: String, partitions: Int32 = 1, _ overrides: [String: String] = [:],
         incarnation: UInt64 = 7, in chosen: Range<Int>? = nil, leader: Int32 = 1,
         epoch: Int32 = 0, replicas: [Int32] = [1], isr: [Int32]? = nil, change: Int32? = nil,
-        adding: [Int32] = [], removed: Set<TopicPartition> = []
+        adding: [Int32] = [], removed: [TopicPartition: Int32] = [:]
     ) -> TopicID {
         let id = TopicID(
             Uuid(high: incarnation, low: name.utf8.reduce(0) { $0 &* 31 &+ UInt64($1) }))
@@ -270,7 +270,7 @@ final class ShardHarness {
                             adding: adding.map { NodeID($0) })
                     }, overrides: overrides)
             ], brokerConfigChanged: false)
-        update.removedReplicas = removed
+        update.removedReplicas = removed.mapValues { LeaderEpoch($0) }
         for shard in chosen ?? shards.indices { tell(shard, .message(.metadata(update))) }
         return id
     }
