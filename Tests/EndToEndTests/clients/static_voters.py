@@ -5,6 +5,7 @@ as Kafka's are, elect, and go on without the one that led.
 """
 import argparse
 import atexit
+import json
 import os
 import socket
 import subprocess
@@ -82,4 +83,22 @@ cluster.processes[victim].wait()
 gap = load.progress()
 cluster.start(victim)
 cluster.wait_until_in_sync("static", 3)
+
+# The voters become dynamic while they run. The settings still list them, and are ignored.
+
+
+def cli(*words):
+    command = [options.millrace, *words, "-b", cluster.bootstrap, "-o", "json"]
+    return json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE, timeout=60).stdout)
+
+
+assert cli("cluster", "grow", "-y")["makes_voters_dynamic"]
+quorum = cli("quorum", "describe")
+assert len({node["directory_id"] for node in quorum["nodes"]}) == len(quorum["nodes"]) == 3, quorum
+cluster.processes[quorum["leader_id"]].kill()
+cluster.processes[quorum["leader_id"]].wait()
+load.progress()
+cluster.start(quorum["leader_id"])
+cluster.wait_until_in_sync("static", 3)
+assert not cli("cluster", "grow", "--dry-run")["makes_voters_dynamic"]
 print(f"{load.finish()} records; {victim} killed, all go on after {gap:.2f} s: ok")

@@ -7,14 +7,13 @@ each transaction whole, or nothing of it: all that was committed, nothing that w
 coordinates all transactions, the next of the leader of a partition, and so on.
 """
 import argparse
-import collections
 import os
 import threading
-import time
 
 from confluent_kafka.admin import NewTopic
 
-from cluster import Cluster, where
+from cluster import Cluster
+from transaction_checks import all_commit, judge
 from transaction_readers import READERS
 from transaction_senders import SENDERS
 
@@ -33,49 +32,15 @@ cluster = Cluster(options.millrace, os.path.join(options.dir, "cluster"), 3, set
 cluster.admin.create_topics([NewTopic(TOPIC, PARTITIONS, 3)])[TOPIC].result(30)
 cluster.wait_until_in_sync(TOPIC, 3)
 stop = threading.Event()
-
-
-def all_commit():
-    """Until each producer has committed something new."""
-    begin = time.monotonic()
-    while not all(sender.last > begin for sender in senders):
-        problems = [f"{sender.name}: {problem}" for sender in senders for problem in sender.problems[:3]]
-        if problems or time.monotonic() - begin > 60:
-            late = [f"{sender.name} in {where(sender.thread, sender.loop)}" for sender in senders if sender.last <= begin]
-            raise SystemExit(f"producers do not commit: {problems or late}\n{cluster.logs()}")
-        time.sleep(0.01)
-    return time.monotonic() - begin
-
-
-def judge(records, client):
-    """Each transaction is there as its producer was told."""
-    found, counts = collections.defaultdict(list), collections.Counter()
-    for partition, text in records:
-        name, number = text.split()
-        found[name, int(number)].append(partition)
-    whole = [*range(PARTITIONS)]
-    for sender in senders:
-        for number, outcome in sender.outcomes.items():
-            places = sorted(found.pop((sender.name, number), []))
-            allowed = {"committed": [whole], "aborted": [[]], "fenced": [[]]}.get(outcome, [[], whole])
-            if places not in allowed:
-                raise SystemExit(f"transaction {number} of {sender.name} was {outcome}, and {client} reads it from partitions "
-                                 f"{places}\n{cluster.logs()}")
-            counts[outcome] += 1
-    if found:
-        raise SystemExit(f"{client} reads what nobody wrote: {list(found)[:5]}")
-    return dict(counts)
-
-
 senders = [SENDERS[name](cluster, TOPIC, PARTITIONS, stop) for name in options.clients.split(",")]
-all_commit()
+all_commit(cluster, senders)
 cluster.wait_until_in_sync(STATE, 3)
 story = []
 for kill in range(options.kills):
     topic = (STATE, TOPIC)[kill % 2]
     victim = cluster.partitions(topic)[0].leader
     cluster.local("kill", "--node", victim)
-    story.append(f"{victim} killed, all commit after {all_commit():.1f} s")
+    story.append(f"{victim} killed, all commit after {all_commit(cluster, senders):.1f} s")
     cluster.local("start", "--node", victim)
     for name in (STATE, TOPIC):
         cluster.wait_until_in_sync(name, 3)
@@ -86,5 +51,5 @@ for sender in senders:
         raise SystemExit(f"{sender.name} does not end: {sender.problems}\n{cluster.logs()}")
 # What became of an unknown one is settled: the next producer of the name has begun since.
 readers = [name for name in options.clients.split(",") if name in READERS]
-counts = [judge(READERS[name](cluster, TOPIC, PARTITIONS), name) for name in readers]
+counts = [judge(cluster, senders, READERS[name](cluster, TOPIC, PARTITIONS), name) for name in readers]
 print(f"{counts[0]}; {'; '.join(story)}: ok")

@@ -17,8 +17,9 @@ class Words:
     `diagnose` returns the text to show after a failure.
     """
 
-    def __init__(self, cluster, diagnose):
-        for made in cluster.admin.create_topics([NewTopic("lines", PARTITIONS, 3), NewTopic("words", 2, 3)]).values():
+    def __init__(self, cluster, diagnose, replicas=3):
+        topics = [NewTopic("lines", PARTITIONS, replicas), NewTopic("words", 2, replicas)]
+        for made in cluster.admin.create_topics(topics).values():
             made.result(30)
         self.sent, self.found, self.problems = collections.Counter(), {}, []
         self.diagnose = diagnose
