@@ -76,12 +76,22 @@ enum ClusterGrowCommand {
         if plan.voters.count + plan.newVoters.count == 2 {
             Terminal.note("Two voters tolerate no failure: add a third controller.")
         }
-        let topics = plan.unreplicatedTopics
+        if plan.keepsStaticVoters {
+            Terminal.note(
+                "The voters stay static: dedicated controllers do not report their directory ids.")
+        }
+        advise(raising: plan.unreplicatedTopics, "Topics with one replica", plan)
+        advise(
+            raising: plan.twoReplicaTopics,
+            "Topics with two replicas, which stop accepting acks=all if one fails", plan)
+    }
+
+    private static func advise(raising topics: [String], _ title: String, _ plan: GrowthPlan) {
         guard !topics.isEmpty else { return }
         Terminal.note(
-            "Topics with one replica: \(topics.prefix(10).joined(separator: ", "))"
+            "\(title): \(topics.prefix(10).joined(separator: ", "))"
                 + (topics.count > 10 ? " and \(topics.count - 10) more" : "")
-                + ". To replicate one, run: millrace topic alter NAME --replication-factor "
+                + ". To add replicas, run: millrace topic alter NAME --replication-factor "
                 + "\(min(plan.brokers.count, 3))")
     }
 }

@@ -12,7 +12,8 @@ enum LocalAddCommand {
         details: """
             Starts a node with the settings of node 1, runs millrace cluster grow and waits for it.
             Nodes 2 and 3 are always controllers. A single node restarts once to open its
-            controller listener; its client ports do not change.
+            controller listener; its client ports do not change. Adding node 2 or 3 restarts running
+            workers, which need the new addresses.
 
             Existing topics keep their replicas: use millrace topic alter --replication-factor and
             millrace cluster rebalance. If the command is interrupted, run it again to resume.
@@ -73,6 +74,7 @@ enum LocalAddCommand {
             let voters = plan.voters + plan.newVoters.map(\.id)
             if plan.brokers.contains(id), !isController || voters.contains(id) {
                 _ = try ClusterGrowCommand.apply(plan, cluster, invocation)
+                try restartWorkers(of: local, found, timeout: timeout)
                 ClusterGrowCommand.advise(plan)
                 return id
             }
@@ -82,6 +84,21 @@ enum LocalAddCommand {
                         + "command again", .unreachable)
             }
             usleep(100_000)
+        }
+    }
+
+    /// Gives running workers and their jobs the new bootstrap addresses, one worker at a time.
+    /// Once they know three nodes, they can reach the cluster after any single failure.
+    private static func restartWorkers(
+        of local: LocalCluster, _ before: LocalCluster.Description, timeout: Duration
+    ) throws(CLIError) {
+        guard before.nodes.count(where: { !$0.isDecommissioned }) < 3 else { return }
+        for worker in before.workers where worker.processID != nil {
+            Terminal.note("restarting \(worker.name) with the new bootstrap addresses")
+            try LocalCommand.command { () throws(CommandError) in
+                try local.stopWorkers(only: [worker.name], graceful: true, timeout: timeout)
+                try local.startWorkers(only: [worker.name], timeout: timeout)
+            }
         }
     }
 

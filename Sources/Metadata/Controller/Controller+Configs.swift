@@ -132,7 +132,9 @@ extension Controller {
                 .invalidRequest, "Unable to parse broker name as a base 10 number.")
         }
         guard id >= 0 else { throw Refusal(.invalidRequest, "Invalid negative broker ID.") }
-        guard context.image.brokers.contains(NodeID(id)) else {
+        // `broker decommission` also marks dedicated controllers.
+        let node = NodeID(id)
+        guard context.image.brokers.contains(node) || context.image.controllers[node] != nil else {
             throw Refusal(.brokerIdNotRegistered, "No broker with id \(id) found.")
         }
     }

@@ -200,5 +200,8 @@ extension ClusterImage {
         configs.modify(resource, default: [:]) { $0[record.name] = record.value }
         if configs[resource]?.isEmpty == true { configs[resource] = nil }
         delta.changedConfigs[resource] = true
+        if resource.kind == .broker, let id = Int32(resource.name), isDecommissioned(NodeID(id)) {
+            controllers[NodeID(id)] = nil
+        }
     }
 }

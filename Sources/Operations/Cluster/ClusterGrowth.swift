@@ -17,6 +17,8 @@ package struct GrowthPlan: Sendable {
     }
 
     package var makesVotersDynamic = false
+    /// Whether dedicated controllers keep the voters static.
+    package var keepsStaticVoters = false
     /// The current voters.
     package var voters: [Int32] = []
     package var newVoters: [Candidate] = []
@@ -34,6 +36,10 @@ package struct GrowthPlan: Sendable {
     /// Other topics that keep a single replica although there are several brokers.
     package var unreplicatedTopics: [String] = []
 
+    /// Other topics with two replicas, which reject `acks=all` after one failure if the minimum
+    /// ISR is 2.
+    package var twoReplicaTopics: [String] = []
+
     package var isEmpty: Bool {
         !makesVotersDynamic && newVoters.isEmpty && factors.isEmpty && moves.isEmpty
             && minimums.isEmpty && transactionMinimum == nil
@@ -49,6 +55,7 @@ package struct GrowthPlan: Sendable {
             ("tolerated_failures", JSONValue((all.count - 1) / 2)),
             ("lagging_controllers", .list(laggingControllers.map { JSONValue($0) })),
             ("settings", .object((factors + minimums).map { ($0.key, .text($0.value)) })),
+            ("two_replica_topics", .list(twoReplicaTopics.map { .text($0) })),
             ("unreplicated_topics", .list(unreplicatedTopics.map { .text($0) })),
         ]
     }
@@ -96,6 +103,12 @@ extension ClusterOperations {
                 .denied)
         }
         plan.brokers = layout.brokers.filter(\.acceptsReplicas).map(\.id)
+        let dedicated = Set(plan.voters).subtracting(layout.brokers.map(\.id))
+        if plan.makesVotersDynamic, plan.newVoters.isEmpty, plan.voters.count > 1,
+            !dedicated.isEmpty
+        {
+            (plan.makesVotersDynamic, plan.keepsStaticVoters) = (false, true)
+        }
         let targets = defaults(max(1, plan.brokers.count))
         func target(_ key: String) -> Int {
             targets.first { $0.key == key }.flatMap { Int($0.value) } ?? 1
@@ -118,6 +131,9 @@ extension ClusterOperations {
         }
         let single = layout.partitions.filter { $0.replicas.count < min(2, plan.brokers.count) }
         plan.unreplicatedTopics = Set(single.map(\.name.topic))
+            .filter { !Self.isRaisedByGrowth($0) }.sorted()
+        let pairs = layout.partitions.filter { $0.replicas.count == 2 && plan.brokers.count > 2 }
+        plan.twoReplicaTopics = Set(pairs.map(\.name.topic))
             .filter { !Self.isRaisedByGrowth($0) }.sorted()
         return plan
     }

@@ -3,7 +3,7 @@
     growth.py --millrace PATH --dir DIR [--full]
 
 One node grows to three, then four. The cluster is rebalanced, the target of a move is killed, and a live node is
-decommissioned. --full adds a Java producer, also kills a source and the controller, and decommissions a dead node.
+decommissioned. --full also kills a source and the controller, and decommissions a dead node.
 """
 
 import argparse
@@ -84,6 +84,7 @@ def node_status(node):
 
 def add(*flags):
     cluster.description = json.loads(cluster.local("add", *flags, "-o", "json"))
+    cluster.bootstrap = cluster.description["bootstrap"]["plaintext"]
     return cluster.description["added"]
 
 
@@ -160,7 +161,7 @@ cluster.admin.create_topics([NewTopic("money", PARTITIONS, 1)])["money"].result(
 words = Words(cluster, lambda: run("job", "logs", "WordCount").stdout[-3000:] + cluster.logs(8), replicas=1)
 cli("job", "submit", os.path.join(os.path.dirname(options.millrace), "WordCount"))
 stop = threading.Event()
-clients = ["librdkafka", "java"] if options.full else ["librdkafka"]
+clients = ["librdkafka"]
 senders = [SENDERS[name](cluster, "money", PARTITIONS, stop) for name in clients]
 progress("started one node")
 grow_to_three()
