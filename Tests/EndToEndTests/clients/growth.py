@@ -79,7 +79,9 @@ def voters():
 
 
 def node_status(node):
-    return next(found for found in json.loads(cluster.local("status", "-o", "json"))["nodes"] if found["id"] == node)
+    command = [options.millrace, "local", "status", "--dir", cluster.folder, "-o", "json"]
+    done = subprocess.run(command, capture_output=True, timeout=60, check=False)  # exits with 2 while a node is down
+    return next(found for found in json.loads(done.stdout)["nodes"] if found["id"] == node)
 
 
 def add(*flags):
