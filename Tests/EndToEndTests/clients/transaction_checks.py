@@ -1,4 +1,5 @@
 """Checks for the producers of transaction_senders.py."""
+
 import collections
 import time
 
@@ -29,8 +30,10 @@ def judge(cluster, senders, records, client):
             places = sorted(found.pop((sender.name, number), []))
             allowed = {"committed": [whole], "aborted": [[]], "fenced": [[]]}.get(outcome, [[], whole])
             if places not in allowed:
-                raise SystemExit(f"transaction {number} of {sender.name} was {outcome}, and {client} reads it from partitions "
-                                 f"{places}\n{cluster.logs()}")
+                raise SystemExit(
+                    f"transaction {number} of {sender.name} was {outcome}, and {client} reads it from partitions "
+                    f"{places}\n{cluster.logs()}"
+                )
             counts[outcome] += 1
     if found:
         raise SystemExit(f"{client} reads records that no producer wrote: {list(found)[:5]}")
