@@ -23,7 +23,8 @@ extension UpdateFeaturesRequest {
         response.errorCode = ErrorCode.invalidUpdateVersion.rawValue
         response.errorMessage =
             "Invalid update version 1 for feature kraft.version. The directory id of voter "
-            + "\(unknown.key.id.rawValue) is unknown: every other voter must be a registered broker."
+            + "\(unknown.key.id.rawValue) is unknown: every other voter must be a "
+            + "registered broker."
         return response
     }
 }
@@ -85,7 +86,7 @@ extension VoterChangeOutcome {
         case .lost, .refused(.notLeader):
             "the active controller changed; check millrace quorum describe, then retry"
         case .refused(.isStatic):
-            "the voters are static (kraft.version 0); run millrace cluster grow to make them dynamic"
+            "the voters are static (kraft.version 0); run millrace cluster grow first"
         case .refused(.underWay): "another voter change is not committed yet; retry"
         case .refused(.duplicate): "the node is already a voter; see millrace quorum describe"
         case .refused(.notFound):
