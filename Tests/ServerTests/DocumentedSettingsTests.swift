@@ -32,6 +32,7 @@ struct DocumentedSettingsTests {
         "compression.gzip.level": ["compression.type=gzip"],
         "compression.lz4.level": ["compression.type=lz4"],
         "compression.zstd.level": ["compression.type=zstd"],
+        "super.users": ["authorizer.class.name=kafka.security.authorizer.AclAuthorizer"],
         "metadata.log.dir": ["log.dirs=/a,/b"],
         "controller.listener.names": ["listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL"],
     ]
@@ -41,7 +42,7 @@ struct DocumentedSettingsTests {
         "debug", "json", "required", "TLSv1.3", "SSL", "", "a:1", "1@a:1", "127.0.0.1:5",
         "PLAINTEXT://a:7", "PLAINTEXT:SSL,SSL:SSL", "localhost:9", "PLAIN", "file:/b",
         "Module required user_a=b;", "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        "RULE:a/b/",
+        "RULE:a/b/", "User:a", "org.apache.kafka.common.replica.RackAwareReplicaSelector",
     ]
     /// The names under which the node's code refers to each group of fields.
     private static let groups = [
@@ -103,7 +104,11 @@ struct DocumentedSettingsTests {
             return nil
         }
         let view = BrokerConfigView(fixed: settings.config)
-        return fields(of: settings, as: "settings")
+        let dynamic = [
+            ".diskMinFreeBytes": "\(view.diskMinFreeBytes)",
+            "rules.repairDelay": String(describing: ConfigRules(view: view).repairDelay),
+        ]
+        return fields(of: settings, as: "settings").merging(dynamic) { $1 }
             .merging(fields(of: CleanerSettings(view), as: "settings")) { "\($0) \($1)" }
             .merging(fields(of: ReplicationRates(view), as: "rates")) { "\($0) \($1)" }
             .merging(fields(of: LogConfig(topic: [:], view: view), as: "config")) { "\($0) \($1)" }
@@ -133,6 +138,9 @@ struct DocumentedSettingsTests {
         case "ssl.keystore.type", "ssl.truststore.type":
             // The only effect of a store type is that another format is refused.
             return Self.fields(base + ["ssl.truststore.location=/t", "\(key)=PKCS11"]) == nil
+        case "cordoned.log.dirs", "millrace.decommissioned":
+            // The controller reads these from the cluster metadata.
+            return node.contains("\"\(key)\"")
         case "process.roles":
             let controller = ["broker.id=2", "listeners=C://:1", "process.roles=controller"]
             let roles = [base + Self.quorum, base + Self.quorum + controller].map {

@@ -32,8 +32,8 @@ package struct ClusterHealth: Sendable {
 }
 
 extension ClusterOperations {
-    /// Checks nodes, controllers, partitions, transactions and jobs. A node that takes longer than `timeout` to
-    /// respond is reported as down.
+    /// Checks nodes, controllers, partitions, transactions and jobs. A node that takes longer than
+    /// `timeout` to respond is reported as down.
     package func clusterHealth(
         within timeout: Duration = .seconds(3)
     ) async throws(OperationError) -> ClusterHealth {

@@ -145,7 +145,7 @@ extension GoogleCloud {
             esac
         }
 
-        run_install() { remote "sudo sh /root/millrace-init/install.sh $*"; }
+        run_install() { remote "sudo sh ~root/millrace-init/install.sh $*"; }
         is_installed() { case $installed in *" $name "*) true ;; *) false ;; esac; }
 
         # Only the first node creates the cluster, and only if no node's disk has data.
@@ -215,9 +215,9 @@ extension GoogleCloud {
             apt-get update -qq >&2
             apt-get install -qq -o DPkg::Lock::Timeout=300 "$upload/millrace.deb" >&2
         fi
-        rm -rf "$upload/millrace.deb" /root/millrace-init
+        rm -rf "$upload/millrace.deb" ~root/millrace-init
         chown -R root:root "$upload"
-        mv "$upload" /root/millrace-init
+        mv "$upload" ~root/millrace-init
         if [ -z "$disk" ] || [ ! -e "$data/meta.properties" ]; then
             echo state=empty
         elif [ -e /etc/millrace/node.crt ] && [ ! -e /etc/millrace/millrace.restart-pending ]; then

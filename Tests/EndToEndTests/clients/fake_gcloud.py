@@ -128,7 +128,7 @@ def connect(command, words, flags):
     if command == "scp":
         return subprocess.call(["scp", *words[:-1], f"{address}:{path}"])
     # The lab shares /dev with this machine, so its disks are in /root.
-    return subprocess.call(["ssh", address, flags["command"].replace("/dev/disk/by-id/", "/root/")])
+    return subprocess.call(["ssh", address, flags["command"].replace("/dev/disk/by-id/", os.path.expanduser("~root/"))])
 
 
 def main():

@@ -38,7 +38,7 @@ with subprocess.Popen([options.millrace, "server", *flags], env={**os.environ, "
     finally:
         node.kill()
 
-for path in ["/home/a/data", "/srv/../tmp//data"]:
+for path in [os.path.expanduser("~root/data"), "/srv/../tmp//data"]:
     init = subprocess.run([options.millrace, "cluster", "init", "--host=a=127.0.0.1", f"--out={options.dir}/init",
                            "--data-dir", path], capture_output=True, text=True, check=False)
     assert init.returncode == 64 and "the systemd unit hides" in init.stderr, init
