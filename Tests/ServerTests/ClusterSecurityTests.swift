@@ -64,7 +64,9 @@ final class ClusterSecurityTests {
 
     @Test func migrationKeepsEditsAndIsIdempotent() throws {
         try create(isSecure: false)
-        let edits = "# Ours\nlog.retention.hours = 72\nsuper.users=User:ops;\\\n  User:backup\n"
+        let edits =
+            "authorizer.class.name=\n"
+            + "# Ours\nlog.retention.hours = 72\nsuper.users=User:ops;\\\n  User:backup\n"
         let edited = (try text("a/server.properties") + edits).replacing("\n", with: "\r\n")
         try write(edited, to: "a/server.properties")
         #expect(throws: CommandError.self) { try self.run { try $0.enforce() } }

@@ -51,7 +51,7 @@ struct NodeSecurityEdit {
     private var superUsers: [String] { file.list("super.users", separator: ";") }
 
     var stage: ClusterSecurity.Stage {
-        guard file[SecurityDefaults.authorizer.key] != nil,
+        guard file[SecurityDefaults.authorizer.key]?.isEmpty == false,
             file.list("listeners").contains(where: { $0.hasPrefix("SASL_SSL:") })
         else { return .open }
         let isOpen = superUsers.contains(Self.anonymous) || file[Self.clientAuth] != "required"
@@ -79,7 +79,7 @@ struct NodeSecurityEdit {
         file.set(rules.key, rules.value)
         file.setDefault(SecurityDefaults.mechanisms)
         file.setDefault((SecurityDefaults.tokenSecretKey, tokenSecret))
-        file.setDefault(SecurityDefaults.authorizer)
+        file.set(SecurityDefaults.authorizer.key, SecurityDefaults.authorizer.value)
         let admin = "User:\(ClusterSecurity.adminName)"
         let permanent = superUsers + (superUsers.contains(admin) ? [] : [admin])
         let temporary = ([Self.anonymous] + holders).filter { !permanent.contains($0) }

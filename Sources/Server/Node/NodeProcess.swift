@@ -50,9 +50,6 @@ package final class NodeProcess: Sendable {
         health.watch("log directory") { data.offlineCause?.description }
         data.reserve.configure(
             minFreeBytes: BrokerConfigView(fixed: settings.config).diskMinFreeBytes)
-        diskSpace = try Self.net { [health] () throws(NetError) in
-            try DiskSpaceMonitor(data, health: health, log: sink.logger("storage"))
-        }
         let metrics = NodeMetrics()
         metrics.observe(directory)
         let parts = NodeParts(
@@ -69,6 +66,10 @@ package final class NodeProcess: Sendable {
         let cleanerSettings = CleanerSettings(BrokerConfigView(fixed: settings.config))
         cleaner = try Self.net { () throws(NetError) in
             try LogCleaner(shards: parts.shardCount, cleanerSettings)
+        }
+        // Its thread holds the directory's lock, so it starts after the steps that usually fail.
+        diskSpace = try Self.net { [health] () throws(NetError) in
+            try DiskSpaceMonitor(data, health: health, log: sink.logger("storage"))
         }
         let started = try parts.start(
             sockets: sockets, disks: disks, cleaner: cleaner, health: health)

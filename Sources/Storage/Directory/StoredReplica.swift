@@ -22,9 +22,46 @@ package struct StoredReplica {
         let path = "\(directory.path)/\(name)/\(LeaderEpochs.fileName)"
         do {
             let bytes = try directory.fileSystem.contents(path) ?? []
-            return try Checkpoint.decodeEpochs(bytes, path: path).allSatisfy { $0.epoch < epoch }
+            let saved = try Checkpoint.decodeEpochs(bytes, path: path)
+            guard saved.allSatisfy({ $0.epoch < epoch }) else { return false }
+            // After a crash, the checkpoint can lack the newest epochs.
+            if directory.wasStoppedCleanly { return true }
+            return try lastWrittenEpoch().map { $0 < epoch } ?? true
         } catch {
             return false
+        }
+    }
+
+    /// The leader epoch of the log's last batch; nil if the log is empty.
+    private func lastWrittenEpoch() throws(FileFault) -> LeaderEpoch? {
+        let folder = "\(directory.path)/\(name)"
+        let segments = try directory.fileSystem.list(folder).map(\.name).filter {
+            $0.hasSuffix(".log")
+        }
+        for segment in segments.sorted(by: >) {
+            let file = try directory.fileSystem.open("\(folder)/\(segment)", .read)
+            if let epoch = try Self.lastEpoch(in: file) { return epoch }
+        }
+        return nil
+    }
+
+    /// Reads only batch headers: an offset of 8 bytes, the length of the rest, and the epoch.
+    private static func lastEpoch(in file: any OpenFile) throws(FileFault) -> LeaderEpoch? {
+        var (position, last): (Int64, LeaderEpoch?) = (0, nil)
+        while true {
+            let chunk = try file.bytes(at: position, count: 16 << 10)
+            func integer(at start: Int) -> Int32 {
+                chunk[start..<start + 4].reduce(0) { $0 << 8 | Int32($1) }
+            }
+            var start = 0
+            while start + 16 <= chunk.count {
+                let length = integer(at: start + 8)
+                guard length > 0 else { return last }
+                last = LeaderEpoch(integer(at: start + 12))
+                start += 12 + Int(length)
+            }
+            guard start > 0 else { return last }
+            position += Int64(start)
         }
     }
 
