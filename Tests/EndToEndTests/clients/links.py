@@ -120,9 +120,10 @@ def strangers(links):
     links.cert("node", "late", "--not-before", "-10", "--days", "5")
     links.cert("client", "submitter", "--submits")
     links.cert("node", "friend")
-    _, _, internal, controller, _ = links.nodes[0]["ports"]
+    internal, controller = links.nodes[0]["ports"][2], links.nodes[1]["ports"][3]
     question = frame(API_VERSIONS, 0)
-    for port, listener in ((internal, "INTERNAL"), (controller, "CONTROLLER")):
+    # A node logs only ten lines of one code in ten seconds, so each listener is tested on another node.
+    for node, port, listener in ((1, internal, "INTERNAL"), (2, controller, "CONTROLLER")):
         assert exchange(port, question, links.context("friend")), f"{listener} answers who belongs to the cluster"
         for address, context, reason in (
                 ("127.0.0.2", links.context(None), "did not return a certificate"),
@@ -132,8 +133,8 @@ def strangers(links):
                 ("127.0.0.6", links.context("submitter"), "this listener accepts only node certificates")):
             for _ in range(20):
                 assert not exchange(port, question, context, address), f"{listener} answers {address}"
-            links.wait_for_line([1], "net.handshake", listener, address, reason)
-            found = links.lines(1, "net.handshake", listener, address)
+            links.wait_for_line([node], "net.handshake", listener, address, reason)
+            found = links.lines(node, "net.handshake", listener, address)
             assert len(found) == 1, f"{len(found)} lines about {address}"
 
 

@@ -10,7 +10,6 @@ import time
 import urllib.request
 from pathlib import Path
 
-import kafka
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
@@ -52,9 +51,8 @@ def set_rate(rate):
 
 
 def move(topic, replicas):
-    admin = kafka.KafkaAdminClient(**cluster.kafka_python())
-    admin.alter_partition_reassignments({kafka.TopicPartition(topic, 0): replicas})
-    admin.close()
+    subprocess.run([options.millrace, "partition", "reassign", f"{topic}:0", "--replicas", ",".join(map(str, replicas)),
+                    "-y", "--no-wait", "--bootstrap-server", cluster.bootstrap], check=True, stdout=subprocess.DEVNULL)
 
 
 def has_replicas(topic, replicas):
