@@ -51,7 +51,7 @@ def processes():
 def check_refusals():
     assert "--yes" in roll(status=64)
     stuck = millrace("cluster", "roll", "--exec", "true {id}", "-y", "--node-timeout", "1s", status=3)
-    assert "has not registered again" in stuck
+    assert ("without restart detection" if options.old else "has not registered again") in stuck, stuck
     millrace("topic", "create", "pair", "--replication-factor", "2", "--config", "min.insync.replicas=2")
     for node in cluster.bootstrap.split(","):
         subprocess.run(["sh", "-c", 'until "$0" topic describe pair -b "$1"; do sleep 0.05; done', options.millrace, node],
