@@ -8,6 +8,7 @@ import os
 import subprocess
 import sys
 import threading
+import time
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition as AiokafkaPartition
 from aiokafka.errors import KafkaError as AiokafkaError
@@ -32,6 +33,8 @@ class Copier:
 
 class Librdkafka(Copier):
     name, output = "librdkafka", "out"
+    # See the known limits in docs/compatibility.md. The soak test still fails on a stall.
+    restarts_stalled_consumer = "MILLRACE_SOAK_MINUTES" not in os.environ
 
     def run(self):
         turn = 0
@@ -45,12 +48,17 @@ class Librdkafka(Copier):
                 transactional_id=self.name, transaction_timeout_ms=10_000, linger_ms=0))
             try:
                 producer.init_transactions(30)
+                last_message = time.monotonic()
                 while not self.stop.is_set():
                     messages = [message for message in consumer.consume(100, 0.1) if not message.error()]
                     if revoked:
                         break  # some may be another's now
                     if not messages:
+                        if self.restarts_stalled_consumer and time.monotonic() - last_message > 20:
+                            print("the librdkafka consumer stalled; restarting it", flush=True)
+                            break
                         continue
+                    last_message = time.monotonic()
                     turn += 1
                     producer.begin_transaction()
                     for message in messages:
@@ -65,7 +73,9 @@ class Librdkafka(Copier):
                     self.copied += len(messages)
             except KafkaException:
                 pass  # the next producer of the name aborts what this one left open
-            consumer.close()
+            closing = threading.Thread(target=consumer.close, daemon=True)
+            closing.start()
+            closing.join(15 if self.restarts_stalled_consumer else None)
 
 
 class Java(Copier):
