@@ -6,7 +6,7 @@ struct NodeRefusals {
     private let log: Log
     private let clusterID: String
     private var last = ErrorCode.none
-    /// Since when another process has been registered with this node's id.
+    /// When another process was first found registered with this node's id.
     private var duplicateSince: Instant?
 
     init(clusterID: String, log: Log) { (self.clusterID, self.log) = (clusterID, log) }

@@ -60,7 +60,7 @@ final class ShardConnection {
         return next - 1
     }
 
-    /// A process has one place in one group; whoever claims more is not remembered for ever.
+    /// A job process joins one group, so the set is cleared if a client exceeds 16 members.
     func joined(_ member: JobMember) {
         if jobMembers.count >= 16 { jobMembers = [] }
         jobMembers.insert(member)
