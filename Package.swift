@@ -83,7 +83,7 @@ let package = Package(
         library("MillraceAuth", ["MillraceBase", "MillraceProtocol", "CMillraceTLS"]),
         // Cores
         library("MillraceClientCore", ["MillraceBase", "MillraceProtocol", "MillraceRecords"]),
-        library("MillraceStreams", ["MillraceBase"]),
+        library("MillraceStreams", ["CMillrace", "MillraceBase"]),
         library(
             "MillraceStreamCore",
             [
