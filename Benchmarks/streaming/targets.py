@@ -1,0 +1,33 @@
+"""Compare results with their targets in one table."""
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Row:
+    """One measured figure and its target, both in `unit`."""
+
+    line: int
+    workload: str
+    result: float
+    target: float
+    unit: str
+    baseline: str  # What the result is compared with, and its figure from the same run.
+    at_least: bool = False  # Whether the target is a minimum instead of a maximum.
+
+    def is_met(self) -> bool:
+        return self.result >= self.target if self.at_least else self.result <= self.target
+
+    def cells(self) -> list[str]:
+        result = f"{self.result:,.0f}" if self.result >= 100 else f"{self.result:.2f}"
+        target = f"{'at least' if self.at_least else 'at most'} {self.target:,.10g} {self.unit}"
+        return [str(self.line), self.workload, f"{result} {self.unit}", self.baseline, target,
+                "met" if self.is_met() else "MISSED"]
+
+
+def print_table(rows: Sequence[Row]) -> None:
+    table = [["Line", "Workload", "Result", "Baseline", "Target", "Status"]]
+    table += [row.cells() for row in sorted(rows, key=lambda row: row.line)]
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
+    for cells in table:
+        print("  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip(), flush=True)
