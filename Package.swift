@@ -287,7 +287,7 @@ let package = Package(
             [
                 "MillraceBase", "MillraceProtocol", "MillraceClientCore", "MillraceStreams",
                 "MillraceStreamCore", "Millrace", "MillraceTestKit", "MillraceRocksDB",
-                "MillraceRecords",
+                "MillraceRecords", "CMillrace",
             ]),
         tests(
             "MillraceRocksDBTests",

@@ -1,5 +1,6 @@
 #pragma once
 #include "millrace_child.h"
 #include "millrace_crc32c.h"
+#include "millrace_json.h"
 #include "millrace_net.h"
 #include "millrace_sys.h"

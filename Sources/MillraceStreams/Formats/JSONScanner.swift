@@ -1,3 +1,5 @@
+internal import CMillrace
+
 /// Something that lies in a JSON text: a value, or a field's name, which its value follows.
 package struct JSONEntry {
     package enum Kind: UInt8 {
@@ -314,6 +316,8 @@ struct JSONScanner {
             if marks == 0 {
                 seen |= word
                 at += 8
+                // A call pays off only for long strings, which are usually values.
+                if at - start == 16 { at += millrace_json_plain_prefix(text + at, end - at) }
                 continue
             }
             // The bytes below the lowest mark, and the one that is marked.
