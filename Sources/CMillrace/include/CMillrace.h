@@ -3,4 +3,5 @@
 #include "millrace_crc32c.h"
 #include "millrace_json.h"
 #include "millrace_net.h"
+#include "millrace_records.h"
 #include "millrace_sys.h"

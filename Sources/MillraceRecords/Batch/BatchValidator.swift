@@ -1,3 +1,4 @@
+internal import CMillrace
 package import MillraceBase
 
 /// What a topic asks of the batches that are produced to it.
@@ -206,7 +207,7 @@ extension RecordBatchHeader {
 
 /// One walk over a batch's records: it checks keys and timestamps, and finds what the header must
 /// say.
-struct RecordScan {
+package struct RecordScan: Equatable {
     private(set) var maxTimestamp = Timestamp.none
     private(set) var maxTimestampOffsetDelta: Int32 = 0
     /// Whether offset deltas are 0, 1, 2, …
@@ -217,6 +218,41 @@ struct RecordScan {
 
     init(
         _ payload: UnsafeRawBufferPointer, header: RecordBatchHeader, rules: AppendRules,
+        now: Timestamp
+    ) throws(RecordsError) {
+        self =
+            try Self(summarizing: payload, header: header, rules: rules, now: now)
+            ?? Self(iterating: payload, header: header, rules: rules, now: now)
+    }
+
+    /// The fast path, for valid records with consecutive offsets. Returns nil for any other batch,
+    /// which `init(iterating:)` then accepts or rejects.
+    package init?(
+        summarizing payload: UnsafeRawBufferPointer, header: RecordBatchHeader, rules: AppendRules,
+        now: Timestamp
+    ) {
+        var summary = millrace_records_summary()
+        guard
+            millrace_summarize_records(
+                payload.baseAddress, payload.count, header.recordCount, &summary),
+            !(rules.isCompacted && summary.has_null_key)
+        else { return nil }
+        let base = header.baseTimestamp.rawValue
+        let (earliest, underflow) = base.addingReportingOverflow(summary.min_timestamp_delta)
+        let (latest, overflow) = base.addingReportingOverflow(summary.max_timestamp_delta)
+        let range = rules.timestampRange(now: now)
+        guard !underflow, !overflow,
+            rules.isLogAppendTime || (range.contains(earliest) && range.contains(latest))
+        else { return nil }
+        if Timestamp(latest) > maxTimestamp {
+            maxTimestamp = Timestamp(latest)
+            maxTimestampOffsetDelta = summary.max_timestamp_index
+        }
+    }
+
+    /// Checks each record, and reports the records that violate `rules`.
+    package init(
+        iterating payload: UnsafeRawBufferPointer, header: RecordBatchHeader, rules: AppendRules,
         now: Timestamp
     ) throws(RecordsError) {
         // A client's LogAppendTime flag means nothing: its records bear their own times.
