@@ -220,9 +220,11 @@ package struct RecordScan: Equatable {
         _ payload: UnsafeRawBufferPointer, header: RecordBatchHeader, rules: AppendRules,
         now: Timestamp
     ) throws(RecordsError) {
-        self =
-            try Self(summarizing: payload, header: header, rules: rules, now: now)
-            ?? Self(iterating: payload, header: header, rules: rules, now: now)
+        if let scan = Self(summarizing: payload, header: header, rules: rules, now: now) {
+            self = scan
+        } else {
+            try self.init(iterating: payload, header: header, rules: rules, now: now)
+        }
     }
 
     /// The fast path, for valid records with consecutive offsets. Returns nil for any other batch,
