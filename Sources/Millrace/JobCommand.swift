@@ -56,6 +56,8 @@ package struct JobCommand {
         --lanes N                           Set the number of lanes (parallel tasks) of a new job
                                             (default: one per input partition, up to 8)
         --interval MS                       Commit at this interval (default: 100)
+        --session-timeout MS                Move the lanes of a process that is frozen this long
+                                            (default: 2000, or 10000 if the broker refuses that)
         --param KEY=VALUE                   Set a parameter of the job; can be repeated
         --until-end                         Read to the end of the input, close all windows and exit
         --state-dir DIR                     Keep local state (RocksDB) under this directory
@@ -74,7 +76,7 @@ package struct JobCommand {
 
         private static let flags = [
             "--bootstrap-server", "--name", "--lanes", "--interval", "--param", "--state-dir",
-            "--secrets-dir",
+            "--secrets-dir", "--session-timeout",
         ] + ConnectionFlags.names.map { "--\($0)" }
 
         package init(_ words: [String]) throws(Usage) {
@@ -185,6 +187,8 @@ package struct JobCommand {
         if let interval = try arguments.number("--interval", 1...60_000) {
             options.interval = .milliseconds(interval)
         }
+        options.sessionTimeout = try arguments.number("--session-timeout", 1_000...3_600_000)
+            .map { .milliseconds($0) }
         options.stopsAtEnd = values["--until-end"] != nil
         for flag in ["--state-dir", "--secrets-dir"] where values[flag] == "" {
             throw Usage(description: "\(flag) requires a directory")

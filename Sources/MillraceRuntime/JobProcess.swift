@@ -16,6 +16,9 @@ public struct JobOptions: Sendable {
     public var lanes: Int32?
     /// From one commit to the next.
     public var interval: Duration = .milliseconds(100)
+    /// How long the process may be frozen or unreachable before its lanes move to other processes.
+    /// Nil selects 2 seconds, or 10 seconds if the broker refuses that.
+    public var sessionTimeout: Duration?
     /// Whether the job stops at the end of its input, after it has closed all windows.
     public var stopsAtEnd = false
     /// The directory for local copies of the state; nil selects the default.
@@ -207,18 +210,19 @@ public final class JobProcess: Sendable {
     private func join(
         _ topic: String, _ state: LocalState, _ post: AsyncStream<Event>.Continuation
     ) async throws(ClientError) -> ClientThread<MemberDriver> {
-        var settings = GroupSettings(groupID: plan.job)
-        settings.sessionTimeoutMs = 10_000
-        settings.rebalanceTimeoutMs = 10_000
-        settings.heartbeatInterval = .milliseconds(300)
-        settings.protocolType = "millrace"
+        let settings = GroupSettings(job: plan.job, sessionTimeout: options.sessionTimeout)
         let client = options.client
         let seed = UInt64.random(in: .min ... .max)
         let thread = try await ClientThread<MemberDriver>.start(name: "member") {
-            [settings] loop throws(ClientError) in
+            [log] loop throws(ClientError) in
             MemberDriver(
                 try Router(loop, client), settings, sticky: state.membership, seed: seed,
-                report: { post.yield(.lanes($0)) }, fail: { post.yield(.lost($0)) })
+                report: { post.yield(.lanes($0)) }, fail: { post.yield(.lost($0)) },
+                onFallback: {
+                    log.info(
+                        "the broker refused the default session timeout; using a longer one",
+                        ["session.ms": LogValue($0)])
+                })
         }
         thread.post { $0.join(topic) }
         return thread

@@ -10,6 +10,11 @@ package final class MemberDriver {
     private var member: GroupMember
     private let report: (LaneAssignment) -> Void
     private let fail: (ClientError) -> Void
+    private let onFallback: (Int32) -> Void
+    /// Closing the connections fails the waiting request, so the member finds the new coordinator.
+    private lazy var probe = CoordinatorProbe(beside: router, group: member.settings.groupID) {
+        [router] in router.close()
+    }
     private var timer: LoopTimerID?
     private var leaving: [() -> Void] = []
 
@@ -26,11 +31,15 @@ package final class MemberDriver {
     }
 
     /// Creates a member that prefers sticky assignment and also receives standbys.
+    /// - Parameter onFallback: receives the session timeout if the preferred one was refused.
     init(
         _ router: Router, _ settings: GroupSettings, sticky: StickyMembership?, seed: UInt64,
-        report: @escaping (LaneAssignment) -> Void, fail: @escaping (ClientError) -> Void
+        report: @escaping (LaneAssignment) -> Void, fail: @escaping (ClientError) -> Void,
+        onFallback: @escaping (Int32) -> Void = { _ in }
     ) {
-        (self.router, self.report, self.fail) = (router, report, fail)
+        (self.router, self.report, self.fail, self.onFallback) = (router, report, fail, onFallback)
+        var settings = settings
+        settings.fetchesOffsets = false
         member = GroupMember(settings, sticky: sticky, seed: seed)
     }
 
@@ -57,13 +66,18 @@ package final class MemberDriver {
     private func perform(_ effect: GroupMember.Effect) {
         switch effect {
         case .send(let token, let target, let request):
+            if case .node(let coordinator) = target { probe.sent(token, to: coordinator) }
             router.send(request, to: target) { [unowned self] result in
+                probe.completed(token)
                 switch result {
                 case .success(let response): step(.answered(token, response))
                 case .failure(let error): step(.failed(token, error))
                 }
             }
         case .assigned(let partitions, _):
+            if member.sessionTimeoutMs != member.settings.sessionTimeoutMs {
+                onFallback(member.sessionTimeoutMs)
+            }
             let active = partitions.keys.map(\.index).sorted()
             report(LaneAssignment(active: active, standbys: member.sticky?.standbys ?? []))
         // A lane goes on until it is another's: whoever takes it fences this one.

@@ -87,6 +87,11 @@ struct RunningJob {
             }
             return await end(because: failure)
         case .backlogs(let backlogs): lanes.note(outboxBacklogs: connectors.distribute(backlogs))
+        case .lost(.refused(.invalidSessionTimeout, _)):
+            return End(
+                failure: "cannot join group '\(setup.plan.job)': INVALID_SESSION_TIMEOUT; set "
+                    + "--session-timeout between the broker's group.min.session.timeout.ms and "
+                    + "group.max.session.timeout.ms")
         case .lost(let error):
             return End(failure: "cannot join group '\(setup.plan.job)': \(error)")
         case .tick:

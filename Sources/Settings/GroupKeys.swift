@@ -28,7 +28,8 @@ enum GroupKeys {
         offsets.retention.check.interval.ms|long|600000|read-only|[1,...]|high
           Interval between checks for expired offsets.
         group.min.session.timeout.ms|int|6000|read-only|-|medium
-          Minimum session timeout that a member of a classic group can request.
+          Minimum session timeout that a member of a classic group can request. Unless this is set
+          explicitly, the minimum for Millrace jobs is 1000.
         group.max.session.timeout.ms|int|1800000|read-only|-|medium
           Maximum session timeout that a member of a classic group can request.
         group.initial.rebalance.delay.ms|int|3000|read-only|-|medium

@@ -29,6 +29,8 @@ package struct NodeSettings: Sendable {
         package var offsetsRetentionCheckInterval: Duration
         package var offsetsCommitTimeout: Duration
         package var sessionTimeoutMin: Duration
+        /// The minimum for job groups: one second, unless the operator has set a minimum.
+        package var jobSessionTimeoutMin: Duration
         package var sessionTimeoutMax: Duration
         package var initialRebalanceDelay: Duration
         package var membersMax: Int
@@ -243,6 +245,8 @@ extension NodeSettings.Groups {
         offsetsRetentionCheckInterval = config.milliseconds("offsets.retention.check.interval.ms")
         offsetsCommitTimeout = config.milliseconds("offsets.commit.timeout.ms")
         sessionTimeoutMin = config.milliseconds("group.min.session.timeout.ms")
+        let hasMinimum = config.given.contains { $0.key == "group.min.session.timeout.ms" }
+        jobSessionTimeoutMin = hasMinimum ? sessionTimeoutMin : .seconds(1)
         sessionTimeoutMax = config.milliseconds("group.max.session.timeout.ms")
         initialRebalanceDelay = config.milliseconds("group.initial.rebalance.delay.ms")
         membersMax = config.int("group.max.size")

@@ -109,6 +109,7 @@ extension GroupSettings {
     fileprivate init(_ groups: NodeSettings.Groups) {
         self.init()
         sessionTimeoutMin = groups.sessionTimeoutMin
+        jobSessionTimeoutMin = groups.jobSessionTimeoutMin
         sessionTimeoutMax = groups.sessionTimeoutMax
         initialRebalanceDelay = groups.initialRebalanceDelay
         membersMax = groups.membersMax

@@ -49,7 +49,9 @@ extension GroupCoordinator {
     ) -> ErrorCode? {
         if request.groupId.isEmpty { return .invalidGroupId }
         let session = Duration.milliseconds(request.sessionTimeoutMs)
-        guard session >= settings.sessionTimeoutMin, session <= settings.sessionTimeoutMax else {
+        let isJob = request.protocolType == jobProtocolType
+        let minimum = isJob ? settings.jobSessionTimeoutMin : settings.sessionTimeoutMin
+        guard session >= minimum, session <= settings.sessionTimeoutMax else {
             return .invalidSessionTimeout
         }
         // What a member says of itself must fit the record that keeps the group.

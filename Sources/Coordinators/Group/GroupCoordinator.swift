@@ -11,6 +11,8 @@ package struct GroupCoordinator: CoordinatorMachine {
     /// What happens by time.
     enum Timer: Equatable {
         case session(group: String, member: String)
+        /// Three quarters of a job process's short session have passed.
+        case sessionOverdue(group: String, member: String, due: Instant)
         /// An id that was given out and did not come back.
         case pendingMember(group: String, member: String)
         /// The end of the first rebalance's delay, or of the join phase.
@@ -248,7 +250,7 @@ package struct GroupCoordinator: CoordinatorMachine {
         }
         startConsumerGroups(now)
         for id in classic.sortedNames {
-            for member in classic[id]?.order ?? [] { restartSession(id, member, now) }
+            for member in classic[id]?.order ?? [] { resumeSession(id, member, now) }
             // A downgrade stores no leader until its rebalance has completed.
             if classic[id]?.state == .stable, classic[id]?.leader == nil {
                 prepareRebalance(id, now, &effects)
@@ -302,6 +304,8 @@ package struct GroupCoordinator: CoordinatorMachine {
         while let timer = timers.popDue(at: now.instant) {
             switch timer {
             case .session(let group, let member): sessionExpired(group, member, now, &effects)
+            case .sessionOverdue(let group, let member, let due):
+                sessionOverdue(group, member, due: due, now)
             case .pendingMember(let group, let member):
                 classic[group]?.pending[member] = nil
                 completeJoinIfAllAreHere(group, now, &effects)
@@ -325,10 +329,19 @@ package struct GroupCoordinator: CoordinatorMachine {
     mutating func restartSession(_ group: String, _ member: String, _ now: Moment) {
         guard let found = classic[group]?.members[member] else { return }
         if let session = found.session { timers.cancel(session) }
+        if !found.isDisconnected, !found.isNew, hasShortSession(found, in: group) {
+            return startShortSession(of: found, in: group, now)
+        }
         let time =
             found.isDisconnected
             ? settings.reconnectTimeout
             : found.isNew ? Self.newMemberTimeout : .milliseconds(found.sessionTimeoutMs)
+        expireSession(group, member, after: time, now)
+    }
+
+    mutating func expireSession(
+        _ group: String, _ member: String, after time: Duration, _ now: Moment
+    ) {
         classic[group]?.members[member]?.session = timers.schedule(
             .session(group: group, member: member), at: now.instant + time)
     }

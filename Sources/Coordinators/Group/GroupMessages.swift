@@ -224,6 +224,8 @@ package let jobProtocolType = "millrace"
 /// The settings of the groups, Kafka's names and units.
 package struct GroupSettings: Sendable {
     package var sessionTimeoutMin = Duration.milliseconds(6_000)
+    /// Replaces `sessionTimeoutMin` for groups of `jobProtocolType`.
+    package var jobSessionTimeoutMin = Duration.milliseconds(1_000)
     package var sessionTimeoutMax = Duration.milliseconds(1_800_000)
     package var initialRebalanceDelay = Duration.milliseconds(3_000)
     /// How long a process of a job may be without a connection.

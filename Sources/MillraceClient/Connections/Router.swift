@@ -26,8 +26,10 @@ package final class Router {
 
     /// Another one for the same client, with connections of its own: a broker answers what comes by
     /// one connection in order, and not everything can wait for records.
-    init(beside other: Router) {
-        (loop, settings, tls) = (other.loop, other.settings, other.tls)
+    package init(beside other: Router, requestTimeout: Duration? = nil) {
+        var own = other.settings
+        own.requestTimeout = requestTimeout ?? own.requestTimeout
+        (loop, settings, tls) = (other.loop, own, other.tls)
         brokers = other.brokers
     }
 

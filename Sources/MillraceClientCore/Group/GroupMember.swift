@@ -50,6 +50,8 @@ package struct GroupMember {
     package let settings: GroupSettings
     /// Set for a job process; nil: the member offers only range assignment.
     package private(set) var sticky: StickyMembership?
+    /// The session timeout of the current or next JoinGroup request.
+    package private(set) var sessionTimeoutMs: Int32
     private var phase = Phase.idle
     private var topics: [String] = []
     private var coordinator: NodeID?
@@ -84,6 +86,7 @@ package struct GroupMember {
 
     package init(_ settings: GroupSettings, sticky: StickyMembership? = nil, seed: UInt64) {
         (self.settings, self.sticky) = (settings, sticky)
+        sessionTimeoutMs = settings.sessionTimeoutMs
         random = SeededGenerator(seed: seed)
     }
 
@@ -187,7 +190,7 @@ package struct GroupMember {
     private func joinRequest() throws(CodecError) -> ClientRequest {
         var request = JoinGroupRequest()
         request.groupId = settings.groupID
-        request.sessionTimeoutMs = settings.sessionTimeoutMs
+        request.sessionTimeoutMs = sessionTimeoutMs
         request.rebalanceTimeoutMs = settings.rebalanceTimeoutMs
         request.memberId = memberID
         request.groupInstanceId = settings.instanceID
@@ -318,6 +321,12 @@ package struct GroupMember {
             memberID = answer.memberId
             return
         }
+        if code == .invalidSessionTimeout, let fallback = settings.fallbackSessionTimeoutMs,
+            fallback != sessionTimeoutMs
+        {
+            sessionTimeoutMs = fallback
+            return
+        }
         guard code == .none else { return refused(code, at: now, into: &effects) }
         memberID = answer.memberId
         generation = answer.generationId
@@ -413,7 +422,9 @@ package struct GroupMember {
         } catch { return stop(.malformed("group assignment: \(error)"), into: &effects) }
         beatAt = now + settings.heartbeatInterval
         phase = .loading
-        if assigned.isEmpty { become([:], into: &effects) }
+        guard assigned.isEmpty || !settings.fetchesOffsets else { return }
+        let withoutOffsets = assigned.map { ($0, Offset?.none) }
+        become(Dictionary(withoutOffsets) { first, _ in first }, into: &effects)
     }
 
     private mutating func loaded(
@@ -513,6 +524,8 @@ package struct GroupMember {
         if hasPartitions {
             hasPartitions = false
             assigned = []
+            // The coordinator may have been upgraded since it refused the preferred timeout.
+            sessionTimeoutMs = settings.sessionTimeoutMs
             effects.append(.revoked)
         }
         (asked, heartbeat, recount) = (nil, nil, nil)

@@ -20,6 +20,12 @@ public struct GroupSettings: Equatable, Sendable {
     /// What the members are. For `millrace`, processes of a job, our coordinator takes the end of a
     /// member's connection for the member's end.
     package var protocolType = "consumer"
+    /// The session timeout to request if the coordinator refuses `sessionTimeoutMs`. With nil, that
+    /// refusal stops the member.
+    package var fallbackSessionTimeoutMs: Int32?
+    /// Whether an assignment comes with the group's committed offsets. Fetching them can wait for
+    /// replicas, and heartbeat responses wait behind it.
+    package var fetchesOffsets = true
     package var backoff = Backoff()
 
     /// Kafka's defaults, for that group.
