@@ -5,8 +5,12 @@ internal import MillraceBase
 /// Receiving: from the socket into the loop's shared buffer, frames cut in place; what remains of a
 /// frame moves to a stash that grows as bytes arrive, never by what was declared.
 extension Connection {
-    /// A stash holds at most so many times what has arrived.
+    /// A stash holds at most this multiple of what has arrived, or of the previous frame.
     private static let growth = 4
+    /// After a frame of this size, the next one is expected to be large too.
+    private static let largeFrameBytes = 128 * 1024
+    /// The size of a read that is expected to return the start of a large frame.
+    private static let frameStartBytes = 4096
     /// With the node's memory exhausted, a connection reads in pieces of this size.
     private static let frugalBytes = 16 * 1024
 
@@ -87,7 +91,9 @@ extension Connection {
         let shared = loop.receiveBuffer
         guard let sharedBase = shared.baseAddress else { return 0 }
         stash.compact()
-        let limit = budget?.isExhausted == true ? Self.frugalBytes : shared.count
+        var limit = budget?.isExhausted == true ? Self.frugalBytes : shared.count
+        // The part of a large frame that is read into the shared buffer must be copied.
+        if previousFrameBytes >= Self.largeFrameBytes { limit = Self.frameStartBytes }
         guard let size = stash.declaredSize else {
             // At most three bytes of a size: they go in front.
             let before = moveStash(to: sharedBase)
@@ -170,6 +176,7 @@ extension Connection {
             guard end <= count, mayDeliver else { break }
             framesLeft -= 1
             starvedSince = nil
+            previousFrameBytes = Int(size)
             handler.received(
                 UnsafeMutableRawBufferPointer(start: base + offset + 4, count: Int(size)),
                 on: self)
@@ -196,7 +203,8 @@ extension Connection {
         var wanted = max(BufferPool.bytesMin, (before + count) * Self.growth)
         if before == 0, count >= 4 {
             let size = Int(Int32(bigEndian: base.loadUnaligned(as: Int32.self)))
-            wanted = min(wanted, max(count, 4 + size))
+            if mayHoldWhole(frame: 4 + size) { wanted = 4 + size }
+            wanted = max(count, min(wanted, 4 + size))
         }
         if let limits = loginLimits {
             let most = 4 + Int(limits.frameBytesMax)
@@ -214,6 +222,13 @@ extension Connection {
         }
         (target + before).copyMemory(from: base, byteCount: count)
         stash.put(buffer, start: 0, end: before + count)
+    }
+
+    /// Whether a frame gets its final buffer before it has arrived, which avoids copies as the
+    /// stash grows. The peer has earned that memory by sending a previous frame of similar size.
+    private func mayHoldWhole(frame: Int) -> Bool {
+        previousFrameBytes >= Self.largeFrameBytes && frame <= previousFrameBytes * Self.growth
+            && budget?.mayReserve(BufferPool.capacity(for: frame)) != false
     }
 
     /// Makes room behind a full stash: at most four times what has arrived.

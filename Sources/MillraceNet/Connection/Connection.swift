@@ -44,6 +44,8 @@ package final class Connection {
     /// What of the received bytes could not be handed over yet: one frame that is not whole, or
     /// what arrived before a pause.
     var stash = Stash()
+    /// The size of the last frame that was handed over.
+    var previousFrameBytes = 0
     /// Bytes may be waiting in the socket: its edge has been seen, its end not.
     var isReadable = false
     var sawHangup = false
