@@ -100,18 +100,33 @@ struct ExecutableFolder: Sendable {
 
     func file(_ hash: String) -> String { "\(path)/\(hash)" }
 
-    /// Sees to it that an executable lies here, whole and unchanged.
-    /// - Returns: why it does not.
-    func fetch(_ record: JobRecord, _ client: ClientSettings) async -> PoolError? {
+    /// Whether an executable is here, complete and unchanged.
+    func contains(_ hash: String) -> Bool { Self.hash(of: file(hash)) == hash }
+
+    /// Downloads an executable and verifies its hash.
+    /// - Returns: the cause of a failure.
+    func fetch(
+        _ record: JobRecord, _ client: ClientSettings, index: inout PieceIndex
+    ) async -> PoolError? {
+        if index.next != nil {
+            guard await download(record, client, &index) != nil else { return nil }
+            // The topic may have been recreated or truncated since it was indexed.
+            index = PieceIndex()
+        }
+        return await download(record, client, &index)
+    }
+
+    private func download(
+        _ record: JobRecord, _ client: ClientSettings, _ index: inout PieceIndex
+    ) async -> PoolError? {
         let file = file(record.executable)
-        if Self.hash(of: file) == record.executable { return nil }
         let partial = "\(file).part"
         unlink(partial)
         let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o700)
         guard descriptor >= 0 else { return PoolError("\(partial): \(NetError.text(of: errno))") }
         var problem: PoolError?
         do throws(ClientError) {
-            problem = try await Self.copy(record, to: descriptor, client)
+            problem = try await Self.copy(record, to: descriptor, client, &index)
         } catch { problem = PoolError("cannot download the job executable: \(error)") }
         if problem == nil, fchmod(descriptor, 0o555) != 0 {
             problem = PoolError("\(partial): \(NetError.text(of: errno))")
@@ -130,34 +145,54 @@ struct ExecutableFolder: Sendable {
         return problem
     }
 
+    /// Copies the pieces that the index knows, and then those in the rest of the topic.
     private static func copy(
-        _ record: JobRecord, to descriptor: Int32, _ client: ClientSettings
+        _ record: JobRecord, to descriptor: Int32, _ client: ClientSettings,
+        _ index: inout PieceIndex
     ) async throws(ClientError) -> PoolError? {
-        let reading = try await TopicReading(PoolTopics.executables, client)
-        let prefix = "\(record.executable)/"
         var pieces: [Int: Int] = [:]
         var problem: PoolError?
+        func copy(_ piece: ConsumerRecord) {
+            guard let (hash, offset) = PieceIndex.piece(key: piece.key), hash == record.executable,
+                (0..<record.size).contains(offset)
+            else { return }
+            pieces[offset] = nil
+            guard let bytes = piece.value, offset + bytes.count <= record.size else { return }
+            pieces[offset] = bytes.count
+            if !write(bytes, at: offset, to: descriptor) {
+                problem = PoolError("cannot write the job executable: \(NetError.text(of: errno))")
+            }
+        }
+        if let known = index.range(of: record.executable) {
+            try await readPieces(from: known.lowerBound, through: known.upperBound, client, copy)
+        }
+        try await readPieces(from: index.next, through: nil, client) { piece in
+            index.add(key: piece.key, at: piece.offset, isTombstone: piece.value == nil)
+            copy(piece)
+        }
+        guard problem == nil, pieces.values.reduce(0, +) != record.size else { return problem }
+        return PoolError("the job executable is missing from the cluster: submit the job again")
+    }
+
+    /// Reads a range of the executables topic. Nil stands for its start or its end.
+    private static func readPieces(
+        from first: Offset?, through last: Offset?, _ client: ClientSettings,
+        _ body: (ConsumerRecord) -> Void
+    ) async throws(ClientError) {
+        let start = first.map(StartPosition.offset) ?? .earliest
+        let reading = try await TopicReading(PoolTopics.executables, client, from: start)
         do throws(ClientError) {
-            try await reading.readAll(patience: client.requestTimeout) { piece in
-                let key = String(decoding: piece.key ?? [], as: UTF8.self)
-                guard key.hasPrefix(prefix), let offset = Int(key.dropFirst(prefix.count)),
-                    (0..<record.size).contains(offset)
-                else { return }
-                pieces[offset] = nil
-                guard let bytes = piece.value, offset + bytes.count <= record.size else { return }
-                pieces[offset] = bytes.count
-                if !write(bytes, at: offset, to: descriptor) {
-                    problem = PoolError(
-                        "cannot write the job executable: \(NetError.text(of: errno))")
-                }
+            while true {
+                let records = try await reading.nextUntilEnd(timeout: client.requestTimeout)
+                for record in records where record.offset <= last ?? record.offset { body(record) }
+                guard let newest = records.last?.offset else { break }
+                if let last, newest >= last { break }
             }
         } catch {
             await reading.close()
             throw error
         }
         await reading.close()
-        guard problem == nil, pieces.values.reduce(0, +) != record.size else { return problem }
-        return PoolError("the job executable is missing from the cluster: submit the job again")
     }
 
     private static func write(_ bytes: [UInt8], at offset: Int, to descriptor: Int32) -> Bool {

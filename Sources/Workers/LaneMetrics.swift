@@ -6,7 +6,7 @@ internal import Synchronization
 
 /// How the lanes fare that run here: what they tell in their jobs' status topics, as metrics.
 final class LaneMetrics: Sendable {
-    private struct Lane: Hashable {
+    private struct Lane {
         let job: String
         let number: Int32
 
@@ -18,7 +18,8 @@ final class LaneMetrics: Sendable {
     private struct State {
         var watches: [String: Task<Void, Never>] = [:]
         var logins: [String: ClientSettings] = [:]
-        var lanes: [Lane: LaneStatus] = [:]
+        /// By job and lane number.
+        var lanes: [String: [Int32: LaneStatus]] = [:]
         /// Those that this worker runs.
         var processes: Set<String> = []
     }
@@ -41,7 +42,7 @@ final class LaneMetrics: Sendable {
             for (job, watch) in state.watches where processes[job] == nil {
                 watch.cancel()
                 state.watches[job] = nil
-                state.lanes = state.lanes.filter { $0.key.job != job }
+                state.lanes[job] = nil
             }
             for job in processes.keys where state.watches[job] == nil {
                 var watch = TopicWatch(topic: JobTopics(job).status, client: client, log: nil) {
@@ -68,7 +69,7 @@ final class LaneMetrics: Sendable {
         let isNew = state.withLock { state in
             // It may have ended while this was read.
             guard state.watches[job] != nil else { return false }
-            return state.lanes.updateValue(status, forKey: lane) == nil
+            return state.lanes[job, default: [:]].updateValue(status, forKey: lane.number) == nil
         }
         if isNew { show(lane) }
         // A lane can move here, or get other operators, long after its first status.
@@ -104,15 +105,15 @@ final class LaneMetrics: Sendable {
 
     private func localLanes(of job: String) -> [LaneStatus] {
         state.withLock { state in
-            state.lanes.filter { $0.key.job == job && state.processes.contains($0.value.process) }
-                .map(\.value)
+            state.lanes[job, default: [:]].values.filter { state.processes.contains($0.process) }
         }
     }
 
     /// The lane, if it runs here.
     private func status(of lane: Lane) -> LaneStatus? {
         state.withLock { state in
-            state.lanes[lane].flatMap { state.processes.contains($0.process) ? $0 : nil }
+            let status = state.lanes[lane.job]?[lane.number]
+            return status.flatMap { state.processes.contains($0.process) ? $0 : nil }
         }
     }
 

@@ -74,7 +74,8 @@ package struct PoolCleaner: Sendable {
             throw error
         }
         await reading.close()
-        newest = newest.filter { hash, _ in pieces.keys.contains { $0.hasPrefix("\(hash)/") } }
+        let present = Set(pieces.keys.map { String($0.prefix { $0 != "/" }) })
+        newest = newest.filter { present.contains($0.key) }
         // What the worker itself has heard of jobs may be old, or nothing.
         let jobs = try await TopicReading.newest(of: PoolTopics.jobs, client, admin)
         guard let named = Self.named(by: jobs) else { return [] }

@@ -15,7 +15,11 @@ struct RunningWorker {
     private let log: Log
     private let post: @Sendable (WorkerProcess.Event) -> Void
     private let executables: ExecutableFolder
+    /// Downloads run one at a time, and each passes its index to the next.
+    private var lastDownload: Task<PieceIndex, Never>?
     private var core: WorkerCore
+    /// The states that the metrics show.
+    private var shown: [String: JobHere] = [:]
     private var reports: JobReports
     private var producer: Producer?
     private var membership: Membership?
@@ -150,9 +154,12 @@ struct RunningWorker {
         refreshSecrets(at: now.instant)
         let (tails, states) = (tails, core.states)
         markFinishedJobs(states)
-        pages.show(
-            states.filter { !JobRecord.isCheckKey($0.key) },
-            gone: tails.keys.filter { !JobRecord.isCheckKey($0) })
+        if states != shown {
+            shown = states
+            pages.show(
+                states.filter { !JobRecord.isCheckKey($0.key) },
+                gone: tails.keys.filter { !JobRecord.isCheckKey($0) })
+        }
         let running = children.values.filter { !JobRecord.isCheckKey($0.job) }.compactMap { child in
             child.process.id.map { (child.job, $0) }
         }
@@ -266,9 +273,17 @@ struct RunningWorker {
         return false
     }
 
-    private func fetch(_ record: JobRecord) {
-        let (executables, client, post) = (executables, client, post)
-        Task { post(.fetched(record.executable, await executables.fetch(record, client))) }
+    private mutating func fetch(_ record: JobRecord) {
+        let (executables, client, post, previous) = (executables, client, post, lastDownload)
+        lastDownload = Task {
+            let isHere = executables.contains(record.executable)
+            if isHere { post(.fetched(record.executable, nil)) }
+            var index = await previous?.value ?? PieceIndex()
+            guard !isHere else { return index }
+            let problem = await executables.fetch(record, client, index: &index)
+            post(.fetched(record.executable, problem))
+            return index
+        }
     }
 
     /// Starts a process, after creating its token if it needs one.

@@ -92,6 +92,8 @@ package struct WorkerCore {
     private var hasJobs = false
     private var jobs: [String: JobState] = [:]
     private var processes: [ProcessNumber: Process] = [:]
+    /// The keys of `processes` by job, in ascending order.
+    private var numbers: [String: [ProcessNumber]] = [:]
     private var lastNumber = 0
     /// By hash; true: it lies here.
     private var executables: [String: Bool] = [:]
@@ -156,8 +158,10 @@ package struct WorkerCore {
     /// Forgets a process.
     /// - Returns: nil if the process was asked to exit, or its job has changed.
     private mutating func remove(_ number: ProcessNumber) -> Process? {
-        guard let process = processes.removeValue(forKey: number), process.killAt == nil,
-            case .accepted(let record)? = jobs[process.job]?.entry,
+        guard let process = processes.removeValue(forKey: number) else { return nil }
+        numbers[process.job]?.removeAll { $0 == number }
+        if numbers[process.job]?.isEmpty == true { numbers[process.job] = nil }
+        guard process.killAt == nil, case .accepted(let record)? = jobs[process.job]?.entry,
             record.runsTheSame(as: process.record)
         else { return nil }
         return process
@@ -184,7 +188,7 @@ package struct WorkerCore {
     /// that crashed by a wide margin, since running out of memory can take minutes each time.
     private func stableAt(_ job: String, _ state: JobState) -> Instant? {
         guard state.crashes > 0, !state.isPausing,
-            let since = processes.values.filter({ $0.job == job }).map(\.since).max()
+            let since = numbers[job]?.compactMap({ processes[$0]?.since }).max()
         else { return nil }
         return since + min(max(settings.goodAfter, state.lifetime * 2), settings.goodAfter * 10)
     }
@@ -215,7 +219,7 @@ package struct WorkerCore {
         if isStopping {
             for number in processes.keys.sorted() { end(number, at: now, into: &effects) }
         } else if hasJobs, !workers.isEmpty {
-            for job in Set(jobs.keys).union(processes.values.map(\.job)).sorted() {
+            for job in Set(jobs.keys).union(numbers.keys).sorted() {
                 settle(job, at: now, into: &effects)
             }
             let inUse = executablesInUse
@@ -237,7 +241,9 @@ package struct WorkerCore {
     }
 
     private mutating func settle(_ job: String, at now: Instant, into effects: inout [Effect]) {
-        let own = processes.filter { $0.value.job == job }.sorted { $0.key < $1.key }
+        let own = numbers[job, default: []].compactMap { number in
+            processes[number].map { (key: number, value: $0) }
+        }
         guard case .accepted(let record)? = jobs[job]?.entry else {
             for (number, _) in own { end(number, at: now, into: &effects) }
             return
@@ -262,6 +268,7 @@ package struct WorkerCore {
             for _ in current.count..<wanted {
                 lastNumber += 1
                 processes[lastNumber] = Process(job: job, record: record, since: now)
+                numbers[job, default: []].append(lastNumber)
                 effects.append(.start(lastNumber, record))
             }
         }
@@ -301,7 +308,7 @@ package struct WorkerCore {
     package var states: [String: JobHere] {
         var states: [String: JobHere] = [:]
         for (job, state) in jobs {
-            let running = processes.values.filter { $0.job == job }.count
+            let running = numbers[job]?.count ?? 0
             switch state.entry {
             case .refused(let why):
                 states[job] = JobHere(

@@ -116,6 +116,12 @@ final class GroupHarness {
         advance(to: end)
     }
 
+    /// Time passes while the coordinator does not run. Then its timers fire, before any request.
+    func stall(_ duration: Duration) {
+        advance(to: now.instant + duration)
+        step(.tick)
+    }
+
     private func advance(to instant: Instant) {
         let milliseconds = instant.milliseconds(since: now.instant)
         now = Moment(

@@ -119,6 +119,56 @@ import Testing
         #expect(story.member.deadline == .ms(3005))
     }
 
+    /// A member with a 2 s session whose first JoinGroup request has been refused.
+    private func refusedSession(fallback: Int32?) throws -> Story {
+        var settings = GroupSettings(groupID: "g")
+        (settings.sessionTimeoutMs, settings.fallbackSessionTimeoutMs) = (2_000, fallback)
+        settings.fetchesOffsets = false
+        var story = Story(member: GroupMember(settings, seed: 1))
+        story.step(.subscribed(["a"]), at: 0)
+        try story.answer(Self.found(), at: 1)
+        try story.answer(Self.invalidSession(), at: 2)
+        return story
+    }
+
+    private static func invalidSession() -> ClientResponse {
+        var response = JoinGroupResponse()
+        response.errorCode = ErrorCode.invalidSessionTimeout.rawValue
+        return .joinGroup(response)
+    }
+
+    private func joins(_ story: Story) -> [JoinGroupRequest] {
+        story.sent.compactMap { if case .joinGroup(let join) = $0.request { join } else { nil } }
+    }
+
+    @Test func refusedSessionFallsBackUntilTheNextRebalance() throws {
+        var story = try refusedSession(fallback: 10_000)
+        var join = try #require(joins(story).last)
+        join.memberId = "m"
+        try story.answer(Self.joined("m", leader: "m", others: [join]), at: 3)
+        try story.answer(Answers.metadata("a", leaders: [5]), at: 4)
+        var synced = SyncGroupResponse()
+        if case .syncGroup(let sync)? = story.sent.last?.request {
+            synced.assignment = sync.assignments[0].assignment
+        }
+        try story.answer(.syncGroup(synced), at: 5)
+        #expect(story.told.last == .assigned([NamedPartition("a", 0): nil], generation: 3))
+        #expect(story.last == .syncGroup, "no offsets are fetched")
+        story.step(.tick, at: 3005)
+        var heartbeat = HeartbeatResponse()
+        heartbeat.errorCode = ErrorCode.rebalanceInProgress.rawValue
+        try story.answer(.heartbeat(heartbeat), at: 3010)
+        #expect(joins(story).map(\.sessionTimeoutMs) == [2_000, 10_000, 2_000])
+    }
+
+    @Test func refusedSessionWithoutAnotherFallbackStopsTheMember() throws {
+        let stopped = GroupMember.Effect.stopped(.refused(.invalidSessionTimeout, "g"))
+        #expect(try refusedSession(fallback: nil).told.last == stopped)
+        var story = try refusedSession(fallback: 10_000)
+        try story.answer(Self.invalidSession(), at: 3)
+        #expect(story.told.last == stopped)
+    }
+
     @Test func aRebalanceTakesPartitionsBackBeforeJoiningAgain() throws {
         var story = try stable()
         story.step(.tick, at: 3005)
