@@ -1,5 +1,6 @@
 internal import MillraceBase
 internal import MillraceClientCore
+internal import MillraceRecords
 internal import MillraceStreams
 
 /// Writes a lane's positions and state to its changelog partition, restores them from it, and keeps
@@ -62,17 +63,31 @@ final class Changelog {
     var hasChanges: Bool { wiring.changes.values.contains { $0.count > 0 } }
 
     /// Hands out the operators' changes, once.
-    func takeChanges(_ body: (ProducerRecord) -> Void) {
+    func takeChanges(_ body: PartitionRuns.Receiver) {
+        guard hasChanges else { return }
+        // The records get their full keys in portions that stay in the CPU cache.
+        let portion = WrittenRecords()
+        var runs = PartitionRuns(topic: scope.topics.state, partitions: scope.lanes)
+        let (lane, copy) = (Int(scope.lane), copy)
+        func send() {
+            portion.forEach { record, _ in
+                copy?.stage(record.keyBytes ?? noBytes, record.valueBytes)
+                runs.add(BorrowedRecord(record), to: lane, body)
+            }
+            runs.finish(body)
+            portion.removeAll()
+        }
         for (name, written) in wiring.changes.sorted(by: { $0.key < $1.key }) {
+            var prefix = KeyPrefix(kind: .state, name: name)
             written.forEach { record, slice in
-                let key = LaneKey(kind: .state, name: name, slice: slice).bytes(record.keyBytes)
-                body(
-                    ProducerRecord(
-                        topic: scope.topics.state, partition: scope.lane, key: key,
-                        value: record.valueBytes.map { Array($0) }))
+                portion.append(
+                    prefix: prefix.bytes(slice: slice), key: record.keyBytes,
+                    value: record.valueBytes)
+                if portion.byteCount >= 64 << 10 { send() }
             }
             written.removeAll()
         }
+        send()
     }
 
     /// Buffers a changelog record for the local copy until its transaction has committed.

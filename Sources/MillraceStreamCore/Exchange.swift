@@ -99,13 +99,14 @@ final class Exchange {
     }
 
     private func route(_ written: WrittenRecords, to node: Node) {
-        let label = scope.labels[node.id]
+        var prefix = KeyPrefix(kind: .moved, name: scope.labels[node.id])
         if let writer = node.shuffled { wiring.counter(writer).pointee += written.count }
         written.forEach { record, slice in
             let owner = owner(of: record.keyBytes ?? noBytes)
             guard owner == scope.lane else {
-                let key = LaneKey(kind: .moved, name: label, slice: slice).bytes(record.keyBytes)
-                return control.send(key, record.valueBytes.map { Array($0) }, to: owner)
+                return control.send(
+                    prefix: prefix.bytes(slice: slice), key: record.keyBytes,
+                    value: record.valueBytes, to: owner)
             }
             var element = record
             element.time = slice

@@ -351,11 +351,12 @@ package final class Lane {
         phase = .committing
         try command(.begin, .begin, at: now, time, into: &out)
         var effects: [ProducerCore.Effect] = []
-        task.takeOutboxRecords { records, partition in
+        task.takeRecords { topic in
+            scope.outboxPartitions[topic] ?? producer.partitionCount(of: topic)
+        } borrowed: { records, partition in
             producer.step(
                 .borrowed(records, to: partition, timestamp: time), at: now, into: &effects)
-        }
-        task.takeRecords { records in
+        } copied: { records in
             let tickets = Array(repeating: 0 as UInt64, count: records.count)
             producer.step(
                 .appended(records, tickets: tickets, timestamp: time), at: now, into: &effects)

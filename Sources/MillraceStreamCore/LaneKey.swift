@@ -79,6 +79,22 @@ struct LaneKey: Equatable {
     }
 }
 
+/// The start of the keys of one operator's records. It is encoded again only for another slice.
+struct KeyPrefix {
+    private var key: LaneKey
+    private var encoded: [UInt8] = []
+
+    init(kind: LaneKey.Kind, name: String) { key = LaneKey(kind: kind, name: name, slice: 0) }
+
+    mutating func bytes(slice: Int64) -> [UInt8] {
+        if slice != key.slice || encoded.isEmpty {
+            key.slice = slice
+            encoded = key.bytes()
+        }
+        return encoded
+    }
+}
+
 /// Of a key or a value that has none.
 var noBytes: UnsafeBufferPointer<UInt8> { UnsafeBufferPointer(start: nil, count: 0) }
 

@@ -319,27 +319,44 @@ package final class StreamTask {
         barrier?.flush(isQuiet: isQuiet, into: control)
     }
 
-    /// Hands out the transaction's outbox records without copying them. Call it before
-    /// `takeRecords`.
-    func takeOutboxRecords(_ body: PartitionRuns.Receiver) { outputs.takeOutboxRecords(body) }
-
-    /// Hands out the transaction's records once, in portions: as `ProducerRecord`s they need many
-    /// times the memory that they do here.
-    package func takeRecords(_ body: ([ProducerRecord]) -> Void) {
+    /// Hands out the transaction's records once. Those of one partition keep their order.
+    /// - Parameters:
+    ///   - partitionCount: returns nil for an output topic whose records must be copied.
+    ///   - borrowed: gets the records whose partitions are known, without a copy.
+    ///   - copied: gets the others in portions, because they need many times the memory.
+    func takeRecords(
+        partitionCount: (_ topic: String) -> Int32?, borrowed: PartitionRuns.Receiver,
+        copied: ([ProducerRecord]) -> Void
+    ) {
         var portion: [ProducerRecord] = []
-        portion.reserveCapacity(Self.recordsAtATime)
+        func sendPortion() {
+            if !portion.isEmpty { copied(portion) }
+            portion.removeAll(keepingCapacity: true)
+        }
         func add(_ record: ProducerRecord) {
             changelog.stage(record)
             portion.append(record)
-            guard portion.count == Self.recordsAtATime else { return }
-            body(portion)
-            portion.removeAll(keepingCapacity: true)
+            if portion.count == Self.recordsAtATime { sendPortion() }
         }
-        for record in control.take() { add(record) }
+        func add(_ records: UnsafeBufferPointer<BorrowedRecord>, to partition: NamedPartition) {
+            sendPortion()
+            borrowed(records, partition)
+        }
+        control.takeShuffled(add)
+        for record in control.takeStored() { add(record) }
         rejections.takeLetters(add)
-        outputs.take(add)
+        outputs.take(partitionCount: partitionCount, borrowed: add, copied: add)
         changelog.takeChanges(add)
-        body(portion)
+        sendPortion()
+    }
+
+    /// Hands out copies of the transaction's records, once and in portions.
+    package func takeRecords(_ body: ([ProducerRecord]) -> Void) {
+        takeRecords(
+            partitionCount: { _ in nil },
+            borrowed: { records, partition in
+                body(records.map { ProducerRecord($0, in: partition) })
+            }, copied: { body($0) })
     }
 
     /// Writes the committed transaction to the local copy.

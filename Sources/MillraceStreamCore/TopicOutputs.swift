@@ -31,37 +31,43 @@ final class TopicOutputs {
         }?.topic
     }
 
-    /// Hands out the results for outboxes without copying them. Call it before `take`.
+    /// Hands out the results, once and in order.
     ///
-    /// A key stays in one outbox partition, and so in order, whichever lane writes it.
-    func takeOutboxRecords(_ body: PartitionRuns.Receiver) {
+    /// A key stays in one partition, and so in order, whichever lane writes it.
+    /// - Parameters:
+    ///   - partitionCount: returns nil for a topic whose records must be copied.
+    ///   - copied: also gets the records with headers, and those whose partition is the producer's
+    ///     choice.
+    func take(
+        partitionCount: (_ topic: String) -> Int32?, borrowed: PartitionRuns.Receiver,
+        copied: (ProducerRecord) -> Void
+    ) {
         for writer in wiring.outputs {
-            guard let partitions = scope.outboxPartitions[writer.topic] else { continue }
+            let isOutbox = scope.outboxPartitions[writer.topic] != nil
+            guard writer.records.count > 0, let partitions = partitionCount(writer.topic),
+                isOutbox || !writer.hasHeaders && (partitions == 1 || !writer.hasKeylessRecords)
+            else {
+                copy(from: writer, copied)
+                continue
+            }
             var runs = PartitionRuns(topic: writer.topic, partitions: partitions)
             let lane = Int(scope.lane)
             writer.records.forEach { record, _ in
-                let borrowed = BorrowedRecord(
-                    key: record.keyBytes.map(UnsafeRawBufferPointer.init),
-                    value: record.valueBytes.map(UnsafeRawBufferPointer.init),
-                    timestamp: Timestamp(record.time))
-                runs.add(borrowed, keyless: lane, body)
+                runs.add(BorrowedRecord(record), keyless: lane, borrowed)
             }
-            runs.finish(body)
-            writer.records.removeAll()
+            runs.finish(borrowed)
+            writer.removeAll()
         }
     }
 
-    /// Hands out the results, once.
-    func take(_ body: (ProducerRecord) -> Void) {
-        for writer in wiring.outputs {
-            writer.take { record, headers in
-                body(
-                    ProducerRecord(
-                        topic: writer.topic, key: record.keyBytes.map { Array($0) },
-                        value: record.valueBytes.map { Array($0) },
-                        headers: headers.isEmpty ? [] : headers.map(\.forProducer),
-                        timestamp: Timestamp(record.time)))
-            }
+    private func copy(from writer: TopicWriter, _ body: (ProducerRecord) -> Void) {
+        writer.take { record, headers in
+            body(
+                ProducerRecord(
+                    topic: writer.topic, key: record.keyBytes.map { Array($0) },
+                    value: record.valueBytes.map { Array($0) },
+                    headers: headers.isEmpty ? [] : headers.map(\.forProducer),
+                    timestamp: Timestamp(record.time)))
         }
     }
 }

@@ -11,7 +11,7 @@ extension FetchedRecords {
         guard case .bytes(var bytes)? = response.records else { return nil }
         let extent = try FetchedExtent.of(bytes, from: from)
         guard let next = extent.next, next > from else { return nil }
-        bytes.removeLast(bytes.count - extent.byteCount)
+        if extent.byteCount < bytes.count { bytes = Array(bytes[..<extent.byteCount]) }
         if let aborted = response.abortedTransactions, !aborted.isEmpty {
             bytes = try CommittedBatches.of(bytes, aborted: aborted)
         }

@@ -91,6 +91,12 @@ package struct ProducerCore {
     /// Whether nothing waits and nothing is on its way.
     package var isIdle: Bool { bufferedBytes == 0 }
 
+    /// The number of partitions among which keys are distributed. It is nil until the metadata has
+    /// arrived and the topic's earlier records have their partitions.
+    package func partitionCount(of topic: String) -> Int32? {
+        unplaced[topic] == nil ? metadata.leaders(of: topic).map { Int32(clamping: $0.count) } : nil
+    }
+
     private var isNumbering: Bool { settings.isIdempotent && settings.acks == -1 }
 
     private var needsID: Bool {

@@ -147,13 +147,18 @@ package struct BatchBuilder: ~Copyable {
             if let header = record.header {
                 length += Self.size(nullable: headerName.count) + Self.size(nullable: header.count)
             }
-            writer.writeVarint(Int32(length))
-            writer.writeInteger(0 as Int8)
-            writer.writeVarlong(timestampDelta)
-            writer.writeVarint(delta)
-            writeNullable(record.key)
-            writeNullable(record.value)
-            writer.writeVarint(record.header == nil ? 0 : 1)
+            // One reservation covers the record up to its header.
+            writer.writeUninitialized(atMost: size) { space in
+                var fields = FieldWriter(space)
+                fields.write(Int64(Int32(length)))
+                fields.write(0)  // The attributes.
+                fields.write(timestampDelta)
+                fields.write(Int64(delta))
+                fields.write(record.key)
+                fields.write(record.value)
+                fields.write(record.header == nil ? 0 : 1)
+                return fields.count
+            }
             guard let header = record.header else { continue }
             headerName.withUnsafeBytes { writeNullable($0) }
             writeNullable(header)
@@ -270,6 +275,43 @@ package struct BatchBuilder: ~Copyable {
     private static func size(nullable count: Int?) -> Int {
         guard let count else { return 1 }
         return size(varlong: Int64(count)) + count
+    }
+}
+
+/// Writes the fields of a record into reserved memory.
+private struct FieldWriter {
+    private let space: UnsafeMutableRawBufferPointer
+    private(set) var count = 0
+
+    init(_ space: UnsafeMutableRawBufferPointer) { self.space = space }
+
+    /// Writes a zigzag varint.
+    @inline(__always)
+    mutating func write(_ value: Int64) {
+        var rest = UInt64(bitPattern: (value << 1) ^ (value >> 63))
+        while rest >= 0x80 {
+            put(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        put(UInt8(truncatingIfNeeded: rest))
+    }
+
+    /// Writes a length and the bytes, or the length -1 for nil.
+    @inline(__always)
+    mutating func write(_ bytes: UnsafeRawBufferPointer?) {
+        guard let bytes else { return write(-1) }
+        write(Int64(bytes.count))
+        precondition(bytes.count <= space.count &- count, "a record must fit its reservation")
+        guard let source = bytes.baseAddress else { return }
+        space.baseAddress?.advanced(by: count).copyMemory(from: source, byteCount: bytes.count)
+        count &+= bytes.count
+    }
+
+    @inline(__always)
+    private mutating func put(_ byte: UInt8) {
+        precondition(count < space.count, "a record must fit its reservation")
+        space[count] = byte
+        count &+= 1
     }
 }
 

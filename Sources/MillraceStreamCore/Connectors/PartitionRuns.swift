@@ -1,6 +1,8 @@
+internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceRecords
+internal import MillraceStreams
 
 /// Groups borrowed records by partition, in runs that are small enough to stay in the cache.
 struct PartitionRuns {
@@ -23,6 +25,11 @@ struct PartitionRuns {
             index = record.key.map { Int(Hashes.partition(forKey: $0, count: count)) } ?? keyless
             index %= runs.count
         }
+        add(record, to: index, receive)
+    }
+
+    /// Adds a record to a given partition.
+    mutating func add(_ record: BorrowedRecord, to index: Int, _ receive: Receiver) {
         runs[index].append(record)
         if runs[index].count == Self.runLength { flush(index, receive) }
     }
@@ -35,5 +42,23 @@ struct PartitionRuns {
     private mutating func flush(_ index: Int, _ receive: Receiver) {
         runs[index].withUnsafeBufferPointer { receive($0, NamedPartition(topic, Int32(index))) }
         runs[index].removeAll(keepingCapacity: true)
+    }
+}
+
+extension BorrowedRecord {
+    init(_ record: RawRecord) {
+        self.init(
+            key: record.keyBytes.map(UnsafeRawBufferPointer.init),
+            value: record.valueBytes.map(UnsafeRawBufferPointer.init),
+            timestamp: Timestamp(record.time))
+    }
+}
+
+extension ProducerRecord {
+    /// Copies a record that has no header.
+    init(_ record: BorrowedRecord, in partition: NamedPartition) {
+        self.init(
+            topic: partition.topic, partition: partition.index, key: record.key.map { Array($0) },
+            value: record.value.map { Array($0) }, timestamp: record.timestamp)
     }
 }

@@ -26,6 +26,11 @@ public final class TopicWriter {
     private var headers: [[TopicHeader]] = []
     private var hasWarnedOfRetention = false
     private let assembler: RowAssembler?
+    /// Whether a record of this batch has no key.
+    package private(set) var hasKeylessRecords = false
+
+    /// Whether a record of this batch has headers.
+    package var hasHeaders: Bool { !headers.isEmpty }
 
     @usableFromInline
     package init(_ wiring: Wiring, node: Int, topic: String, layout: RowLayout? = nil) {
@@ -49,6 +54,7 @@ public final class TopicWriter {
             return wiring.reject(node, result)
         }
         if !headers.isEmpty { self.headers.append(headers) }
+        if key == nil { hasKeylessRecords = true }
         let slice = headers.isEmpty ? 0 : Int64(self.headers.count)
         records.append(key.map { KeyBytes(unhashed: $0) }, value, time, slice: slice)
         made.pointee += 1
@@ -92,8 +98,13 @@ public final class TopicWriter {
     /// Passes the batch's records to `body` and removes them.
     package func take(_ body: (RawRecord, [TopicHeader]) -> Void) {
         records.forEach { record, slice in body(record, slice == 0 ? [] : headers[Int(slice) - 1]) }
+        removeAll()
+    }
+
+    /// Removes the batch's records.
+    package func removeAll() {
         records.removeAll()
-        headers = []
+        (headers, hasKeylessRecords) = ([], false)
     }
 
     private func refusal(key: Bytes?, value: Bytes?, headers: [TopicHeader]) -> String? {

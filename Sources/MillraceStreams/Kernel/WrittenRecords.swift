@@ -36,8 +36,20 @@ public final class WrittenRecords {
     @usableFromInline
     package func append(
         _ key: KeyBytes?, _ value: UnsafeBufferPointer<UInt8>?, _ time: Timestamp, slice: Int64 = 0
+    ) { append(prefix: Bytes(start: nil, count: 0), key: key?.bytes, value, time, slice: slice) }
+
+    /// Adds a record whose key is `prefix` followed by `key`.
+    package func append(prefix: [UInt8], key: Bytes?, value: Bytes?, slice: Int64 = 0) {
+        prefix.withUnsafeBufferPointer {
+            append(prefix: $0, key: key ?? Bytes(start: nil, count: 0), value, .none, slice: slice)
+        }
+    }
+
+    @inline(__always)
+    private func append(
+        prefix: Bytes, key: Bytes?, _ value: Bytes?, _ time: Timestamp, slice: Int64
     ) {
-        let (keyCount, valueCount) = (Int(key?.length ?? 0), value?.count ?? 0)
+        let (keyCount, valueCount) = (prefix.count + (key?.count ?? 0), value?.count ?? 0)
         let size = MemoryLayout<Head>.size + keyCount + valueCount
         if used + size + 8 > capacity { grow(size) }
         let head = Head(
@@ -46,7 +58,10 @@ public final class WrittenRecords {
             time: time.rawValue, slice: slice)
         bytes.storeBytes(of: head, toByteOffset: used, as: Head.self)
         let start = bytes + used + MemoryLayout<Head>.size
-        if let key, keyCount > 0 { start.copyMemory(from: key.base, byteCount: keyCount) }
+        if let base = prefix.baseAddress { start.copyMemory(from: base, byteCount: prefix.count) }
+        if let key, let base = key.baseAddress {
+            (start + prefix.count).copyMemory(from: base, byteCount: key.count)
+        }
         if let base = value?.baseAddress, valueCount > 0 {
             (start + keyCount).copyMemory(from: base, byteCount: valueCount)
         }
