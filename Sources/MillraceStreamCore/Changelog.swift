@@ -25,6 +25,7 @@ final class Changelog {
     private var problem: String?
     /// The name and store of the last restored record.
     private var recent: (name: String, store: Wiring.Store?) = ("", nil)
+    private let run = RestoreBuffer()
 
     init(_ scope: LaneScope, _ wiring: Wiring, _ control: ControlRecords, copy: (any StateCopy)?) {
         (self.scope, self.wiring, self.control, self.copy) = (scope, wiring, control, copy)
@@ -112,15 +113,18 @@ final class Changelog {
 
     /// Applies changelog records: to the local copy if there is one, else to the operators.
     func replay(_ chunk: RecordChunk) {
-        for record in chunk.all {
+        var rest = chunk.all[...]
+        for record in rest {
             // A lane's start marker says nothing about how recently it ran.
             if record.keyBytes?.first != LaneKey.Kind.moved.rawValue {
                 lastWritten = max(lastWritten, Timestamp(record.time))
             }
-            guard let copy else {
-                restore(record)
-                continue
-            }
+        }
+        guard let copy else {
+            while !rest.isEmpty { rest = rest.dropFirst(restoreFirst(of: .init(rebasing: rest))) }
+            return
+        }
+        for record in rest {
             if let key = record.keyBytes, !key.isEmpty { copy.stage(key, record.valueBytes) }
         }
     }
@@ -148,7 +152,7 @@ final class Changelog {
         guard let (parts, _) = LaneKey.split(record, likelyName: recent.name), parts.kind == .state,
             wiring.diskStores.contains(parts.name)
         else {
-            restore(record)
+            withUnsafePointer(to: record) { _ = restoreFirst(of: .init(start: $0, count: 1)) }
             return nil
         }
         var following: [UInt8]?
@@ -158,26 +162,32 @@ final class Changelog {
         return following
     }
 
-    private func restore(_ record: RawRecord) {
-        guard let (key, own) = LaneKey.split(record, likelyName: recent.name) else {
+    /// Restores the first record, together with those after it that belong to the same slice of
+    /// the same store.
+    /// - Returns: the number of records consumed.
+    private func restoreFirst(of records: UnsafeBufferPointer<RawRecord>) -> Int {
+        guard let (key, own) = LaneKey.split(records[0], likelyName: recent.name) else {
             problem = problem ?? "found a record key that this job did not write"
-            return
+            return 1
         }
+        var count = 1
         do {
             switch key.kind {
             case .state:
                 if key.name != recent.name { recent = (key.name, wiring.stores[key.name]) }
-                try recent.store?.restore(key.slice, KeyBytes(own.keyBytes ?? noBytes), own)
+                let prefixLength = Int(records[0].keyCount - own.keyCount)
+                let restored = run.fill(from: records, prefixLength: prefixLength, slice: key.slice)
+                count = restored.keys.count
+                try recent.store?.restore(key.slice, restored)
             case .position:
-                guard let value = own.valueBytes, let index = Int32(exactly: key.slice) else {
-                    return
-                }
+                guard let value = own.valueBytes, let index = Int32(exactly: key.slice) else { break }
                 positions[NamedPartition(key.name, index)] = try StateCoding.position(value)
             case .time: if let number = LaneKey.time(own) { onNumber(key, number) }
             case .plan: planRecord = String(decoding: own.valueBytes ?? noBytes, as: UTF8.self)
             case .moved, .block: break
             }
         } catch { problem = problem ?? "\(key.name): \(error)" }
+        return count
     }
 
     /// Checks the restored state as a whole.

@@ -4,4 +4,5 @@
 #include "millrace_json.h"
 #include "millrace_net.h"
 #include "millrace_records.h"
+#include "millrace_region.h"
 #include "millrace_sys.h"

@@ -1,19 +1,5 @@
 /// Numbers, exactly as their texts have them.
 extension JSONTape {
-    /// The number that is the whole text if it is of the plainest kind, as most are.
-    @usableFromInline static func plainInteger(_ bytes: UnsafeBufferPointer<UInt8>) -> Int? {
-        let sign = bytes.first == UInt8(ascii: "-") ? 1 : 0
-        guard bytes.count > sign, bytes.count <= 18 else { return nil }
-        if bytes[sign] == UInt8(ascii: "0"), bytes.count > 1 { return nil }
-        var value = 0
-        for index in sign..<bytes.count {
-            let digit = bytes[index] &- UInt8(ascii: "0")
-            guard digit <= 9 else { return nil }
-            value = value &* 10 &+ Int(digit)
-        }
-        return sign == 0 ? value : 0 &- value
-    }
-
     @inline(__always)
     func integer<I: FixedWidthInteger>(_ value: Int, in parent: Int) throws -> I {
         let entry = entry(value)

@@ -22,7 +22,7 @@ public final class JSONReader {
         _: Value.Type, from bytes: UnsafeBufferPointer<UInt8>
     ) throws -> Value {
         // Decided at compile time where `Value` is known.
-        if Value.self == Int.self, let value = JSONTape.plainInteger(bytes) {
+        if Value.self == Int.self, let value = DecimalInteger.parse(bytes) {
             return unsafeBitCast(value, to: Value.self)
         }
         defer { tape.clear() }

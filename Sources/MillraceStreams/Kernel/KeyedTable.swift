@@ -1,15 +1,16 @@
-/// A hash table from key bytes to values of one type, with keys of up to 16 bytes in the entry
-/// itself: one cache miss a look-up. *Touched* entries are handed out in the order in which they
-/// were first touched since the last time, so that no hash order ever reaches an output. Owned by
-/// one task.
+/// A hash table from key bytes to values of one type. Owned by one task.
+///
+/// The entries form an array in insertion order, and a `KeyIndex` finds them. A key of up to 16
+/// bytes is stored in its entry. *Touched* entries are listed in the order of their first touch, so
+/// the hash order never reaches an output.
 public final class KeyedTable<Value> {
     @usableFromInline
     package struct Entry {
-        /// The hash in the upper half, `touchedBit`, the key's length + 1; 0: free.
+        /// The hash in the upper half, `touchedBit`, and the key's length.
         @usableFromInline var meta: UInt64
-        /// The key's first 8 bytes, or its place in `arena`.
+        /// `KeyBytes.low`, or the position of a long key in `longKeys`.
         @usableFromInline var low: UInt64
-        /// The key's last 8 bytes, or a 64-bit hash of it.
+        /// `KeyBytes.high`. It follows `low`, so a short key's bytes are contiguous.
         @usableFromInline var high: UInt64
         @usableFromInline package var value: Value
 
@@ -17,266 +18,281 @@ public final class KeyedTable<Value> {
         init(meta: UInt64, low: UInt64, high: UInt64, value: Value) {
             (self.meta, self.low, self.high, self.value) = (meta, low, high, value)
         }
-        @inlinable package var length: Int { Int(meta & 0x7fff_ffff) - 1 }
-        @inlinable package var isTouched: Bool { meta & touchedBit != 0 }
     }
 
     /// Behind a pointer, not in the class: a class's variable that another module uses costs a
     /// run-time check of exclusive access at each use.
     @usableFromInline
     package struct Core {
-        @usableFromInline var entries: UnsafeMutablePointer<Entry>
-        @usableFromInline var mask: Int
-        @usableFromInline var used = 0
-        /// Places of the touched entries.
-        @usableFromInline var touched: UnsafeMutablePointer<UInt32>
+        @usableFromInline var index: KeyIndex
+        @usableFromInline var entries: Region<Entry>
+        @usableFromInline var count = 0
+        /// The numbers of the touched entries.
+        @usableFromInline var touched = Region<UInt32>(capacity: 16)
         @usableFromInline var touchedCount = 0
-        /// Keys of more than 16 bytes.
-        @usableFromInline var arena: UnsafeMutablePointer<UInt8>
-        @usableFromInline var arenaUsed = 0
-        @usableFromInline var arenaCapacity = 256
+        /// The bytes of keys that are longer than 16.
+        @usableFromInline var longKeys = Region<UInt8>(capacity: 256)
+        @usableFromInline var longKeyBytes = 0
 
         @inlinable
-        init(slots: Int) {
-            mask = slots - 1
-            entries = Core.free(slots)
-            touched = .allocate(capacity: slots)
-            arena = .allocate(capacity: 256)
+        init(capacity: Int) {
+            (index, entries) = (KeyIndex(fitting: capacity), Region(capacity: max(capacity, 16)))
         }
 
         @inlinable
-        static func free(_ slots: Int) -> UnsafeMutablePointer<Entry> {
-            let entries = UnsafeMutablePointer<Entry>.allocate(capacity: slots)
-            for slot in 0..<slots {
-                // Only `meta` is read of a free entry.
-                UnsafeMutableRawPointer(entries + slot).storeBytes(of: 0, as: UInt64.self)
-            }
-            return entries
+        func free() {
+            entries.base.deinitialize(count: count)
+            entries.free()
+            index.slots.free()
+            touched.free()
+            longKeys.free()
         }
     }
     @usableFromInline package let core: UnsafeMutablePointer<Core>
 
-    /// How many keys it has.
-    public var count: Int { core.pointee.used }
+    /// The number of keys.
+    @inlinable public var count: Int { core.pointee.count }
+    @inlinable package var touchedCount: Int { core.pointee.touchedCount }
 
-    /// - Parameter slots: a power of two.
+    /// The memory that the table has reserved, without what its values refer to.
+    package var reservedBytes: Int {
+        core.pointee.index.slots.byteCount + core.pointee.entries.byteCount
+            + core.pointee.touched.byteCount + core.pointee.longKeys.byteCount
+    }
+
     @inlinable
-    package init(slots: Int = 64) {
+    package init() {
         core = .allocate(capacity: 1)
-        core.initialize(to: Core(slots: slots))
+        core.initialize(to: Core(capacity: 0))
     }
 
     deinit {
-        free()
+        core.pointee.free()
         core.deallocate()
     }
 
-    @usableFromInline
-    package func free() {
-        for slot in 0...core.pointee.mask where core.pointee.entries[slot].meta != 0 {
-            (core.pointee.entries + slot).deinitialize(count: 1)
-        }
-        core.pointee.entries.deallocate()
-        core.pointee.touched.deallocate()
-        core.pointee.arena.deallocate()
-    }
-
-    /// Forgets all keys, and gives their memory back.
+    /// Removes all keys and frees their memory.
     @inlinable
     package func removeAll() {
-        free()
-        core.pointee = Core(slots: 64)
+        core.pointee.free()
+        core.pointee = Core(capacity: 0)
     }
 
-    /// Forgets all keys, and keeps enough memory for as many again.
+    /// Removes all keys, and keeps enough memory for as many again.
     @inlinable
     package func removeAllKeepingCapacity() {
-        var slots = 64
-        while slots < core.pointee.used * 2 { slots *= 2 }
-        free()
-        core.pointee = Core(slots: slots)
+        let (count, keyBytes) = (count, core.pointee.longKeyBytes)
+        guard core.pointee.entries.capacity <= 4 * max(count, 16),
+            core.pointee.longKeys.capacity <= 4 * max(keyBytes, 1024)
+        else {
+            core.pointee.free()
+            core.pointee = Core(capacity: count)
+            return
+        }
+        core.pointee.entries.base.deinitialize(count: count)
+        if count > 0 { core.pointee.index.removeAll() }
+        (core.pointee.count, core.pointee.touchedCount, core.pointee.longKeyBytes) = (0, 0, 0)
     }
 
-    // MARK: looking up
+    // MARK: Lookup
 
-    /// The entry of a key, made with `initial` if there is none; marked as touched. Valid until the
-    /// next call.
+    /// Returns the key's entry, which is created with `initial` if necessary, and marks it as
+    /// touched. The pointer is valid until the next insertion.
     @inlinable @inline(__always)
     package func entry(
         _ key: KeyBytes, initial: @autoclosure () -> Value
     ) -> UnsafeMutablePointer<Entry> {
-        let (entries, mask, meta) = (core.pointee.entries, core.pointee.mask, key.meta)
-        var slot = Int(truncatingIfNeeded: key.hash) & mask
-        while true {
-            let entry = entries + slot
-            let found = entry.pointee.meta
-            if found & ~touchedBit == meta, matches(entry, key) {
-                if found & touchedBit == 0 { touch(slot) }
-                return entry
-            }
-            if found == 0 { return insert(key, value: initial()) }
-            slot = (slot + 1) & mask
-        }
-    }
-
-    @inlinable @inline(__always)
-    package func find(_ key: KeyBytes) -> UnsafeMutablePointer<Entry>? {
-        var slot = Int(truncatingIfNeeded: key.hash) & core.pointee.mask
-        while true {
-            let entry = core.pointee.entries + slot
-            if entry.pointee.meta & ~touchedBit == key.meta, matches(entry, key) { return entry }
-            if entry.pointee.meta == 0 { return nil }
-            slot = (slot + 1) & core.pointee.mask
-        }
-    }
-
-    @inlinable @inline(__always)
-    package func matches(_ entry: UnsafeMutablePointer<Entry>, _ key: KeyBytes) -> Bool {
-        guard entry.pointee.high == key.high else { return false }
-        if key.length <= 16 { return entry.pointee.low == key.low }
-        return areEqual(core.pointee.arena + Int(entry.pointee.low), key.base, Int(key.length))
-    }
-
-    @inlinable
-    package func touch(_ slot: Int) {
-        core.pointee.entries[slot].meta |= touchedBit
-        core.pointee.touched[core.pointee.touchedCount] = UInt32(truncatingIfNeeded: slot)
-        core.pointee.touchedCount += 1
-    }
-
-    // MARK: growing
-
-    @inlinable @inline(never)
-    package func insert(_ key: KeyBytes, value: Value) -> UnsafeMutablePointer<Entry> {
-        // A large table is filled to three quarters: memory matters more there than probes do.
-        let slots = core.pointee.mask + 1
-        if core.pointee.used >= (slots < 1 << 20 ? slots / 2 : slots / 4 * 3) { grow() }
-        let slot = freeSlot(key.hash, core.pointee.entries, core.pointee.mask)
-        let low = key.length > 16 ? UInt64(keep(key)) : key.low
-        let entry = core.pointee.entries + slot
-        entry.initialize(to: Entry(meta: key.meta, low: low, high: key.high, value: value))
-        core.pointee.used += 1
-        touch(slot)
+        guard let number = number(of: key) else { return insert(key, value: initial()) }
+        let entry = self[number]
+        if entry.pointee.meta & touchedBit == 0 { touch(number) }
         return entry
     }
 
-    @inlinable
-    package func freeSlot(
-        _ hash: UInt64, _ entries: UnsafeMutablePointer<Entry>, _ mask: Int
-    ) -> Int {
-        var slot = Int(truncatingIfNeeded: hash) & mask
-        while entries[slot].meta != 0 { slot = (slot + 1) & mask }
-        return slot
+    /// Returns the key's entry without touching it.
+    @inlinable @inline(__always)
+    package func find(_ key: KeyBytes) -> UnsafeMutablePointer<Entry>? {
+        guard let number = number(of: key) else { return nil }
+        return self[number]
     }
 
-    /// Copies a long key into the arena.
-    /// - Returns: its place there.
-    @inlinable
-    package func keep(_ key: KeyBytes) -> Int {
-        let (offset, count) = (core.pointee.arenaUsed, Int(key.length))
-        if offset + count > core.pointee.arenaCapacity {
-            let capacity = max(core.pointee.arenaCapacity * 2, offset + count)
-            let larger = UnsafeMutablePointer<UInt8>.allocate(capacity: capacity)
-            larger.update(from: core.pointee.arena, count: offset)
-            core.pointee.arena.deallocate()
-            (core.pointee.arena, core.pointee.arenaCapacity) = (larger, capacity)
+    /// Sets a key's value without touching it.
+    @inlinable @inline(__always)
+    package func restore(_ key: KeyBytes, value: Value) {
+        if let entry = find(key) { entry.pointee.value = value } else { append(key, value: value) }
+    }
+
+    /// The entry with this position in insertion order.
+    @inlinable package subscript(number: Int) -> UnsafeMutablePointer<Entry> {
+        core.pointee.entries.base + number
+    }
+
+    @inlinable @inline(__always)
+    func number(of key: KeyBytes) -> Int? {
+        core.pointee.index.find(key.hash) { number in
+            let entry = self[number]
+            guard entry.pointee.meta & ~touchedBit == key.meta, entry.pointee.high == key.high
+            else { return false }
+            if key.length <= 16 { return entry.pointee.low == key.low }
+            let stored = core.pointee.longKeys.base + Int(entry.pointee.low)
+            return areLongKeysEqual(stored, key.base, Int(key.length))
         }
-        (core.pointee.arena + offset).update(from: key.base, count: count)
-        core.pointee.arenaUsed += count
+    }
+
+    @inlinable @inline(__always)
+    func touch(_ number: Int) {
+        let position = core.pointee.touchedCount
+        if position == core.pointee.touched.capacity {
+            core.pointee.touched.grow(toFit: position + 1, keeping: position)
+        }
+        self[number].pointee.meta |= touchedBit
+        core.pointee.touched.base[position] = UInt32(truncatingIfNeeded: number)
+        core.pointee.touchedCount = position + 1
+    }
+
+    // MARK: Batches
+
+    /// Starts loading the key's index slot into the CPU cache.
+    @inlinable @inline(__always)
+    package func prefetch(_ key: KeyBytes) { core.pointee.index.prefetch(key.hash) }
+
+    /// Starts loading the key's entry. This reads the index, so `prefetch` should precede it.
+    @inlinable @inline(__always)
+    package func prefetchEntry(_ key: KeyBytes) {
+        guard let number = core.pointee.index.find(key.hash, where: { _ in true }) else { return }
+        prefetchMemory(self[number])
+        prefetchMemory(UnsafeRawPointer(self[number]) + 31)
+    }
+
+    /// Calls `body` with each position of `keys` in order, and prefetches for the later keys.
+    @inlinable @inline(__always)
+    package func withPrefetching(
+        _ keys: UnsafeBufferPointer<KeyBytes>, _ body: (Int) throws -> Void
+    ) rethrows {
+        let (far, near) = (prefetchDistance, prefetchDistance / 2)
+        for key in keys.prefix(far) { prefetch(key) }
+        for position in keys.indices {
+            if position + far < keys.count { prefetch(keys[position + far]) }
+            if position + near < keys.count { prefetchEntry(keys[position + near]) }
+            try body(position)
+        }
+    }
+
+    /// Calls `body` with the position and the value of each key, like `entry` with prefetching.
+    @inlinable @inline(__always)
+    package func update(
+        _ keys: UnsafeBufferPointer<KeyBytes>, initial: (KeyBytes) -> Value,
+        _ body: (Int, inout Value) -> Void
+    ) {
+        withPrefetching(keys) { body($0, &entry(keys[$0], initial: initial(keys[$0])).pointee.value) }
+    }
+
+    // MARK: Insertion
+
+    /// Adds a touched entry.
+    /// - Precondition: the table does not have the key.
+    @inlinable @inline(never)
+    package func insert(_ key: KeyBytes, value: Value) -> UnsafeMutablePointer<Entry> {
+        let number = count
+        append(key, value: value)
+        touch(number)
+        return self[number]
+    }
+
+    @inlinable @inline(__always)
+    func append(_ key: KeyBytes, value: Value) {
+        let number = count
+        if number == core.pointee.entries.capacity {
+            core.pointee.entries.grow(toFit: number + 1, keeping: number)
+        }
+        if number == core.pointee.index.limit {
+            let entries = core.pointee.entries.base
+            core.pointee.index.grow(
+                entries: entries, stride: MemoryLayout<Entry>.stride, count: number)
+        }
+        let low = key.length > 16 ? UInt64(keep(key)) : key.low
+        self[number].initialize(to: Entry(meta: key.meta, low: low, high: key.high, value: value))
+        core.pointee.index.insert(key.hash, number: number)
+        core.pointee.count = number + 1
+    }
+
+    /// Copies a long key to `longKeys` and returns its position there.
+    @inlinable
+    func keep(_ key: KeyBytes) -> Int {
+        let (offset, length) = (core.pointee.longKeyBytes, Int(key.length))
+        if offset + length > core.pointee.longKeys.capacity {
+            core.pointee.longKeys.grow(toFit: offset + length, keeping: offset)
+        }
+        (core.pointee.longKeys.base + offset).initialize(from: key.base, count: length)
+        core.pointee.longKeyBytes = offset + length
         return offset
     }
 
-    @inlinable
-    package func grow() {
-        let (old, slots) = (core.pointee.entries, (core.pointee.mask + 1) * 2)
-        let new = Core.free(slots)
-        let touched = UnsafeMutablePointer<UInt32>.allocate(capacity: slots)
-        func move(_ slot: Int) -> Int {
-            let target = freeSlot(old[slot].meta >> 32, new, slots - 1)
-            (new + target).moveInitialize(from: old + slot, count: 1)
-            UnsafeMutableRawPointer(old + slot).storeBytes(of: 0, as: UInt64.self)
-            return target
-        }
-        // The touched ones first, so that they keep their order.
-        for index in 0..<core.pointee.touchedCount {
-            let slot = Int(core.pointee.touched[index])
-            touched[index] = UInt32(truncatingIfNeeded: move(slot))
-        }
-        for slot in 0...core.pointee.mask where old[slot].meta != 0 { _ = move(slot) }
-        old.deallocate()
-        core.pointee.touched.deallocate()
-        (core.pointee.entries, core.pointee.mask, core.pointee.touched) = (new, slots - 1, touched)
-    }
+    // MARK: Iteration
 
-    // MARK: going over entries
+    // The keys point into the table, so `body` must not insert into it.
 
-    /// The touched ones in the order of their first touch; they are touched no more.
+    /// Visits the touched entries in the order of their first touch, and clears their marks.
     @inlinable
     package func takeTouched(_ body: (KeyBytes, inout Value) -> Void) {
-        for index in 0..<core.pointee.touchedCount {
-            let entry = core.pointee.entries + Int(core.pointee.touched[index])
+        for position in 0..<touchedCount {
+            let entry = touchedEntry(position)
             entry.pointee.meta &= ~touchedBit
-            withKey(entry) { body($0, &entry.pointee.value) }
+            body(key(of: entry), &entry.pointee.value)
         }
         core.pointee.touchedCount = 0
     }
 
-    /// The touched ones, which they stay.
+    /// Visits the touched entries in the order of their first touch, and keeps their marks.
     @inlinable
     package func forEachTouched(_ body: (KeyBytes, Value) -> Void) {
-        for index in 0..<core.pointee.touchedCount {
-            let entry = core.pointee.entries + Int(core.pointee.touched[index])
-            withKey(entry) { body($0, entry.pointee.value) }
+        for position in 0..<touchedCount {
+            let entry = touchedEntry(position)
+            body(key(of: entry), entry.pointee.value)
         }
     }
 
-    /// All, in no order that an output may have.
+    @inlinable @inline(__always)
+    func touchedEntry(_ position: Int) -> UnsafeMutablePointer<Entry> {
+        let (touched, ahead) = (core.pointee.touched.base, position + prefetchDistance)
+        if ahead < touchedCount { prefetchMemory(self[Int(touched[ahead])]) }
+        return self[Int(touched[position])]
+    }
+
+    /// Visits all entries in insertion order. A restore can change that order, so an output must
+    /// not depend on it.
     @inlinable
     package func forEach(_ body: (KeyBytes, Value) -> Void) {
-        for slot in 0...core.pointee.mask where core.pointee.entries[slot].meta != 0 {
-            withKey(core.pointee.entries + slot) { body($0, core.pointee.entries[slot].value) }
-        }
+        for number in 0..<count { body(key(of: self[number]), self[number].pointee.value) }
     }
 
-    /// All, in the order of their keys' bytes.
-    @inlinable
-    package func forEachSorted(_ body: (KeyBytes, Value) -> Void) {
-        var order: [(prefix: UInt64, slot: Int)] = []
-        order.reserveCapacity(core.pointee.used)
-        for slot in 0...core.pointee.mask where core.pointee.entries[slot].meta != 0 {
-            withKey(core.pointee.entries + slot) { order.append(($0.prefix, slot)) }
-        }
-        order.sort { a, b in
-            a.prefix == b.prefix
-                ? key(at: a.slot).lexicographicallyPrecedes(key(at: b.slot))
-                : a.prefix < b.prefix
-        }
-        for (_, slot) in order {
-            withKey(core.pointee.entries + slot) { body($0, core.pointee.entries[slot].value) }
-        }
-    }
-
-    @usableFromInline
-    package func key(at slot: Int) -> [UInt8] {
-        var key: [UInt8] = []
-        withKey(core.pointee.entries + slot) { key = Array($0.bytes) }
-        return key
-    }
-
-    @inlinable
-    package func withKey(_ entry: UnsafeMutablePointer<Entry>, _ body: (KeyBytes) -> Void) {
-        let length = entry.pointee.length
-        if length > 16 {
-            body(KeyBytes(core.pointee.arena + Int(entry.pointee.low), length))
-        } else {
-            KeyBytes.unpack(entry.pointee.low, entry.pointee.high, length) {
-                body(KeyBytes($0, length))
-            }
-        }
+    /// The key of an entry. It is valid until the next insertion.
+    @inlinable @inline(__always)
+    package func key(of entry: UnsafeMutablePointer<Entry>) -> KeyBytes {
+        let (meta, stored) = (entry.pointee.meta, entry.pointee.low)
+        let length = Int(meta & (touchedBit - 1))
+        let bytes =
+            length > 16
+            ? UnsafeRawPointer(core.pointee.longKeys.base + Int(stored))
+            : UnsafeRawPointer(entry) + MemoryLayout<UInt64>.size
+        return KeyBytes(
+            bytes.assumingMemoryBound(to: UInt8.self), length,
+            low: bytes.loadUnaligned(as: UInt64.self), high: entry.pointee.high,
+            hash: UInt32(meta >> 32))
     }
 }
 
-@usableFromInline package let touchedBit: UInt64 = 0x8000_0000
+@inlinable var touchedBit: UInt64 { 0x8000_0000 }
+
+/// - Precondition: `count` is at least 8.
+@inlinable
+func areLongKeysEqual(_ a: UnsafeRawPointer, _ b: UnsafeRawPointer, _ count: Int) -> Bool {
+    func differs(at offset: Int) -> Bool {
+        a.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            != b.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+    }
+    for word in 0..<count / 8 where differs(at: 8 * word) { return false }
+    return !differs(at: count - 8)
+}
 
 @inlinable @inline(__always)
 package func areEqual(

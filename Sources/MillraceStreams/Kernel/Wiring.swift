@@ -19,8 +19,8 @@ public final class Wiring {
 
     /// A state that comes back from its change log.
     package struct Store {
-        /// Takes up what the change log says of a key: its value, or nil if it is gone.
-        package let restore: (_ slice: Int64, _ key: KeyBytes, RawRecord) throws -> Void
+        /// Applies consecutive changelog records of one slice. A nil value deletes its key.
+        package let restore: (_ slice: Int64, RestoredRecords) throws -> Void
         /// What was restored is no change.
         package let settle: () -> Void
         /// How many keys it has.
@@ -294,7 +294,20 @@ public final class Wiring {
         _ name: String, count: @escaping () -> Int,
         restore: @escaping (_ slice: Int64, _ key: KeyBytes, RawRecord) throws -> Void,
         settle: @escaping () -> Void
-    ) { stores[name] = Store(restore: restore, settle: settle, count: count) }
+    ) {
+        addStore(
+            name, count: count,
+            restoreAll: { slice, run in
+                for (key, record) in zip(run.keys, run.records) { try restore(slice, key, record) }
+            }, settle: settle)
+    }
+
+    @usableFromInline
+    package func addStore(
+        _ name: String, count: @escaping () -> Int,
+        restoreAll: @escaping (_ slice: Int64, RestoredRecords) throws -> Void,
+        settle: @escaping () -> Void
+    ) { stores[name] = Store(restore: restoreAll, settle: settle, count: count) }
 
     /// A table whose changes go to the change log with each commit and come back from it.
     @inlinable
@@ -304,12 +317,12 @@ public final class Wiring {
         let (table, codec) = (KeyedTable<Value>(), StateCodec<Value>())
         addStore(
             name, count: { table.count },
-            restore: { _, key, record in
-                guard let bytes = record.valueBytes else { return }
-                let value = try codec.decode(bytes)
-                table.entry(key, initial: value).pointee.value = value
-            },
-            settle: { table.takeTouched { _, _ in } })
+            restoreAll: { _, run in
+                try table.withPrefetching(run.keys) { position in
+                    guard let bytes = run.records[position].valueBytes else { return }
+                    table.restore(run.keys[position], value: try codec.decode(bytes))
+                }
+            }, settle: {})
         return table
     }
 

@@ -38,7 +38,7 @@ extension Wiring {
         _ name: String, of node: Int, _: Value.Type
     ) -> (table: KeyedTable<Value>, load: (KeyBytes) -> Value?) {
         let table = store(name, of: node, Value.self)
-        countWork { table.core.pointee.touchedCount }
+        countWork { table.touchedCount }
         guard let stored = storedEntries(name) else { return (table, { _ in nil }) }
         let (codec, changes) = (StateCodec<Value>(), changeLog(name))
         // Two slots of the table, and a guess at what a decoded value holds outside it.

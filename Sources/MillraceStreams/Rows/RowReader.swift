@@ -107,7 +107,7 @@ public final class RowReader {
 
     @inline(__always)
     private static func integer<I: FixedWidthInteger>(_: I.Type, _ text: Bytes) -> I? {
-        if let plain = JSONTape.plainInteger(text) { return I(exactly: plain) }
+        if let plain = DecimalInteger.parse(text) { return I(exactly: plain) }
         return I(String(decoding: text, as: UTF8.self))
     }
 

@@ -53,46 +53,40 @@ package final class SliceTable<State> {
 @usableFromInline
 package final class SortedKeys<State> {
     @usableFromInline let table: KeyedTable<State>
-    @usableFromInline var rest: ArraySlice<(prefix: UInt64, slot: Int)>
+    @usableFromInline var rest: ArraySlice<(prefix: UInt64, number: Int)>
     /// The key from which the iteration is incomplete; nil if it covers all remaining keys.
     @usableFromInline package let limit: [UInt8]?
 
     /// Covers the keys from `floor` up to but excluding `limit`.
     @inlinable
     package init(_ table: KeyedTable<State>, from floor: [UInt8] = [], to limit: [UInt8]? = nil) {
-        var order: [(prefix: UInt64, slot: Int)] = []
+        var order: [(prefix: UInt64, number: Int)] = []
         order.reserveCapacity(table.count)
-        let entries = table.core.pointee.entries
-        for slot in 0...table.core.pointee.mask where entries[slot].meta != 0 {
-            table.withKey(entries + slot) { key in
-                if key.isWithin(from: floor, to: limit) { order.append((key.prefix, slot)) }
-            }
+        for number in 0..<table.count {
+            let key = table.key(of: table[number])
+            if key.isWithin(from: floor, to: limit) { order.append((key.prefix, number)) }
         }
         order.sort { a, b in
             guard a.prefix == b.prefix else { return a.prefix < b.prefix }
-            var isBefore = false
-            table.withKey(entries + a.slot) { first in
-                table.withKey(entries + b.slot) {
-                    isBefore = compareBytes(first.bytes, $0.bytes) < 0
-                }
-            }
-            return isBefore
+            let (first, second) = (table[a.number], table[b.number])
+            return compareBytes(table.key(of: first).bytes, table.key(of: second).bytes) < 0
         }
         (self.table, rest, self.limit) = (table, order[...], limit)
     }
 
     /// The key that comes next, or `limit` at the end.
-    @inlinable package var next: [UInt8]? { rest.first.map { table.key(at: $0.slot) } ?? limit }
+    @inlinable package var next: [UInt8]? {
+        rest.first.map { Array(table.key(of: table[$0.number]).bytes) } ?? limit
+    }
 
     /// Calls `body` with the next entries until the work budget is used up.
     /// - Returns: whether it has reached the end.
     @inlinable
     package func resume(_ wiring: Wiring, _ body: (KeyBytes, State) -> Void) -> Bool {
         var count = 0
-        for (_, slot) in rest {
+        for (_, number) in rest {
             guard wiring.hasBudget else { break }
-            let entry = table.core.pointee.entries + slot
-            table.withKey(entry) { body($0, entry.pointee.value) }
+            body(table.key(of: table[number]), table[number].pointee.value)
             count += 1
         }
         rest = rest.dropFirst(count)

@@ -24,7 +24,6 @@ extension WindowTables {
             name, count: { [self] in entryCount },
             restore: { [self] id, key, record in try restore(id, key, record.valueBytes) },
             settle: { [self] in
-                for slice in slices.values { slice.entries.takeTouched { _, _ in } }
                 if let stored { findSlices(in: stored) }
                 // Older versions did not log `closed`. The watermark tells which windows they
                 // closed.
@@ -40,7 +39,7 @@ extension WindowTables {
             }, settle: {})
         _ = wiring.changeLog("\(name)/closed")
         wiring.countWork { [self] in
-            slices.values.reduce(0) { $0 + $1.entries.core.pointee.touchedCount }
+            slices.values.reduce(0) { $0 + $1.entries.touchedCount }
         }
         if stored != nil { wiring.onStored { [self] in evict(above: $0) } }
     }
@@ -52,7 +51,7 @@ extension WindowTables {
         if let value {
             let (state, slice) = (try codec.decode(value), table(id))
             slice.isLogged = true
-            slice.entries.entry(key, initial: state).pointee.value = state
+            slice.entries.restore(key, value: state)
         } else if let slice = slices[id], slice.entries.find(key) != nil {
             // Only expired slices get tombstones, and they get one for each key.
             let deleted = slice.deleted ?? KeyedTable<Void>()
@@ -77,7 +76,7 @@ extension WindowTables {
         // Two slots of a table, and an estimate of what a decoded state holds outside it.
         let entryBytes = 2 * (28 + MemoryLayout<State>.stride + changes.averageRecordBytes)
         guard entryCount * entryBytes > cacheBytes else { return }
-        for (id, slice) in slices where slice.entries.core.pointee.touchedCount == 0 {
+        for (id, slice) in slices where slice.entries.touchedCount == 0 {
             // `page` may still use the old table.
             (slice.entries, slice.deletion) = (KeyedTable<State>(), nil)
             if slice.stored == nil { slice.stored = wiring.storedEntries(name, slice: id) }
@@ -103,7 +102,7 @@ extension WindowTables {
                 slice.entries.takeTouched { _, _ in }
                 if slice.isLogged, !wiring.hasBudget { continue }
                 if slice.delete(id: id, from: changes, wiring) { slices[id] = nil }
-            } else if slice.entries.core.pointee.touchedCount > 0 {
+            } else if slice.entries.touchedCount > 0 {
                 slice.isLogged = true
                 wiring.log(slice.entries, to: changes, by: codec, of: node, slice: id)
             }

@@ -81,7 +81,7 @@ extension WindowTables {
     @inlinable
     package func update(closing last: Int64, merge: (inout State, State) -> Void, _ emit: Emit) {
         var (lowest, highest) = (Int64.max, Int64.min)
-        for (id, slice) in slices where slice.entries.core.pointee.touchedCount > 0 {
+        for (id, slice) in slices where slice.entries.touchedCount > 0 {
             let numbers = window.numbers(ofSlice: Slice(id: id).index)
             lowest = min(lowest, numbers.lowerBound)
             highest = max(highest, numbers.upperBound - 1)
