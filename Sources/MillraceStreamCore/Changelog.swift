@@ -180,7 +180,9 @@ final class Changelog {
                 count = restored.keys.count
                 try recent.store?.restore(key.slice, restored)
             case .position:
-                guard let value = own.valueBytes, let index = Int32(exactly: key.slice) else { break }
+                guard let value = own.valueBytes, let index = Int32(exactly: key.slice) else {
+                    break
+                }
                 positions[NamedPartition(key.name, index)] = try StateCoding.position(value)
             case .time: if let number = LaneKey.time(own) { onNumber(key, number) }
             case .plan: planRecord = String(decoding: own.valueBytes ?? noBytes, as: UTF8.self)

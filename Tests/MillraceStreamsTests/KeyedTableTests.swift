@@ -125,7 +125,8 @@ import Testing
             guard let base = bytes.baseAddress else { return }
             for count in 0...24 {
                 let (padded, exact) = (hasher.key(padded: base, count), KeyBytes(base, count))
-                #expect((padded.meta, padded.low, padded.high) == (exact.meta, exact.low, exact.high))
+                #expect(
+                    (padded.meta, padded.low, padded.high) == (exact.meta, exact.low, exact.high))
             }
         }
     }

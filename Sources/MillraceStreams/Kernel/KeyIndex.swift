@@ -64,7 +64,9 @@ package struct KeyIndex {
         slots.free()
         let larger = KeyIndex(fitting: count + 1)
         for number in 0..<count {
-            if number + prefetchDistance < count { larger.prefetch(hash(number + prefetchDistance)) }
+            if number + prefetchDistance < count {
+                larger.prefetch(hash(number + prefetchDistance))
+            }
             larger.insert(hash(number), number: number)
         }
         self = larger

@@ -183,7 +183,9 @@ public final class KeyedTable<Value> {
         _ keys: UnsafeBufferPointer<KeyBytes>, initial: (KeyBytes) -> Value,
         _ body: (Int, inout Value) -> Void
     ) {
-        withPrefetching(keys) { body($0, &entry(keys[$0], initial: initial(keys[$0])).pointee.value) }
+        withPrefetching(keys) {
+            body($0, &entry(keys[$0], initial: initial(keys[$0])).pointee.value)
+        }
     }
 
     // MARK: Insertion
