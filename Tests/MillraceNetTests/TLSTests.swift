@@ -33,6 +33,21 @@ import Testing
         for index in 0..<500 { #expect(try client.events.next() == .frame(pattern(index))) }
     }
 
+    /// Frames end inside TLS records, and records end inside reads that fill the receive buffer.
+    @Test func pipelinedFramesOfMixedSizesArriveIntact() throws {
+        let fixture = try TLSFixture()
+        let server = try TLSServer(try fixture.holder())
+        let client = try TLSClient(port: server.port, fixture.clientSettings)
+        #expect(try client.events.next() == .opened)
+        let frames = [20_000, 1, 229_000, 0, 16_380, 270_000, 66_000, 66_000, 300_000, 2].map {
+            pattern($0)
+        }
+        client.send(frames.flatMap { framed($0) })
+        for frame in frames {
+            #expect(try client.events.next() == .frame(frame), "\(frame.count)")
+        }
+    }
+
     @Test func aRequiredCertificateIsAskedForAndNamesTheClient() throws {
         let fixture = try TLSFixture()
         var settings = fixture.serverSettings

@@ -1,4 +1,5 @@
 internal import CMillrace
+internal import CMillraceTLS
 internal import Glibc
 internal import MillraceBase
 
@@ -267,10 +268,11 @@ extension Connection {
             return 0
         }
         starvedSince = nil
-        let room = budget?.isExhausted == true ? Self.frugalBytes : loop.sealedIn.count
-        let count = recv(descriptor, loop.sealedIn.baseAddress, room, 0)
+        let buffers = loop.tls
+        let room = budget?.isExhausted == true ? Self.frugalBytes : buffers.sealedIn.count
+        let count = recv(descriptor, buffers.sealedIn.baseAddress, room, 0)
         guard account(count, room: room) else { return 0 }
-        loop.tls.begin(received: count)
+        buffers.begin(received: count)
         receiveDecrypted()
         return count
     }
@@ -289,6 +291,7 @@ extension Connection {
     /// - Returns: bytes in the shared buffer, and why the connection ends, if it does.
     private func decrypt() -> (count: Int, end: CloseReason?) {
         guard let session, let sharedBase = loop.receiveBuffer.baseAddress else { return (0, nil) }
+        let io = loop.io
         stash.compact()
         var count = stash.count < 4 ? moveStash(to: sharedBase) : 0
         while true {
@@ -305,8 +308,11 @@ extension Connection {
             switch session.read(into: target) {
             case .bytes(let read):
                 if intoStash { stash.end += read } else { count += read }
+                // Another read would only allocate a record buffer and find no input.
+                if io.pointee.in_length == 0, !session.hasPlaintext { fallthrough }
             case .wouldBlock:
-                return (count, sendSealed(loop.io) ? nil : pendingReason)
+                guard io.pointee.out_length > 0 else { return (count, nil) }
+                return (count, sendSealed(io) ? nil : pendingReason)
             case .closed:
                 // libssl may have answered what came before the end.
                 _ = sendSealed(loop.io)

@@ -113,13 +113,14 @@ extension Connection {
 
     private func flushSealed() {
         guard sendBacklog(), let session else { return }
+        let buffers = loop.tls
         var left = Self.flushBytesMax
         while !output.isEmpty {
             guard left > 0 else { return loop.flushNextTurn(self) }
-            let count = fillScratch()
+            let count = fill(buffers.scratch)
             guard count > 0 else { return }
-            loop.tls.begin()
-            switch session.write(UnsafeRawBufferPointer(rebasing: loop.scratch[..<count])) {
+            buffers.begin()
+            switch session.write(UnsafeRawBufferPointer(rebasing: buffers.scratch[..<count])) {
             case .bytes(let written):
                 output.advance(written)
                 left -= written
@@ -129,14 +130,13 @@ extension Connection {
             case .closed: return close(because: .peerClosed)
             case .failed(let reason): return close(because: .tlsError(reason))
             }
-            guard sendSealed(loop.io) else { return }
+            guard sendSealed(buffers.io) else { return }
         }
     }
 
     /// Gathers plaintext from memory and files, so that records are full and few.
     /// - Returns: bytes gathered; 0 after closing.
-    private func fillScratch() -> Int {
-        let scratch = loop.scratch
+    private func fill(_ scratch: UnsafeMutableRawBufferPointer) -> Int {
         var filled = 0
         var index = output.head
         while index < output.pieces.count, filled < scratch.count {

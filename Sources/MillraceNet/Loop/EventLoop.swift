@@ -437,18 +437,17 @@ extension EventLoop {
 
     // MARK: TLS
 
-    func prepareTLS() { if tlsBuffers == nil { tlsBuffers = TLSBuffers() } }
+    func prepareTLS() { _ = tls }
 
     var tls: TLSBuffers {
         if let tlsBuffers { return tlsBuffers }
-        let made = TLSBuffers()
+        let made = TLSBuffers(plaintextBytes: receiveBuffer.count)
         tlsBuffers = made
         return made
     }
 
     var io: UnsafeMutablePointer<millrace_tls_io> { tls.io }
     var sealedIn: UnsafeMutableRawBufferPointer { tls.sealedIn }
-    var scratch: UnsafeMutableRawBufferPointer { tls.scratch }
 
     // MARK: time
 
@@ -472,39 +471,6 @@ extension EventLoop {
                 scheduleSweep()
             }
         }
-    }
-}
-
-/// The buffers that a loop's TLS connections share.
-final class TLSBuffers {
-    let io: UnsafeMutablePointer<millrace_tls_io>
-    /// Ciphertext from the socket; at most half of the shared receive buffer.
-    let sealedIn = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1024, alignment: 64)
-    /// Ciphertext to the socket: a full scratch buffer as records, and what TLS itself says.
-    let sealedOut = UnsafeMutableRawBufferPointer.allocate(byteCount: 80 * 1024, alignment: 64)
-    /// Plaintext to be sent.
-    let scratch = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 * 1024, alignment: 64)
-
-    init() {
-        io = .allocate(capacity: 1)
-        io.initialize(to: millrace_tls_io())
-        io.pointee.out = sealedOut.baseAddress?.assumingMemoryBound(to: UInt8.self)
-        io.pointee.out_capacity = sealedOut.count
-    }
-
-    /// Before a session works: so many bytes of ciphertext have come from its socket. Whatever
-    /// another session left, unread or unsent, is not for this one and its peer.
-    func begin(received count: Int = 0) {
-        io.pointee.in = UnsafePointer(sealedIn.baseAddress?.assumingMemoryBound(to: UInt8.self))
-        io.pointee.in_length = count
-        io.pointee.out_length = 0
-    }
-
-    deinit {
-        io.deallocate()
-        sealedIn.deallocate()
-        sealedOut.deallocate()
-        scratch.deallocate()
     }
 }
 

@@ -59,12 +59,16 @@ final class TLSSession {
     }
 
     func read(into buffer: UnsafeMutableRawBufferPointer) -> Outcome {
-        ERR_clear_error()
+        TLSErrors.discard()
         return outcome(SSL_read(ssl, buffer.baseAddress, Int32(clamping: buffer.count)))
     }
 
+    /// Whether the last `read` left a part of its record. Read-ahead is off, so libssl holds no
+    /// other complete record.
+    var hasPlaintext: Bool { SSL_pending(ssl) > 0 }
+
     func write(_ bytes: UnsafeRawBufferPointer) -> Outcome {
-        ERR_clear_error()
+        TLSErrors.discard()
         return outcome(SSL_write(ssl, bytes.baseAddress, Int32(clamping: bytes.count)))
     }
 
@@ -163,6 +167,12 @@ extension Connection {
 
 /// OpenSSL's errors of this thread as text.
 enum TLSErrors {
+    /// Empties the queue, as `SSL_get_error` requires. The queue is almost always empty, and
+    /// checking that is much cheaper than clearing its 16 slots.
+    static func discard() {
+        if ERR_peek_error() != 0 { ERR_clear_error() }
+    }
+
     /// The first error's reason; empties the queue.
     static func take() -> String {
         let code = ERR_peek_error()
