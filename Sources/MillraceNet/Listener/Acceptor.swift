@@ -159,6 +159,7 @@ final class AcceptorList {
             switch refusal {
             case .total(let limit): ("max.connections", limit)
             case .perIP(let limit): ("max.connections.per.ip", limit)
+            case .descriptors(let limit): ("the open-file limit (ulimit -n, LimitNOFILE)", limit)
             }
         loop.log.warn(
             "connection refused: \(key) reached; close unused connections or raise the limit",

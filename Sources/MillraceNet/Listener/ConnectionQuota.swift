@@ -8,6 +8,8 @@ package final class ConnectionQuota: Sendable {
     package enum Refusal: Sendable, Equatable {
         case total(Int)
         case perIP(Int)
+        /// The reserve and all spare connections are in use, with this many open here.
+        case descriptors(Int)
     }
 
     private struct State {
@@ -19,8 +21,17 @@ package final class ConnectionQuota: Sendable {
     }
 
     private let state: Mutex<State>
+    private let reserved: Int
+    private let spare: SpareConnections?
 
-    package init(total: Int = .max, perIP: Int = .max, overrides: [IPAddress: Int] = [:]) {
+    /// - Parameters:
+    ///   - reserved: how many connections can be open without drawing on `spare`.
+    ///   - spare: shared with other quotas; nil for no such limit.
+    package init(
+        total: Int = .max, perIP: Int = .max, overrides: [IPAddress: Int] = [:],
+        reserved: Int = 0, spare: SpareConnections? = nil
+    ) {
+        (self.reserved, self.spare) = (reserved, spare)
         state = Mutex(State(total: total, perIP: perIP, overrides: overrides))
     }
 
@@ -37,22 +48,24 @@ package final class ConnectionQuota: Sendable {
     package func count(of ip: IPAddress) -> Int { state.withLock { $0.openByIP[ip] ?? 0 } }
 
     /// Counts a connection, or says which limit it breaks.
-    func admit(_ ip: IPAddress) -> Refusal? {
+    package func admit(_ ip: IPAddress) -> Refusal? {
         state.withLock { state in
             guard state.open < state.total else { return .total(state.total) }
             let open = state.openByIP[ip] ?? 0
             let limit = state.overrides[ip] ?? state.perIP
             guard open < limit else { return .perIP(limit) }
+            if state.open >= reserved, spare?.take() == false { return .descriptors(state.open) }
             state.open += 1
             state.openByIP[ip] = open + 1
             return nil
         }
     }
 
-    func release(_ ip: IPAddress) {
+    package func release(_ ip: IPAddress) {
         state.withLock { state in
             guard let open = state.openByIP[ip] else { return }
             state.open -= 1
+            if state.open >= reserved { spare?.give() }
             state.openByIP[ip] = open > 1 ? open - 1 : nil
         }
     }

@@ -1,12 +1,13 @@
-internal import MillraceNet
-internal import Settings
+package import MillraceNet
+package import Settings
 
-/// Divides a node's connections among its listeners, so that clients cannot disconnect it from
-/// the other nodes by using them all.
-struct ConnectionPools: Sendable {
-    struct Pool: Sendable {
-        let quota = ConnectionQuota()
-        /// The pool's share of the file descriptors, in connections.
+/// Divides a node's connections among groups of listeners, so that clients cannot disconnect it
+/// from the other nodes by using them all. Each group has a reserve, and they share the rest.
+package struct ConnectionPools: Sendable {
+    /// The connections of one group of listeners.
+    package struct Pool: Sendable {
+        package let quota: ConnectionQuota
+        /// The most connections that the file descriptors allow this pool.
         let capacity: Int
     }
 
@@ -18,25 +19,29 @@ struct ConnectionPools: Sendable {
     /// For the listeners that only nodes use.
     private let nodes: Pool
 
-    /// - Parameter total: how many connections the file descriptors allow.
-    init(_ settings: NodeSettings, total: Int) {
+    package init(_ settings: NodeSettings, budget: DescriptorBudget) {
         self.settings = settings
-        // Without a controller listener there are no other nodes, and every peer is a client.
-        let reserved = total / (settings.controller == nil ? 2 : 4)
+        let hasClients = settings.roles.contains(.broker)
         let hasShared = settings.listeners.contains { Self.isShared($0, settings) }
-        shared = Pool(capacity: hasShared ? reserved : 0)
-        if !settings.roles.contains(.broker) {
-            nodes = Pool(capacity: total)
-        } else if settings.listeners.contains(where: settings.isForNodesOnly) {
-            nodes = Pool(capacity: hasShared ? reserved / 2 : reserved)
-        } else {
-            nodes = Pool(capacity: 0)
+        let hasNodes = settings.listeners.contains(where: settings.isForNodesOnly)
+        let reserved = budget.reservedPerGroup
+        let groups = [hasClients, hasShared, hasNodes].count { $0 }
+        let spareCount = budget.connections - groups * reserved
+        let spare = SpareConnections(spareCount)
+        func pool(capacity: Int) -> Pool {
+            Pool(quota: ConnectionQuota(reserved: reserved, spare: spare), capacity: capacity)
         }
-        clients = Pool(capacity: total - shared.capacity - nodes.capacity)
+        let most = reserved + spareCount
+        clients = pool(capacity: most)
+        shared = pool(capacity: most)
+        // `max.connections` does not apply to these listeners, so this limit protects the clients.
+        // Without a controller listener there are no other nodes, and every peer is a client.
+        let isLimited = hasClients && settings.controller != nil
+        nodes = pool(capacity: isLimited ? budget.connections / 4 : most)
         apply(settings.network.limits)
     }
 
-    func pool(of listener: ListenerSettings) -> Pool {
+    package func pool(of listener: ListenerSettings) -> Pool {
         if settings.isForNodesOnly(listener) { return nodes }
         return Self.isShared(listener, settings) ? shared : clients
     }
@@ -48,9 +53,7 @@ struct ConnectionPools: Sendable {
             if let address = IPAddress(text) { overrides[address] = limit }
         }
         for pool in [clients, shared] {
-            pool.quota.update(
-                total: min(limits.total, pool.capacity), perIP: limits.perAddress,
-                overrides: overrides)
+            pool.quota.update(total: limits.total, perIP: limits.perAddress, overrides: overrides)
         }
         // Every shard of another node connects, all from one address.
         let isAlone = settings.controller == nil

@@ -76,7 +76,7 @@ struct NodeParts {
             wakers.append(waker)
             inboxes.append(Mailbox(waker: waker))
         }
-        let pools = ConnectionPools(settings, total: Self.connectionsMax)
+        let pools = ConnectionPools(settings, budget: descriptors)
         let memory = MemoryBudget(limit: settings.network.queuedRequestBytesMax)
         let security = try NodeSecurity(
             settings, clusterID: directory.identity.clusterID, registry: metrics.registry,
@@ -186,7 +186,7 @@ struct NodeParts {
             clusterID: directory.identity.clusterID, directory: directory, quotas: ledger)
         let metrics = metrics
         let (netLog, shardLog) = (sink.logger("net"), sink.logger("broker"))
-        let filesMax = Self.openFilesMax(shards: count)
+        let filesMax = descriptors.logFilesPerShard
         return try NodeProcess.net { () throws(NetError) in
             try WorkerThread(name: "shard-\(index)") {
                 let loop: EventLoop
@@ -213,24 +213,7 @@ struct NodeParts {
         }
     }
 
-    /// Log files that a shard keeps open: half of what the process may, the rest is for
-    /// connections.
-    private static func openFilesMax(shards: Int) -> Int {
-        max(64, min(16_384, descriptorsMax / 2 / shards))
-    }
-
-    /// The other half, less a reserve for small files, outgoing connections and HTTP connections.
-    private static var connectionsMax: Int {
-        max(64, descriptorsMax / 2 - min(1024, descriptorsMax / 8) - HTTPConnectionLimit.standard)
-    }
-
-    private static var descriptorsMax: Int {
-        var limit = rlimit()
-        guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else {
-            return 1024
-        }
-        return Int(clamping: limit.rlim_cur)
-    }
+    private var descriptors: DescriptorBudget { DescriptorBudget(shards: shardCount) }
 
     /// What is done when the cluster's metadata changes settings of the network.
     private func networkChange(
