@@ -20,12 +20,14 @@ extension Partition {
     /// Whether its topic's records may be deleted before their time.
     package var isDeletable: Bool { log.config.deletes }
 
-    /// Whole batches from `offset` on; nil if there are none.
+    /// Whole batches from `offset` on; nil if there are none. A follower discards a batch that the
+    /// size limit cuts and fetches it again, so its reads are trimmed.
     package func read(
         from offset: Offset, maxBytes: Int, minOneBatch: Bool, as reader: LogReader = .consumer
     ) throws(StorageError) -> LogSlice? {
         try log.read(
-            from: offset, maxBytes: maxBytes, upTo: end(for: reader), minOneBatch: minOneBatch)
+            from: offset, maxBytes: maxBytes, upTo: end(for: reader), minOneBatch: minOneBatch,
+            trims: reader == .replica)
     }
 
     /// Whether the record at `offset` was written so recently that it is in the page cache.

@@ -71,11 +71,11 @@ package struct FetchOutcome: Sendable {
     var meteredRecords: Int32?
 
     var byteCount: Int { slice?.byteCount ?? 0 }
-    /// Whether it is answered at once, however little was read: a read ends with its segment, and
-    /// to wait would bring no more.
+    /// Whether it is answered at once, however little was read: a read ends with its segment or at
+    /// its size limit, and to wait would bring no more.
     var isUrgent: Bool {
         errorCode != 0 || divergingEpoch >= 0 || divergingEnd >= 0 || slice?.endsSegment == true
-            || preferredReplica >= 0
+            || slice?.isTrimmed == true || preferredReplica >= 0
     }
 }
 
@@ -90,12 +90,10 @@ struct FetchTarget {
     var lastFetchedEpoch: Int32
     /// Where a follower's log begins.
     var logStart: Int64
-    /// What the session's client was told last; nil until it was told anything.
-    var told: (highWatermark: Int64, logStartOffset: Int64)?
     /// Whether the session found its topic before: an id that is gone then is no unknown id.
     var wasFound = false
-    /// In a follower's session: whether it is to be read next time.
-    var isDue = false
+    /// The session's state of this partition; nil without a session.
+    var entry: FetchSession.Entry?
 
     var key: FetchTargetKey {
         FetchTargetKey(topicName: topicName, topicID: topicID, partition: partition)
@@ -107,10 +105,15 @@ struct FetchTargetKey: Hashable {
     var topicName: String
     var topicID: TopicID
     var partition: Int32
+
+    func hash(into hasher: inout Hasher) {
+        if topicName.isEmpty { hasher.combine(topicID) } else { hasher.combine(topicName) }
+        hasher.combine(partition)
+    }
 }
 
 /// A Fetch request that is being carried out, on the shard of its connection.
-struct FetchOperation {
+final class FetchOperation {
     var token: ReplyToken
     let connection: ConnectionInfo
     let bytesMin: Int
@@ -142,6 +145,18 @@ struct FetchOperation {
     var readAt = Instant.zero
     /// Where watches are set, to take them away.
     var watched: [PartitionSlot] = []
+
+    init(
+        token: ReplyToken, connection: ConnectionInfo, bytesMin: Int, bytesMax: Int,
+        deadline: Instant, sessionID: Int32, isCommittedOnly: Bool, isIncremental: Bool,
+        replica: ISRMember?, isFollowing: Bool, targets: [FetchTarget], client: FetchClient?
+    ) {
+        (self.token, self.connection) = (token, connection)
+        (self.bytesMin, self.bytesMax, self.deadline) = (bytesMin, bytesMax, deadline)
+        (self.sessionID, self.isIncremental) = (sessionID, isIncremental)
+        (self.isCommittedOnly, self.replica) = (isCommittedOnly, replica)
+        (self.isFollowing, self.targets, self.client) = (isFollowing, targets, client)
+    }
 
     /// What tells the partitions of a follower's session whom they are to tell.
     /// - Parameter shard: that of the connection.

@@ -44,16 +44,15 @@ final class FetchRequests {
                     wanted, usesTopicIDs: context.version >= 13, follower: follower,
                     owner: context.connection, now: shard.now.instant)
                 sessionID = session?.id ?? 0
+                if let session, !session.isFollowers { targets = session.targets }
             }
         } else {
             switch update(request, wanted, context) {
             case .failure(let code): return refuse(code, context, shard)
             case .success(let session):
                 // With its last partition a session ends; the answer's id says so.
-                sessionID = session.order.isEmpty ? 0 : session.id
-                if !session.isFollowers {
-                    targets = session.order.compactMap { session.targets[$0] }
-                }
+                sessionID = session.isEmpty ? 0 : session.id
+                if !session.isFollowers { targets = session.targets }
             }
         }
         let isFollowing = sessions[sessionID]?.isFollowers ?? false
@@ -71,8 +70,9 @@ final class FetchRequests {
             replica: replica, isFollowing: isFollowing, targets: isFollowing ? [] : targets,
             client: FetchClient(request, isReplica: replica != nil, context, shard))
         // Followers come to the listener that is for them, and are known.
-        let settings = shard.identity.settings
-        if operation.replica != nil, context.connection.listener != settings.interBrokerListener {
+        if replica != nil,
+            context.connection.listener != shard.identity.settings.interBrokerListener
+        {
             return refuseReplica(operation, context, shard)
         }
         start(operation, id: shard.newOperation(), shard)
@@ -109,7 +109,6 @@ final class FetchRequests {
         guard !operation.targets.isEmpty else {
             return refuse(.clusterAuthorizationFailed, context, shard)
         }
-        var operation = operation
         operation.outcomes = operation.targets.map { _ in
             FetchOutcome(errorCode: ErrorCode.notLeaderOrFollower.rawValue)
         }
@@ -121,6 +120,7 @@ final class FetchRequests {
     private func targets(of request: FetchRequest, version: Int16) -> [FetchTarget] {
         var targets: [FetchTarget] = []
         var places: [FetchTargetKey: Int] = [:]
+        let mayRepeat = request.topics.count > 1 || request.topics.first?.partitions.count != 1
         for topic in request.topics {
             for partition in topic.partitions {
                 let target = FetchTarget(
@@ -130,7 +130,7 @@ final class FetchRequests {
                     currentLeaderEpoch: partition.currentLeaderEpoch,
                     lastFetchedEpoch: partition.lastFetchedEpoch,
                     logStart: partition.logStartOffset)
-                if let place = places.updateValue(targets.count, forKey: target.key) {
+                if mayRepeat, let place = places.updateValue(targets.count, forKey: target.key) {
                     (places[target.key], targets[place]) = (place, target)
                 } else {
                     targets.append(target)
@@ -155,17 +155,17 @@ final class FetchRequests {
         session.epoch = session.epoch == .max ? 1 : session.epoch + 1
         session.lastUsed = context.now.instant
         for target in wanted { session.put(target) }
-        var forgotten: Set<FetchTargetKey> = []
+        var forgotten: [FetchTargetKey] = []
         for topic in request.forgottenTopicsData {
             for partition in topic.partitions {
-                forgotten.insert(
+                forgotten.append(
                     FetchTargetKey(
                         topicName: topic.topic, topicID: TopicID(topic.topicId),
                         partition: partition))
             }
         }
         session.remove(forgotten)
-        if session.order.isEmpty { sessions[session.id] = nil }
+        if session.isEmpty { sessions[session.id] = nil }
         return .success(session)
     }
 
@@ -173,28 +173,27 @@ final class FetchRequests {
 
     /// Reads all partitions; waits if there is too little and time is left.
     private func start(_ operation: FetchOperation, id: UInt64, _ shard: Shard) {
-        var operation = operation
         let waits = operation.deadline > shard.now.instant && operation.bytesMin > 0
-        if operation.isFollowing { renew(&operation, id, at: shard.now.instant) }
-        operation.outcomes = Array(repeating: nil, count: operation.targets.count)
+        if operation.isFollowing { renew(operation, id, at: shard.now.instant) }
+        operation.outcomes.removeAll(keepingCapacity: true)
         (operation.wasWoken, operation.readAt) = (false, shard.now.instant)
         var remote: [Int: [FetchItem]] = [:]
         var remaining = operation.bytesMax
         var isFirst = true
         var access = FetchAccess(operation, shard)
-        for index in operation.targets.indices {
-            let target = operation.targets[index]
+        for (index, target) in operation.targets.enumerated() {
             switch access?.denies(target, shard) == true
                 ? .failure(.topicAuthorizationFailed)
                 : operation.resolve(target, shard)
             {
             case .failure(let code):
-                operation.outcomes[index] = FetchOutcome(errorCode: code.rawValue)
+                operation.outcomes.append(FetchOutcome(errorCode: code.rawValue))
             case .success(let entry):
                 var item = item(index, target, entry)
                 item.client = operation.client
                 guard entry.shard == shard.identity.index else {
                     remote[entry.shard ?? 0, default: []].append(item)
+                    operation.outcomes.append(nil)
                     continue
                 }
                 let outcome = read(
@@ -203,12 +202,13 @@ final class FetchRequests {
                     minOneBatch: isFirst, canWait: waits, shard)
                 if remaining > 0 { remaining = max(0, remaining - outcome.byteCount) }
                 if outcome.byteCount > 0 { isFirst = false }
-                operation.outcomes[index] = outcome
+                operation.outcomes.append(outcome)
             }
         }
         operation.awaited = remote.count
+        guard !remote.isEmpty else { return settle(operation, id, shard) }
         // What comes while the other shards read must not be missed.
-        if waits, !remote.isEmpty, !operation.isFollowing { watch(&operation, id, shard) }
+        if waits, !operation.isFollowing { watch(operation, id, shard) }
         waiting[id] = operation
         for (owner, items) in remote.sorted(by: { $0.key < $1.key }) {
             shard.post(
@@ -220,23 +220,23 @@ final class FetchRequests {
                         isCommittedOnly: operation.isCommittedOnly, replica: operation.replica,
                         session: operation.session(of: shard.identity.index), items: items)))
         }
-        if remote.isEmpty { settle(id, shard) }
     }
 
     /// A follower's fetch reads those partitions that may have something new, and again those whose
     /// news it was not told yet.
-    private func renew(_ operation: inout FetchOperation, _ id: UInt64, at now: Instant) {
+    private func renew(_ operation: FetchOperation, _ id: UInt64, at now: Instant) {
         let session = sessions[operation.sessionID]
         for (target, outcome) in zip(operation.targets, operation.outcomes) {
-            let told = session?.targets[target.key]?.told
+            let told = target.entry?.told
             guard
                 outcome?.isWatched != true || outcome?.highWatermark != told?.highWatermark
                     || outcome?.logStartOffset != told?.logStartOffset
             else { continue }
-            session?.markDue(target.key)
+            session?.markDue(target.entry)
         }
         session?.operation = id
-        operation.targets = session?.takeDue(at: now) ?? []
+        guard let session else { return operation.targets = [] }
+        session.takeDue(at: now, into: &operation.targets)
     }
 
     private func item(_ index: Int, _ target: FetchTarget, _ entry: PartitionEntry) -> FetchItem {
@@ -344,7 +344,7 @@ final class FetchRequests {
 
     /// Another shard has read its part.
     func fetched(_ id: UInt64, _ answer: FetchPartAnswer, _ shard: Shard) {
-        guard var operation = waiting[id] else {
+        guard let operation = waiting[id] else {
             // Its connection was closed meanwhile.
             if answer.isWatched { endWatch(at: answer.shard, id, shard) }
             return
@@ -352,8 +352,7 @@ final class FetchRequests {
         for result in answer.results { operation.outcomes[result.index] = result.outcome }
         if answer.isWatched { operation.watching.insert(answer.shard) }
         operation.awaited -= 1
-        waiting[id] = operation
-        if operation.awaited == 0 { settle(id, shard) }
+        if operation.awaited == 0 { settle(operation, id, shard) }
     }
 
     private func endWatch(at other: Int, _ id: UInt64, _ shard: Shard) {
@@ -363,8 +362,7 @@ final class FetchRequests {
     // MARK: Waiting and answering
 
     /// All has been read: answers, or waits for more.
-    private func settle(_ id: UInt64, _ shard: Shard) {
-        guard var operation = waiting[id] else { return }
+    private func settle(_ operation: FetchOperation, _ id: UInt64, _ shard: Shard) {
         let bytes = operation.outcomes.reduce(0) { $0 + ($1?.byteCount ?? 0) }
         let isUrgent = operation.outcomes.contains { $0?.isUrgent == true }
         let timeIsUp = operation.deadline <= shard.now.instant
@@ -373,11 +371,11 @@ final class FetchRequests {
             || operation.isFollowing && hasNews(operation)
         {
             end(operation, id, shard)
-            if shard.quotas.isEnabled { shard.quotas.charge(&operation, shard) }
+            if shard.quotas.isEnabled { shard.quotas.charge(operation, shard) }
             return finish(operation, shard)
         }
         if operation.wasWoken { return start(operation, id: id, shard) }
-        if !operation.isFollowing { watch(&operation, id, shard) }
+        if !operation.isFollowing { watch(operation, id, shard) }
         if operation.timer == nil {
             operation.timer = shard.upkeep.timers.schedule(.fetch(id), at: operation.deadline)
             shard.effects.append(.wake(operation.deadline))
@@ -388,9 +386,11 @@ final class FetchRequests {
     /// Whether a follower is to know something at once though there are no records for it: what is
     /// committed in a partition that it asks for the first time, and what was deleted.
     private func hasNews(_ operation: FetchOperation) -> Bool {
-        guard let session = sessions[operation.sessionID] else { return true }
+        guard sessions[operation.sessionID] != nil else { return true }
         return zip(operation.targets, operation.outcomes).contains { target, outcome in
-            guard let told = session.targets[target.key]?.told else { return true }
+            guard let entry = target.entry, !entry.isRemoved, let told = entry.told else {
+                return true
+            }
             guard let outcome else { return false }
             // A follower that serves consumers needs each new high watermark.
             return outcome.logStartOffset != told.logStartOffset
@@ -409,11 +409,12 @@ final class FetchRequests {
 
     /// A follower asks for more while its fetch waits: that is answered as it stands.
     private func hasten(_ id: UInt64, _ shard: Shard) {
-        waiting[id]?.deadline = shard.now.instant
-        if waiting[id]?.awaited == 0 { settle(id, shard) }
+        guard let operation = waiting[id] else { return }
+        operation.deadline = shard.now.instant
+        if operation.awaited == 0 { settle(operation, id, shard) }
     }
 
-    private func watch(_ operation: inout FetchOperation, _ id: UInt64, _ shard: Shard) {
+    private func watch(_ operation: FetchOperation, _ id: UInt64, _ shard: Shard) {
         unwatch(operation, id, shard)
         operation.watched.removeAll(keepingCapacity: true)
         for target in operation.targets {
@@ -437,6 +438,7 @@ final class FetchRequests {
         }
         unwatch(operation, id, shard)
         if let timer = operation.timer { shard.upkeep.timers.cancel(timer) }
+        guard !operation.watching.isEmpty else { return }
         for other in operation.watching.sorted() { endWatch(at: other, id, shard) }
     }
 
@@ -455,8 +457,9 @@ final class FetchRequests {
 
     /// A fetch's time is up.
     func expire(_ id: UInt64, _ shard: Shard) {
-        waiting[id]?.timer = nil
-        readAgain(id, shard)
+        guard let operation = waiting[id] else { return }
+        operation.timer = nil
+        readAgain(operation, id, shard)
     }
 
     /// A partition has something new.
@@ -465,117 +468,20 @@ final class FetchRequests {
         let next = operation.readAt + Self.gatheringTime
         // Who wants many bytes would have all its partitions read after each small batch.
         guard operation.bytesMin > 1, operation.awaited == 0, shard.now.instant < next else {
-            return readAgain(id, shard)
+            return readAgain(operation, id, shard)
         }
         if let timer = operation.timer { shard.upkeep.timers.cancel(timer) }
         let time = min(next, operation.deadline)
-        waiting[id]?.timer = shard.upkeep.timers.schedule(.fetch(id), at: time)
+        operation.timer = shard.upkeep.timers.schedule(.fetch(id), at: time)
         shard.effects.append(.wake(time))
     }
 
-    private func readAgain(_ id: UInt64, _ shard: Shard) {
-        guard var operation = waiting[id] else { return }
-        guard operation.awaited == 0 else {
-            operation.wasWoken = true
-            waiting[id] = operation
-            return
-        }
+    private func readAgain(_ operation: FetchOperation, _ id: UInt64, _ shard: Shard) {
+        guard operation.awaited == 0 else { return operation.wasWoken = true }
         start(operation, id: id, shard)
     }
 
     private func finish(_ operation: FetchOperation, _ shard: Shard) {
-        var response = FetchResponse()
-        response.sessionId = operation.sessionID
-        var slices: [LogSlice] = []
-        let session = operation.sessionID == 0 ? nil : sessions[operation.sessionID]
-        var total = 0
-        var hasFailed = false
-        var served: [FetchTargetKey] = []
-        for (index, target) in operation.targets.enumerated() {
-            var outcome = operation.outcomes[index] ?? FetchOutcome()
-            // Shards read without knowing of each other: together they may be over the limit.
-            if total > 0, total + outcome.byteCount > operation.bytesMax {
-                (outcome.slice, outcome.aborted) = (nil, [])
-            }
-            total += outcome.byteCount
-            if outcome.byteCount > 0, session != nil {
-                served.append(target.key)
-            } else if operation.isFollowing, !outcome.isWatched {
-                session?.markDue(target.key)
-            }
-            guard tell(outcome, target, session, operation) else { continue }
-            add(outcome, target, isCommittedOnly: operation.isCommittedOnly, to: &response)
-            if let slice = outcome.slice { slices.append(slice) }
-            if outcome.meteredRecords != nil { shard.countSent(outcome, target) }
-            if outcome.errorCode != 0 {
-                hasFailed = true
-                shard.metrics.failed(api: ApiKey.fetch.rawValue, errorCode: outcome.errorCode)
-            }
-        }
-        // Next time these are read after the others: some with a large backlog could fill every
-        // answer. A follower names them again: read before that, they would be sent twice.
-        if !operation.isFollowing { session?.moveToEnd(served) }
-        if hasFailed, operation.token.version >= 16 {
-            response.tellLeaders(operation.token, shard)
-        }
-        shard.reply(operation.token, response, slices: slices)
-    }
-
-    /// Whether the answer names the partition: in a session only what is new to the client.
-    private func tell(
-        _ outcome: FetchOutcome, _ target: FetchTarget, _ session: FetchSession?,
-        _ operation: FetchOperation
-    ) -> Bool {
-        guard let session, let stored = session.targets[target.key] else { return true }
-        let told = (highWatermark: outcome.highWatermark, logStartOffset: outcome.logStartOffset)
-        let isNew =
-            outcome.errorCode != 0 || outcome.byteCount > 0 || outcome.divergingEpoch >= 0
-            || outcome.preferredReplica >= 0 || stored.told == nil
-            || stored.told?.highWatermark != told.highWatermark
-            || stored.told?.logStartOffset != told.logStartOffset
-        // An error is told again each time until it passes, as in Kafka.
-        session.targets[target.key]?.told = outcome.errorCode != 0 ? nil : told
-        if outcome.errorCode == 0 { session.targets[target.key]?.wasFound = true }
-        return !operation.isIncremental || isNew
-    }
-
-    private func add(
-        _ outcome: FetchOutcome, _ target: FetchTarget, isCommittedOnly: Bool,
-        to response: inout FetchResponse
-    ) {
-        var partition = FetchResponse.Response.Partition()
-        partition.partitionIndex = target.partition
-        partition.errorCode = outcome.errorCode
-        partition.highWatermark = outcome.highWatermark
-        partition.lastStableOffset = outcome.lastStableOffset
-        partition.logStartOffset = outcome.logStartOffset
-        // Kafka has no list for read_uncommitted, but an empty one where it found no partition.
-        let isUnknown = [
-            ErrorCode.unknownTopicId.rawValue, ErrorCode.unknownTopicOrPartition.rawValue,
-            ErrorCode.topicAuthorizationFailed.rawValue,
-        ].contains(outcome.errorCode)
-        partition.abortedTransactions =
-            isCommittedOnly || isUnknown
-            ? outcome.aborted.map { transaction in
-                var aborted = FetchResponse.Response.Partition.AbortedTransaction()
-                aborted.producerId = transaction.producerID
-                aborted.firstOffset = transaction.firstOffset.rawValue
-                return aborted
-            } : nil
-        partition.preferredReadReplica = outcome.preferredReplica
-        partition.divergingEpoch.epoch = outcome.divergingEpoch
-        partition.divergingEpoch.endOffset = outcome.divergingEnd
-        partition.records = outcome.slice.map { .external(count: $0.byteCount) } ?? .bytes([])
-        let last = response.responses.count - 1
-        if last >= 0, response.responses[last].topic == target.topicName,
-            response.responses[last].topicId == target.topicID.uuid
-        {
-            response.responses[last].partitions.append(partition)
-        } else {
-            var topic = FetchResponse.Response()
-            (topic.topic, topic.topicId) = (target.topicName, target.topicID.uuid)
-            topic.partitions = [partition]
-            response.responses.append(topic)
-        }
+        operation.respond(in: operation.sessionID == 0 ? nil : sessions[operation.sessionID], shard)
     }
 }

@@ -7,6 +7,33 @@ internal import MillraceProtocol
 /// A follower has thousands of partitions and fetches after each batch. So of its partitions only
 /// those are read that are *due*: they may have something new. The others tell when they have.
 final class FetchSession {
+    /// The session's state of one partition. Fetches refer to it, so they need no lookup by key.
+    final class Entry {
+        /// The partition as it was last requested. Its `entry` is nil, which avoids a cycle.
+        fileprivate var requested: FetchTarget
+        /// The offsets of the last response; nil before the first one and after an error.
+        private(set) var told: (highWatermark: Int64, logStartOffset: Int64)?
+        /// Whether the partition has left the session.
+        fileprivate(set) var isRemoved = false
+        /// In a follower's session: whether the next fetch reads the partition.
+        fileprivate var isDue = false
+
+        fileprivate init(_ requested: FetchTarget) { self.requested = requested }
+
+        fileprivate var target: FetchTarget {
+            var target = requested
+            target.entry = self
+            return target
+        }
+
+        /// Records an outcome as sent. An error is repeated until it ends, as in Kafka.
+        func recordSent(_ outcome: FetchOutcome) {
+            guard outcome.errorCode == 0 else { return told = nil }
+            told = (outcome.highWatermark, outcome.logStartOffset)
+            requested.wasFound = true
+        }
+    }
+
     let id: Int32
     let usesTopicIDs: Bool
     let isFollowers: Bool
@@ -15,12 +42,12 @@ final class FetchSession {
     /// The epoch that the next request must have.
     var epoch: Int32 = 1
     /// In the order in which they are read; those that gave data go to the end.
-    private(set) var order: [FetchTargetKey] = []
-    var targets: [FetchTargetKey: FetchTarget] = [:]
+    private var order: [Entry] = []
+    private var entries: [FetchTargetKey: Entry] = [:]
     var lastUsed: Instant
     /// The follower's fetch that is under way.
     var operation: UInt64?
-    private var due: [FetchTargetKey] = []
+    private var due: [Entry] = []
     private var allDueAt: Instant
 
     /// So often all partitions are due: of a log's start, which may move, nobody tells.
@@ -32,50 +59,60 @@ final class FetchSession {
         (lastUsed, allDueAt) = (now, now + Self.allDueInterval)
     }
 
+    var isEmpty: Bool { order.isEmpty }
+
+    /// All partitions, in the order in which they are read.
+    var targets: [FetchTarget] { order.map(\.target) }
+
     func put(_ target: FetchTarget) {
-        var target = target
-        if let old = targets[target.key] {
-            (target.told, target.wasFound, target.isDue) = (old.told, old.wasFound, old.isDue)
+        let entry: Entry
+        if let known = entries[target.key] {
+            let wasFound = known.requested.wasFound
+            known.requested = target
+            known.requested.wasFound = wasFound
+            entry = known
         } else {
-            order.append(target.key)
+            entry = Entry(target)
+            entries[target.key] = entry
+            order.append(entry)
         }
-        targets[target.key] = target
-        if isFollowers { markDue(target.key) }
+        if isFollowers { markDue(entry) }
     }
 
-    func markDue(_ key: FetchTargetKey) {
-        guard targets[key]?.isDue == false else { return }
-        targets[key]?.isDue = true
-        due.append(key)
+    func markDue(_ key: FetchTargetKey) { markDue(entries[key]) }
+
+    func markDue(_ entry: Entry?) {
+        guard let entry, !entry.isDue, !entry.isRemoved else { return }
+        entry.isDue = true
+        due.append(entry)
     }
 
-    /// The partitions that are due; they are so no more.
-    func takeDue(at now: Instant) -> [FetchTarget] {
+    /// Replaces `targets` with the partitions that are due; they are so no more.
+    func takeDue(at now: Instant, into targets: inout [FetchTarget]) {
         if now >= allDueAt {
             allDueAt = now + Self.allDueInterval
-            for key in order { markDue(key) }
+            for entry in order { markDue(entry) }
         }
-        defer { due.removeAll(keepingCapacity: true) }
-        return due.compactMap { key in
-            // One that was forgotten, and maybe named again, is there once.
-            guard targets[key]?.isDue == true else { return nil }
-            targets[key]?.isDue = false
-            return targets[key]
+        targets.removeAll(keepingCapacity: true)
+        for entry in due where !entry.isRemoved {
+            entry.isDue = false
+            targets.append(entry.target)
         }
+        due.removeAll(keepingCapacity: true)
     }
 
-    func remove(_ keys: Set<FetchTargetKey>) {
+    func remove(_ keys: [FetchTargetKey]) {
         guard !keys.isEmpty else { return }
-        for key in keys { targets[key] = nil }
-        order.removeAll { keys.contains($0) }
+        for key in keys { entries.removeValue(forKey: key)?.isRemoved = true }
+        order.removeAll(where: \.isRemoved)
     }
 
     /// Those that gave data are read after the others next time.
-    func moveToEnd(_ keys: [FetchTargetKey]) {
-        guard !keys.isEmpty, order.count > 1 else { return }
-        let moved = Set(keys)
-        order.removeAll { moved.contains($0) }
-        for key in keys where targets[key] != nil { order.append(key) }
+    func moveToEnd(_ served: [Entry]) {
+        guard !served.isEmpty, order.count > 1 else { return }
+        let moved = Set(served.lazy.map(ObjectIdentifier.init))
+        order.removeAll { moved.contains(ObjectIdentifier($0)) }
+        for entry in served where !entry.isRemoved { order.append(entry) }
     }
 }
 

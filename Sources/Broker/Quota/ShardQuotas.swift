@@ -96,7 +96,7 @@ package final class ShardQuotas {
     }
 
     /// Charges the records of a consumer's fetch. A throttled fetch loses them and is not charged.
-    func charge(_ fetch: inout FetchOperation, _ shard: Shard) {
+    func charge(_ fetch: FetchOperation, _ shard: Shard) {
         guard fetch.replica == nil,
             let client = shard.connection(fetch.token.connection)?.throttle.quotas
         else { return }

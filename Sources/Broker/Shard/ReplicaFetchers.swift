@@ -9,7 +9,7 @@ internal import Storage
 /// and one fetch session (KIP-227) with each leader, so that a fetch names only what has changed.
 final class ReplicaFetchers {
     /// A partition that follows somebody.
-    private struct Following {
+    private final class Following {
         let id: TopicPartition
         let slot: PartitionSlot
         /// What the leader's session has of it; nil while it has nothing.
@@ -20,6 +20,8 @@ final class ReplicaFetchers {
         var askedBy = PeerTicket(0)
         /// After an error it is left alone until then.
         var pausedUntil: Instant?
+
+        init(id: TopicPartition, slot: PartitionSlot) { (self.id, self.slot) = (id, slot) }
     }
 
     /// One leader, with what is asked of it.
@@ -196,7 +198,7 @@ final class ReplicaFetchers {
         let settings = shard.identity.settings.replication
         var next: Instant?
         for id in leader.changed.sorted() {
-            guard var following = leader.followings[id] else {
+            guard let following = leader.followings[id] else {
                 leader.changed.remove(id)
                 continue
             }
@@ -213,10 +215,9 @@ final class ReplicaFetchers {
                 continue
             }
             leader.changed.remove(id)
-            leader.forgotten.remove(id)
+            if !leader.forgotten.isEmpty { leader.forgotten.remove(id) }
             (following.asked, following.askedBy, following.pausedUntil) = (position, ticket, nil)
             following.toldStart = partition.savedStartOffset
-            leader.followings[id] = following
             var asked = FetchRequest.Topic.Partition()
             asked.partition = id.index
             asked.currentLeaderEpoch = position.leaderEpoch.rawValue
@@ -236,6 +237,7 @@ final class ReplicaFetchers {
 
     /// Names what the leader's session need not have any more.
     private func forget(_ leader: Leader, in request: inout FetchRequest) {
+        guard !leader.forgotten.isEmpty else { return }
         defer { leader.forgotten = [] }
         // A new session has only what is named.
         guard leader.sessionEpoch > 0 else { return }
@@ -328,20 +330,23 @@ final class ReplicaFetchers {
             for partition in topic.partitions {
                 let id = TopicPartition(
                     topic: TopicID(topic.topicId), index: partition.partitionIndex)
-                take(partition, of: id, to: ticket, frame, from: node, shard)
+                guard let following = leader.followings[id], following.askedBy <= ticket else {
+                    continue
+                }
+                take(partition, of: following, frame, from: node, leader, shard)
             }
         }
     }
 
     private func take(
-        _ answer: FetchResponse.Response.Partition, of id: TopicPartition, to ticket: PeerTicket,
-        _ frame: UnsafeRawBufferPointer, from node: NodeID, _ shard: Shard
+        _ answer: FetchResponse.Response.Partition, of following: Following,
+        _ frame: UnsafeRawBufferPointer, from node: NodeID, _ leader: Leader, _ shard: Shard
     ) {
-        guard let following = leaders[node]?.followings[id], let asked = following.asked,
-            following.askedBy <= ticket,
-            let partition = shard.replicas[following.slot]
-        else { return }
-        leaders[node]?.changed.insert(id)
+        guard let asked = following.asked, let partition = shard.replicas[following.slot] else {
+            return
+        }
+        let id = following.id
+        leader.changed.insert(id)
         do throws(StorageError) {
             switch ErrorCode(rawValue: answer.errorCode) {
             case .none

@@ -113,6 +113,8 @@ final class IndexFile {
         where isAtOrBefore: (UnsafeRawBufferPointer) -> Bool
     ) throws(FileFault) -> Int? {
         var (low, high) = (0, count)
+        // A search among the newest entries, which are in memory, does not read the file.
+        if storedCount < high, try withEntry(storedCount, isAtOrBefore) { low = storedCount + 1 }
         while low < high {
             let middle = (low + high) / 2
             if try withEntry(middle, isAtOrBefore) { low = middle + 1 } else { high = middle }

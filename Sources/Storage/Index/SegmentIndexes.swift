@@ -183,6 +183,13 @@ final class SegmentIndexes {
         return try offsets.withEntry(found) { OffsetIndexEntry($0, base: base) }
     }
 
+    /// The last entry of a batch that starts at or before a file position.
+    func entry(atOrBeforePosition position: Int64) throws(FileFault) -> OffsetIndexEntry? {
+        let found = try offsets.lastEntry { OffsetIndexEntry($0, base: base).position <= position }
+        guard let found else { return nil }
+        return try offsets.withEntry(found) { OffsetIndexEntry($0, base: base) }
+    }
+
     /// The first entry of a batch at this position or later.
     func entry(from position: Int64) throws(FileFault) -> OffsetIndexEntry? {
         let before = try offsets.lastEntry {

@@ -12,6 +12,8 @@ package struct LogSlice: Sendable {
     package let segmentBaseOffset: Offset
     /// Whether it ends with its segment, and there is more behind.
     package let endsSegment: Bool
+    /// Whether a read with `trims` reached its size limit. The slice may be smaller than the limit.
+    package var isTrimmed = false
 
     /// The bytes, copied into memory.
     package func bytes() throws(FileFault) -> [UInt8] {

@@ -15,10 +15,12 @@ extension PartitionLog {
     /// - Parameters:
     ///   - limit: batches at and after it are not returned (high watermark, last stable offset).
     ///   - minOneBatch: give the first batch whole though it is larger than `maxBytes`.
+    ///   - trims: omit a last batch that `maxBytes` would cut, if the index has its position.
     /// - Returns: nil if there is nothing to return. The caller has checked that `offset` is within
     ///   `startOffset...endOffset`.
     package func read(
-        from offset: Offset, maxBytes: Int, upTo limit: Offset, minOneBatch: Bool
+        from offset: Offset, maxBytes: Int, upTo limit: Offset, minOneBatch: Bool,
+        trims: Bool = false
     ) throws(StorageError) -> LogSlice? {
         let limit = min(limit, endOffset)
         guard offset >= startOffset, offset < limit else { return nil }
@@ -34,17 +36,35 @@ extension PartitionLog {
                     guard minOneBatch else { return nil }
                     count = first.byteCount
                 }
+                let isTrimmed = trims && first.position + Int64(count) < end
+                if isTrimmed { count = try trim(count, from: first, in: segment) }
                 let file = try folder.guarded { () throws(FileFault) in try segment.log.open() }
                 let hasMore = index + 1 < segments.count && segments[index + 1].baseOffset < limit
                 return LogSlice(
                     file: file, position: first.position, byteCount: count,
                     baseOffset: first.baseOffset, segmentBaseOffset: segment.baseOffset,
-                    endsSegment: hasMore && first.position + Int64(count) >= end)
+                    endsSegment: hasMore && first.position + Int64(count) >= end,
+                    isTrimmed: isTrimmed)
             }
             // The rest of the segment was compacted away, or a segment is missing.
             index += 1
         }
         return nil
+    }
+
+    /// Shortens a read of `count` bytes to the last indexed batch boundary within it. The first
+    /// batch is kept even if the index is wrong.
+    private func trim(
+        _ count: Int, from first: Located, in segment: Segment
+    ) throws(StorageError) -> Int {
+        let end = first.position + Int64(count)
+        let entry = try folder.guarded { () throws(FileFault) in
+            try segment.indexes.entry(atOrBeforePosition: end)
+        }
+        guard let entry, entry.position > first.position, entry.position <= end else {
+            return count
+        }
+        return max(first.byteCount, Int(entry.position - first.position))
     }
 
     /// Returns what must be loaded so that `read` and the transfer of its slice do not wait for the
