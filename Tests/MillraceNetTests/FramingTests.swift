@@ -86,6 +86,33 @@ import Testing
         #expect(try client.receiveFrame() == [1, 2])
     }
 
+    @Test func largeAndSmallFramesMayAlternate() throws {
+        let (loop, port) = try server()
+        defer { loop.stop() }
+        let client = try TestSocket(port: port)
+        let frames = [140_000, 300_000, 3, 140_000, 4_090, 140_000, 600_000, 0].enumerated()
+            .map { pattern($1, seed: $0) }
+        try client.send(frames.flatMap(framed))
+        for frame in frames { #expect(try client.receiveFrame() == frame) }
+    }
+
+    @Test func aLargeFrameEarnsOnlyAMultipleOfItsSize() throws {
+        let budget = MemoryBudget(limit: 256 << 20)
+        var settings = ConnectionSettings()
+        settings.budget = budget
+        let (loop, port) = try server(settings)
+        defer { loop.stop() }
+        let client = try TestSocket(port: port)
+        try client.send(framed(pattern(140_000)))
+        _ = try client.receiveFrame()
+        // 100 MiB declared, ten bytes sent.
+        try client.send([0x06, 0x40, 0, 0] + pattern(10))
+        let probe = try TestSocket(port: port)
+        try probe.send(framed([1]))
+        _ = try probe.receiveFrame()
+        #expect(budget.used <= 8192)
+    }
+
     @Test(arguments: [Int32(-1), .min, 1001, .max])
     func aSizeThatIsNotAllowedClosesTheConnection(size: Int32) throws {
         let closed = Events<CloseReason>()
