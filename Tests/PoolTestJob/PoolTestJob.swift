@@ -18,11 +18,13 @@ import Millrace
             "variant",
             of: [
                 "plain", "print", "memory", "batch", "second-sink", "integer-key", "initial-value",
+                "slow",
             ],
             default: "plain")
         let rows = job.topic("\(prefix)in", as: .json(Row.self))
             .peek { row in
                 if variant == "print" { print("saw \(row.key)") }
+                if variant == "slow" { spin(for: .milliseconds(row.n)) }
                 if variant == "memory" { print([UInt8](repeating: 1, count: row.n).count) }
             }
         switch variant {
@@ -39,4 +41,9 @@ import Millrace
         let sums = rows.aggregateByKey(initial, add: { $0 += $1.n }, merge: { $0 += $1 })
         for topic in topics { sums.to(.topic(topic, as: .json)) }
     }
+}
+
+private func spin(for time: Duration) {
+    let end = ContinuousClock.now + time
+    while .now < end {}
 }

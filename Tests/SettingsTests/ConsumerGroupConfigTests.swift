@@ -16,6 +16,15 @@ import Testing
         #expect(config.warnings.count { $0.contains("group.consumer.heartbeat.interval.ms") } == 1)
     }
 
+    @Test func anExplicitMinimumSessionAlsoAppliesToJobs() throws {
+        func minimum(_ overrides: [String]) throws -> Duration {
+            try NodeSettings(ServerConfig(overrides: ["node.id=1"] + overrides))
+                .groups.jobSessionTimeoutMin
+        }
+        #expect(try minimum([]) == .seconds(1))
+        #expect(try minimum(["group.min.session.timeout.ms=6000"]) == .seconds(6))
+    }
+
     @Test func theAssignmentIntervalIsDynamic() throws {
         let view = BrokerConfigView(
             fixed: try ServerConfig(), ofAllBrokers: ["group.consumer.assignment.interval.ms": "5"])
