@@ -55,9 +55,11 @@ package struct JobCommand {
                                             the job's state and work (default: \(name))
         --lanes N                           Set the number of lanes (parallel tasks) of a new job
                                             (default: one per input partition, up to 8)
-        --interval MS                       Commit at this interval (default: 100)
         --session-timeout MS                Move the lanes of a process that is frozen this long
                                             (default: 2000, or 10000 if the broker refuses that)
+        --interval MS|auto                  Commit at this interval (default: auto, which is a few
+                                            milliseconds, or 100 under load and for jobs with
+                                            connectors, dashboards, RocksDB or per-batch operators)
         --param KEY=VALUE                   Set a parameter of the job; can be repeated
         --until-end                         Read to the end of the input, close all windows and exit
         --state-dir DIR                     Keep local state (RocksDB) under this directory
@@ -113,6 +115,17 @@ package struct JobCommand {
             guard parameters.updateValue(value, forKey: key) == nil else {
                 throw Usage(description: "parameter '\(key)' was given more than once")
             }
+        }
+
+        /// The value of `--interval`; nil if it is `auto` or absent.
+        package func fixedInterval() throws(Usage) -> Duration? {
+            guard let text = values["--interval"], text != "auto" else { return nil }
+            guard let number = Int(text), (1...60_000).contains(number) else {
+                throw Usage(
+                    description: "--interval must be auto or a number from 1 to 60000, "
+                        + "not '\(text)'")
+            }
+            return .milliseconds(number)
         }
 
         func number(_ flag: String, _ range: ClosedRange<Int>) throws(Usage) -> Int? {
@@ -184,11 +197,9 @@ package struct JobCommand {
         var options = JobOptions(client: try client(values))
         JobLoginVariables.apply(to: &options.client, variable: variable)
         options.lanes = try arguments.number("--lanes", 1...1000).map { Int32($0) }
-        if let interval = try arguments.number("--interval", 1...60_000) {
-            options.interval = .milliseconds(interval)
-        }
         options.sessionTimeout = try arguments.number("--session-timeout", 1_000...3_600_000)
             .map { .milliseconds($0) }
+        if let interval = try arguments.fixedInterval() { options.interval = interval }
         options.stopsAtEnd = values["--until-end"] != nil
         for flag in ["--state-dir", "--secrets-dir"] where values[flag] == "" {
             throw Usage(description: "\(flag) requires a directory")

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
@@ -16,6 +17,11 @@ final class LaneDriver {
     /// How long the operators ran for the last batch, and its whole time.
     private var lastBatch: (process: Duration, whole: Duration) = (.zero, .zero)
     private var lastStep = Duration.zero
+    /// The thread's CPU time at the last commit.
+    private var chargedCPU: Duration?
+    /// Committed progress in the shuffle partition. It is reported with the status, because a
+    /// report for each commit would wake another thread.
+    private var shuffled: (bytes: Int, offset: Offset)?
 
     init(
         _ lane: Lane, reading: Router, writing: Router, tell: @escaping (LaneReport) -> Void
@@ -69,7 +75,12 @@ final class LaneDriver {
         case .committed(let batch):
             lastBatch = (lastStep, batch.duration)
             lastStep = .zero
-            tell(.committed(batch))
+            if let offset = batch.shuffled {
+                shuffled = ((shuffled?.bytes ?? 0) + batch.shuffleBytes, offset)
+            }
+            let cpu = Self.threadCPU()
+            lane.charge(cpu: cpu - (chargedCPU ?? cpu), at: writing.loop.now)
+            chargedCPU = cpu
         case .interrupted(let error):
             tell(.interrupted(lane.number, error))
             // The next life may find brokers that know more than those of this one. Later, as what
@@ -89,8 +100,17 @@ final class LaneDriver {
         }
     }
 
+    private static func threadCPU() -> Duration {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return .seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+    }
+
     /// Tells what the lane does.
     func tellStatus() {
+        if let (bytes, offset) = shuffled.take() {
+            tell(.processedShuffle(lane.number, bytes: bytes, upTo: offset))
+        }
         var status = lane.status(at: writing.loop.moment.timestamp)
         let commit = max(lastBatch.whole - lastBatch.process, .zero)
         status.lastBatch.processMs = lastBatch.process.milliseconds
@@ -101,8 +121,12 @@ final class LaneDriver {
     private func schedule() {
         if let timer { writing.loop.cancel(timer) }
         timer = nil
-        guard lane.deadline < .distantFuture else { return }
-        let next = max(lane.deadline, writing.loop.now + .milliseconds(1))
+        let deadline = lane.deadline
+        guard deadline < .distantFuture else { return }
+        // A flushed batch commits in the loop's next turn. Other overdue work must not spin.
+        let isImmediate = lane.isFlushed || deadline > writing.loop.now
+        let next = max(
+            deadline, writing.loop.now + (isImmediate ? .nanoseconds(1) : .milliseconds(1)))
         timer = writing.loop.schedule(at: next) { [unowned self] in step(.tick) }
     }
 }
@@ -114,7 +138,7 @@ extension Duration {
 
 /// What a lane tells its process.
 enum LaneReport: Sendable {
-    case committed(LaneBatch)
+    case processedShuffle(Int32, bytes: Int, upTo: Offset)
     case status(LaneStatus)
     /// It goes on by itself.
     case interrupted(Int32, ClientError)

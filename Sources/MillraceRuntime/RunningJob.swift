@@ -152,7 +152,8 @@ struct RunningJob {
 
     private mutating func take(_ report: LaneReport) async throws(ClientError) -> End? {
         switch report {
-        case .committed(let batch): lanes.committed(batch)
+        case .processedShuffle(let lane, let bytes, let offset):
+            lanes.didProcessShuffle(of: lane, bytes: bytes, upTo: offset)
         case .status(var lane):
             lane.connectors = connectors.statuses(of: lane.lane)
             if stage != nil, stage != .sources { lane.areSourcesRead = true }

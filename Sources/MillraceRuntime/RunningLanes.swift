@@ -73,6 +73,7 @@ struct RunningLanes {
     private func start(_ number: Int32) async throws(ClientError) -> ClientThread<LaneDriver> {
         var settings = LaneSettings()
         settings.interval = options.interval
+        settings.isIntervalAutomatic = options.isIntervalAutomatic
         settings.outputLimits = layout.outputLimits
         settings.mode = layout.isDraining ? .draining : options.stopsAtEnd ? .untilEnd : .continuous
         // Connectors have buffers of their own, so these lanes get a smaller one.
@@ -105,10 +106,9 @@ struct RunningLanes {
         for thread in threads.values { thread.post { $0.note(outboxBacklogs: backlogs) } }
     }
 
-    mutating func committed(_ batch: LaneBatch) {
-        guard let offset = batch.shuffled, threads[batch.lane] != nil else { return }
-        shuffles[batch.lane, default: ShuffleTruncation()]
-            .processed(bytes: batch.shuffleBytes, upTo: offset)
+    mutating func didProcessShuffle(of lane: Int32, bytes: Int, upTo offset: Offset) {
+        guard threads[lane] != nil else { return }
+        shuffles[lane, default: ShuffleTruncation()].processed(bytes: bytes, upTo: offset)
     }
 
     /// The offsets below which the lanes' shuffle partitions should be truncated.

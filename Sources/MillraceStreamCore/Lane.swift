@@ -1,5 +1,5 @@
 package import MillraceBase
-package import MillraceClientCore
+internal import MillraceClientCore
 internal import MillraceProtocol
 package import MillraceStreams
 
@@ -10,37 +10,6 @@ package import MillraceStreams
 /// one way to recover: the lane starts a new run, which fences all earlier ones and restores the
 /// committed state.
 package final class Lane {
-    package enum Event {
-        /// This process is to run the lane.
-        case granted
-        /// Another process is to run it. It ends after the commit that is in progress.
-        case revoked
-        case answered(LaneCall, ClientResponse)
-        case failed(LaneCall, ClientError)
-        /// The number of unwritten records in each outbox.
-        case outboxBacklogs([String: Int64])
-        case tick
-    }
-
-    package enum Effect {
-        case send(LaneCall, RequestTarget, ClientRequest)
-        /// The address of a coordinator, which the driver keeps.
-        case located(NodeID, host: String, port: Int32)
-        case committed(LaneBatch)
-        /// The lane restarts from its last commit.
-        case interrupted(ClientError)
-        /// This many records of a partition were deleted before they were read.
-        case lost(NamedPartition, Int64)
-        /// The broker lost records that the lane had processed; it continues where the logs differ.
-        case truncated(LogTruncation)
-        /// The partition's topic was recreated, and is read from its beginning.
-        case renewed(NamedPartition)
-        /// This process no longer runs the lane.
-        case released
-        /// The lane cannot continue until the cause is fixed. It retries with growing pauses.
-        case stopped(LaneFailure)
-    }
-
     private enum Phase: Equatable {
         case idle
         /// Waits to restart after a transient failure.
@@ -89,7 +58,9 @@ package final class Lane {
     private var producer: ProducerCore
     private var loader: StateLoader?
     private var inputs: LaneInputs?
-    private var batch = LaneBatch()
+    /// Nil in a transaction that only updates the group's offsets.
+    private var batch: LaneBatch?
+    private var groupOffsets = GroupOffsets()
     /// The offset after the last changelog record that this run has written.
     private var changelogEnd = Offset.zero
 
@@ -108,6 +79,11 @@ package final class Lane {
 
     package var number: Int32 { scope.lane }
     package var isIdle: Bool { phase == .idle }
+    /// Whether a batch has run and the next event starts its transaction.
+    package var isFlushed: Bool { phase == .flushed }
+
+    /// Counts CPU time of the lane's thread against the budget of the automatic interval.
+    package func charge(cpu: Duration, at now: Instant) { trigger.pacer?.charge(cpu: cpu, at: now) }
 
     /// What the lane is doing, for people and tools.
     package func status(at time: Timestamp) -> LaneStatus {
@@ -145,7 +121,7 @@ package final class Lane {
             isLeaving = true
             // Batches that a sink has received are recorded first, or the next owner repeats them.
             if phase == .ready, task.sinkWantsCommit { try runBatch(at: now, time, into: &out) }
-            if phase != .flushed, phase != .committing { leave(into: &out) }
+            try leaveAfterCommit(at: now, time, into: &out)
         case .answered(let call, let response):
             try pass(
                 call, .answered(call.token, response), .answered(call.token, response), at: now,
@@ -197,16 +173,22 @@ package final class Lane {
 
     /// When `tick` is next needed.
     package var deadline: Instant {
-        let network = min(producer.deadline, loader?.deadline ?? inputs?.deadline ?? .distantFuture)
+        let network = min(
+            producer.deadline, loader?.deadline ?? inputs?.deadline ?? .distantFuture,
+            inputs?.gate?.releaseTime(nextBatch: nextBatch) ?? .distantFuture)
         switch phase {
         case .idle: return .distantFuture
         case .pausing(let until): return until
         case .stopped(let until), .retryingSink(let until): return min(until, network)
-        case .flushed: return batch.began + .nanoseconds(1)
-        case .ready: return min(network, inputs.map { trigger.deadline(task, $0) } ?? network)
+        case .flushed: return (batch?.began ?? .zero) + .nanoseconds(1)
+        case .ready:
+            let due = inputs.map { trigger.deadline(task, $0) } ?? network
+            return min(network, due, groupOffsets.deadline)
         case .initializing, .locating, .marking, .loading, .committing: return network
         }
     }
+
+    private var nextBatch: Instant? { phase == .ready ? trigger.nextBatch : nil }
 
     private var isStopped: Bool { if case .stopped = phase { true } else { false } }
 
@@ -236,6 +218,9 @@ package final class Lane {
         loader = StateLoader(task, settings, seed: random.next())
         inputs = LaneInputs(task, settings, life: life, seed: random.next())
         inputs?.hasReachedRestartLimit = setbacks.restarts >= Self.restartLimit
+        trigger.start(task)
+        if trigger.pacer != nil { inputs?.gate = FetchGate(longestHold: settings.interval) }
+        groupOffsets = GroupOffsets(interval: trigger.pacer == nil ? .zero : settings.interval)
         // Aborts what a predecessor left open, and fences it.
         try command(.initialize, .initialize, at: now, time, into: &out)
     }
@@ -271,6 +256,17 @@ package final class Lane {
             out.append(.stopped(failure))
         }
         if isLeaving { leave(into: &out) }
+    }
+
+    /// Leaves now, unless a transaction is in progress or the group's offsets need a last one.
+    private func leaveAfterCommit(
+        at now: Instant, _ time: Timestamp, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        if phase == .ready, !groupOffsets.isEmpty {
+            try commitGroupOffsets(at: now, time, into: &out)
+        } else if phase != .flushed, phase != .committing {
+            leave(into: &out)
+        }
     }
 
     private func leave(into out: inout [Effect]) {
@@ -321,6 +317,8 @@ package final class Lane {
         for partition in scope.partitions {
             history.committed[partition] = task.position(of: partition)
         }
+        // The last owner may have died before it sent its last positions to the group.
+        if trigger.pacer != nil { groupOffsets.add(history.committed) }
         // Lanes that were idle when this one last ran may have reported otherwise since.
         let age = Duration.milliseconds(time.rawValue - task.changelog.lastWritten.rawValue)
         if age > scope.plan.idleTimeout ?? .zero { task.watermarks.doubtIdleLanes() }
@@ -333,8 +331,14 @@ package final class Lane {
     private func runBatch(
         at now: Instant, _ time: Timestamp, into out: inout [Effect]
     ) throws(LaneFailure) {
-        if phase == .flushed, now > batch.began { return try commit(at: now, time, into: &out) }
-        guard phase == .ready, let inputs, trigger.isDue(task, inputs, isLeaving: isLeaving) else {
+        if phase == .flushed, let batch, now > batch.began {
+            return try commit(batch, at: now, time, into: &out)
+        }
+        guard let inputs else { return }
+        inputs.releaseFetches(nextBatch: nextBatch, at: now, into: &out)
+        guard phase == .ready else { return }
+        guard trigger.isDue(task, inputs, isLeaving: isLeaving) else {
+            if now >= groupOffsets.deadline { try commitGroupOffsets(at: now, time, into: &out) }
             return
         }
         guard let flushed = try trigger.run(task, inputs, isLeaving: isLeaving) else {
@@ -344,7 +348,7 @@ package final class Lane {
     }
 
     private func commit(
-        at now: Instant, _ time: Timestamp, into out: inout [Effect]
+        _ batch: LaneBatch, at now: Instant, _ time: Timestamp, into out: inout [Effect]
     ) throws(LaneFailure) {
         try inputs?.updatePauses(at: now, into: &out)
         try inputs?.step(.taken(bytes: batch.bytes), at: now, into: &out)
@@ -362,21 +366,40 @@ package final class Lane {
                 .appended(records, tickets: tickets, timestamp: time), at: now, into: &effects)
         }
         try perform(effects, at: now, time, into: &out)
-        let offsets = batch.offsets.mapValues { CommittedOffset(offset: $0) }
+        groupOffsets.add(batch.offsets)
+        try sendOffsets(at: now, time, into: &out)
+    }
+
+    private func commitGroupOffsets(
+        at now: Instant, _ time: Timestamp, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        (batch, phase) = (nil, .committing)
+        try command(.begin, .begin, at: now, time, into: &out)
+        try sendOffsets(at: now, time, into: &out)
+    }
+
+    private func sendOffsets(
+        at now: Instant, _ time: Timestamp, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        let offsets = groupOffsets.take(at: now, isFinal: isLeaving)
         let group = GroupMembership(groupID: scope.plan.job)
         try command(.sendOffsets(offsets, group), .offsets, at: now, time, into: &out)
     }
 
-    private func didCommit(at now: Instant, into out: inout [Effect]) throws(LaneFailure) {
+    private func didCommit(
+        at now: Instant, _ time: Timestamp, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        phase = .ready
+        guard var batch else { return isLeaving ? leave(into: &out) : () }
         (setbacks.restarts, setbacks.stops, history.failure) = (0, 0, nil)
         inputs?.hasReachedRestartLimit = false
         timeout.didCommit()
         batch.duration = now - batch.began
         out.append(.committed(batch))
-        phase = .ready
         try task.store(through: changelogEnd)
         // A sink that ran now could not be recorded, so the next owner runs it.
-        if isLeaving { leave(into: &out) } else { notifySinks(at: now) }
+        guard isLeaving else { return notifySinks(at: now) }
+        try leaveAfterCommit(at: now, time, into: &out)
     }
 
     /// Hands committed batches to the sinks that wait for them.
@@ -419,7 +442,7 @@ package final class Lane {
                 out.append(.send(LaneCall(life, .producer, token), target, request))
             case .located(let node, let host, let port):
                 out.append(.located(node, host: host, port: port))
-            case .delivered(let delivery): note(delivery)
+            case .delivered(let delivery): note(delivery, at: now)
             case .completed(let ticket, let error):
                 if let error { recover(from: .client(error), at: now, into: &out) }
                 try completed(Ticket(rawValue: ticket), at: now, time, into: &out)
@@ -428,11 +451,12 @@ package final class Lane {
     }
 
     /// Failed deliveries are reported by the end of their transaction.
-    private func note(_ delivery: Delivery) {
+    private func note(_ delivery: Delivery, at now: Instant) {
         guard case .success(let offset) = delivery.result else { return }
         if case .marking = phase { phase = .marking(at: offset) }
         if delivery.partition == scope.changelog {
             changelogEnd = max(changelogEnd, offset + Int64(delivery.tickets.count))
+            trigger.pacer?.charge(changelogBytes: delivery.byteCount, at: now)
         } else if delivery.partition.topic == scope.topics.shuffle {
             task.backpressure.didSend(delivery.byteCount, to: delivery.partition.index, at: offset)
         }
@@ -457,7 +481,7 @@ package final class Lane {
                 try loader.marked(at: offset, now, into: &effects)
             }
         case (.offsets, .committing): try command(.commit, .commit, at: now, time, into: &out)
-        case (.commit, .committing): try didCommit(at: now, into: &out)
+        case (.commit, .committing): try didCommit(at: now, time, into: &out)
         case (.offsets, .stopped), (.commit, .stopped):
             // An open transaction would block read-committed readers, other lanes included.
             try command(.abort, .abort, at: now, time, into: &out)

@@ -13,12 +13,16 @@ final class LaneInputs {
     private let life: UInt64
     private var consumer: ConsumerCore
     var idleness: IdleDetector
+    /// Nil if the lane fetches continuously.
+    var gate: FetchGate?
     /// Fetched, and not yet run through the operators.
     private(set) var pending: [FetchedRecords] = []
     /// The next offset to fetch in each partition.
     private var next: [NamedPartition: Offset] = [:]
     /// Where each partition ended at its last fetch.
     private(set) var ends: [NamedPartition: Offset] = [:]
+    /// The same without the records of open transactions.
+    private var readableEnds: [NamedPartition: Offset] = [:]
     /// Where each source partition ended at its first fetch.
     private var initialEnds: [NamedPartition: Offset] = [:]
     /// When each unanswered request was sent.
@@ -41,9 +45,9 @@ final class LaneInputs {
 
     var deadline: Instant { consumer.deadline }
 
-    /// Whether a pending partition has more records than were fetched.
+    /// Whether a pending partition has more committed records than were fetched.
     var isCatchingUp: Bool {
-        pending.contains { next[$0.partition] ?? .zero < ends[$0.partition] ?? .zero }
+        pending.contains { next[$0.partition] ?? .zero < readableEnds[$0.partition] ?? .zero }
     }
 
     var hasReadAll: Bool { pending.isEmpty && scope.inputs.allSatisfy(idleness.isEmpty) }
@@ -116,9 +120,12 @@ final class LaneInputs {
     ) throws(LaneFailure) {
         var asked = now
         switch event {
-        case .answered(let token, _): asked = sentAt.removeValue(forKey: token) ?? now
+        case .answered(let token, _):
+            asked = sentAt.removeValue(forKey: token) ?? now
+            gate?.didComplete(token)
         case .failed(let token, _):
             sentAt[token] = nil
+            gate?.didComplete(token)
             idleness.noteOutage()
         default: break
         }
@@ -127,8 +134,11 @@ final class LaneInputs {
         for effect in effects {
             switch effect {
             case .send(let token, let target, let request):
-                sentAt[token] = now
-                out.append(.send(LaneCall(life, .input, token), target, request))
+                if gate != nil, case .fetch = request, !pending.isEmpty, !isCatchingUp {
+                    gate?.hold((token, target, request), at: now)
+                } else {
+                    send((token, target, request), at: now, into: &out)
+                }
             case .fetched(let fetched): try receive(fetched, askedAt: asked, now, into: &out)
             case .reachedEnd(let partition, let offset, let highWatermark):
                 if partition != scope.shuffle {
@@ -151,12 +161,25 @@ final class LaneInputs {
         }
     }
 
+    /// Sends the fetches that the gate has held long enough.
+    func releaseFetches(nextBatch: Instant?, at now: Instant, into out: inout [Lane.Effect]) {
+        guard let time = gate?.releaseTime(nextBatch: nextBatch), now >= time else { return }
+        // A batch that is due runs at once on a response that has just arrived.
+        if gate?.isCurrent(at: now) == true { return }
+        for fetch in gate?.release(at: now) ?? [] { send(fetch, at: now, into: &out) }
+    }
+
+    private func send(_ call: FetchGate.Fetch, at now: Instant, into out: inout [Lane.Effect]) {
+        sentAt[call.token] = now
+        out.append(.send(LaneCall(life, .input, call.token), call.target, call.request))
+    }
+
     private func receive(
         _ fetched: FetchedRecords, askedAt asked: Instant, _ now: Instant,
         into out: inout [Lane.Effect]
     ) throws(LaneFailure) {
         let partition = fetched.partition
-        ends[partition] = fetched.highWatermark
+        (ends[partition], readableEnds[partition]) = (fetched.highWatermark, fetched.readableEnd)
         if mode == .untilEnd, let end = initialEnds[partition], fetched.from >= end {
             // These records were written after the job started.
             try step(.spoiled(partition), at: now, into: &out)
@@ -222,7 +245,7 @@ final class LaneInputs {
             partition: partition, from: offset, next: offset, bytes: [], highWatermark: offset)
         rewind.leaderEpoch = truncation.epoch
         pending.append(rewind)
-        (next[partition], ends[partition]) = (offset, offset)
+        (next[partition], ends[partition], readableEnds[partition]) = (offset, offset, offset)
         out.append(.truncated(truncation))
     }
 }

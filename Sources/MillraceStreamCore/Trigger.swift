@@ -11,7 +11,21 @@ struct Trigger {
     /// Both clocks at the last event, to convert the wall time of timers.
     private var clocks = (now: Instant.zero, time: Timestamp(0))
 
+    /// Nil if batches run at the fixed interval.
+    var pacer: CommitPacer?
+
     init(_ settings: LaneSettings) { self.settings = settings }
+
+    /// Chooses between the automatic and the fixed interval for a new run of the lane.
+    mutating func start(_ task: StreamTask) {
+        let isPaced =
+            settings.isIntervalAutomatic && settings.mode == .continuous && task.allowsSmallBatches
+        pacer =
+            isPaced ? CommitPacer(lanes: task.scope.lanes, longestPause: settings.interval) : nil
+    }
+
+    /// The earliest start of the next batch of a lane that has caught up.
+    var nextBatch: Instant { pacer?.nextBatch(after: lastBatch) ?? lastBatch + settings.interval }
 
     mutating func observe(_ now: Instant, _ time: Timestamp) { clocks = (now, time) }
 
@@ -24,8 +38,11 @@ struct Trigger {
         {
             return lastBatch
         }
+        guard inputs.isCatchingUp else {
+            return max(nextBatch, inputs.gate?.awaitsResponsesUntil ?? .zero)
+        }
         let isLarge = inputs.pending.reduce(0) { $0 + $1.bytes.count } >= settings.batchBytes / 2
-        return lastBatch + settings.interval * (inputs.isCatchingUp && !isLarge ? 10 : 1)
+        return lastBatch + settings.interval * (isLarge ? 1 : 10)
     }
 
     /// When the next batch is due, unless an event comes first.
@@ -66,6 +83,7 @@ struct Trigger {
         laneClocks.idle = inputs.idleness.idle
         if reads {
             lastBatch = now
+            inputs.gate?.didRunBatch()
             // A report of an awaited lane may be among what is read now.
             if inputs.idleness.hasAwaitedLongEnough(shuffle: scope.shuffle) {
                 task.watermarks.stopAwaiting()
