@@ -6,3 +6,4 @@
 #include "millrace_records.h"
 #include "millrace_region.h"
 #include "millrace_sys.h"
+#include "millrace_text.h"

@@ -115,6 +115,26 @@ public struct Records: ~Copyable {
         }
     }
 
+    /// Calls `body` with each record that has a key and a value, and prefetches the entries of the
+    /// following keys in `table`.
+    @inlinable @inline(__always)
+    package func forEachValue<Value>(
+        prefetching table: KeyedTable<Value>, _ body: (KeyBytes, Bytes) -> Void
+    ) {
+        let (start, cursor, hasher) = (start, cursor, KeyHasher())
+        let keys = UnsafeMutableBufferPointer<KeyBytes>.allocate(capacity: count)
+        defer { keys.deallocate() }
+        for index in 0..<count {
+            let key = hasher.key(start[index].key ?? emptyBytes, Int(start[index].keyCount))
+            keys.initializeElement(at: index, to: key)
+        }
+        table.withPrefetching(UnsafeBufferPointer(keys)) { index in
+            cursor.pointee = start + index
+            guard start[index].key != nil, let value = start[index].valueBytes else { return }
+            body(keys[index], value)
+        }
+    }
+
     /// Calls `body` with each record as it is.
     @inlinable @inline(__always)
     package func forEachRecord(_ body: (borrowing RawRecord) -> Void) {

@@ -41,6 +41,8 @@ public final class Wiring {
     package private(set) var made: [Int: UnsafeMutablePointer<Int>] = [:]
     /// Which part of the job this is.
     @usableFromInline package let lane: Int
+    /// The `countByValue` operators of texts, by their input node.
+    var textCounters: [Int: UnsafeMutablePointer<TextCounter>] = [:]
     private var cells: [() -> Void] = []
     private let partitions: Int
     private let timedSources: Set<Int>
@@ -141,7 +143,7 @@ public final class Wiring {
         (senders, receivers, evictions, pendingKeys) = ([:], [:], [], [])
         (peers, afterRestore, afterRead, attachment) = ([:], [], [], nil)
         (onReject, onFailure) = ({ _, _ in }, { _, _ in })
-        (sourceOrigin, openStoredEntries) = ({ .none }, nil)
+        (sourceOrigin, openStoredEntries, textCounters) = ({ .none }, nil, [:])
         let frees = cells
         cells = []
         for free in frees { free() }

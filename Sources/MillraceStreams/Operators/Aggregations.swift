@@ -16,9 +16,18 @@ extension DataStream where Element: ~Escapable {
         merge: @escaping @Sendable (inout State, State) -> Void,
         present: @escaping @Sendable (State) -> Result?
     ) -> Table<Key, Result> {
-        let (input, combine) = (node, job.nextID)
-        let final = combine + 1
         addCombine(initial: initial, withKey: withKey, add: add)
+        return addTotals(kind, name: name, initial: initial, merge: merge, present: present)
+    }
+
+    /// Adds the operator that merges the values of the `combine` operator that was added last.
+    @inlinable
+    func addTotals<Key: StreamKey, State: Codable & Sendable, Result>(
+        _ kind: String, name: String?, initial: State,
+        merge: @escaping @Sendable (inout State, State) -> Void,
+        present: @escaping @Sendable (State) -> Result?
+    ) -> Table<Key, Result> {
+        let (input, combine, final) = (node, job.nextID - 1, job.nextID)
         let state = name ?? "\(job.origin(of: input)).\(kind)"
         job.checkIdentity(initial, of: merge, state: state)
         let schema = StateSchema(
@@ -33,10 +42,9 @@ extension DataStream where Element: ~Escapable {
             let output: Receive<KeyValue<Key, Result>> = wiring.output(of: final)
             let (codec, coding) = (StateCodec<State>(), KeyCoding<Key>())
             wiring.source(final) { records in
-                records.forEachRecord { record in
-                    guard let key = record.keyBytes, let value = record.valueBytes else { return }
+                records.forEachValue(prefetching: totals) { key, value in
                     do {
-                        let (part, key) = (try codec.decode(value), KeyBytes(key))
+                        let part = try codec.decode(value)
                         merge(&totals.entry(key, initial: load(key) ?? initial).pointee.value, part)
                     } catch { wiring.fail(final, error) }
                 }
@@ -135,10 +143,10 @@ extension DataStream where Element == Text {
     /// How often each text has come.
     @inlinable
     public func countByValue(name: String? = nil) -> Table<String, Int> {
-        aggregated(
-            "countByValue", name: name, initial: 0,
-            withKey: { _, text, body in text.withKeyBytes(body) },
-            add: { count, _ in count += 1 }, merge: { $0 += $1 }, present: { $0 })
+        let (input, combine) = (node, job.nextID)
+        job.add("combine", inputs: [input]) { $0.countTexts(of: input, as: combine) }
+        return addTotals(
+            "countByValue", name: name, initial: 0, merge: { $0 += $1 }, present: { $0 })
     }
 }
 

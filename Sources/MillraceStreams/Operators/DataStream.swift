@@ -194,6 +194,7 @@ extension DataStream where Element == Text {
         }
         let byte = UInt8(truncatingIfNeeded: separator.value)
         return then("split") { wiring, id, output in
+            if let counting = wiring.countingSplitter(id, separator: byte) { return counting }
             let made = wiring.counter(id)
             return { text, time in
                 var start = text.base
