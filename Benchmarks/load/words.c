@@ -1,7 +1,9 @@
-// words: a single-threaded word count in C, the baseline of Benchmarks/stream, and its input generators.
+// words: two single-threaded word counts in C, the baselines of Benchmarks/stream, and its input generators.
 //   words make MIB > FILE      lines of 6 to 14 words, the n-th word n times as rare as the first (100,000 words)
 //   words events MIB > FILE    TIME,KEY,VALUE: 50 in a millisecond, up to 2 s out of order, of 10,000 keys
-//   words count FILE           prints: lines, words, different words, CPU seconds
+//   words count FILE           prints: lines, words, different words, CPU seconds. Keys are stored in the table's
+//                              slots, and the slots are prefetched.
+//   words plain FILE           prints the same. It is a conventional hash table: FNV-1a, linear probing and memcmp.
 #include <fcntl.h>
 #include <math.h>
 #include <stdint.h>
@@ -20,8 +22,20 @@ static uint64_t next(void) {
     return state;
 }
 
+enum { SPELLING_BYTES = 12 };
+
+// Spells a word of 2 to 10 letters. As in natural text, lengths vary and frequent words are short. The capitals encode
+// the rank, which makes the word unique.
+static void spell(int rank, char *word) {
+    for (int letters = rank < 100 ? 1 : 2 + next() % 5; letters > 0; letters--) *word++ = 'a' + next() % 26;
+    do *word++ = 'A' + rank % 26;
+    while (rank /= 26);
+}
+
 static int make(long mib) {
-    uint32_t *rank = malloc(QUANTILES * sizeof *rank);
+    static char spellings[VOCABULARY][SPELLING_BYTES];
+    static uint32_t rank[QUANTILES];
+    for (int i = 0; i < VOCABULARY; i++) spell(i, spellings[i]);
     double total = 0, sum = 0;
     for (int i = 1; i <= VOCABULARY; i++) total += 1.0 / i;
     for (int i = 0, word = 0; i < QUANTILES; i++) {
@@ -31,7 +45,7 @@ static int make(long mib) {
     for (long left = mib << 20; left > 0;) {
         int count = 6 + next() % 9;
         for (int i = 0; i < count; i++)
-            left -= printf("%x%c", rank[next() % QUANTILES] * 2654435761u >> 8, i == count - 1 ? '\n' : ' ');
+            left -= printf("%s%c", spellings[rank[next() % QUANTILES]], i == count - 1 ? '\n' : ' ');
     }
     return ferror(stdout) != 0;
 }
@@ -62,6 +76,15 @@ static void fail(const char *message) {
     exit(1);
 }
 
+// Fills a free slot, and copies the first `stored` bytes of its word to `keys`.
+static void insert(struct counts *counts, struct slot *slot, struct slot contents, const char *word, size_t stored) {
+    if (++counts->different > SLOTS / 2 || counts->key_bytes + stored > KEY_BYTES)
+        fail("the input has too many different words; raise SLOT_BITS and KEY_BYTES");
+    *slot = contents;
+    memcpy(counts->keys + counts->key_bytes, word, stored);
+    counts->key_bytes += stored;
+}
+
 static inline void add(struct counts *counts, const char *word, size_t length, uint64_t tail, uint64_t hash) {
     size_t index = hash >> (64 - SLOT_BITS), head_length = length > sizeof tail ? length - sizeof tail : 0;
     struct slot *slot;
@@ -72,11 +95,7 @@ static inline void add(struct counts *counts, const char *word, size_t length, u
         slot->count++;
         return;
     }
-    if (++counts->different > SLOTS / 2 || counts->key_bytes + head_length > KEY_BYTES)
-        fail("the input has too many different words; raise SLOT_BITS and KEY_BYTES");
-    *slot = (struct slot){1, tail, counts->key_bytes, length};
-    memcpy(counts->keys + counts->key_bytes, word, head_length);
-    counts->key_bytes += head_length;
+    insert(counts, slot, (struct slot){1, tail, counts->key_bytes, length}, word, head_length);
 }
 
 static inline int is_separator(char byte) { return byte == ' ' || byte == '\n'; }
@@ -109,7 +128,27 @@ static void scan(struct counts *counts, const char *at, const char *end) {
     }
 }
 
-static int count(const char *path) {
+// The conventional way to do the work of `scan`. Here `tail` is the word's hash, and `keys` holds the whole word.
+static void scan_plain(struct counts *counts, const char *at, const char *end) {
+    for (; at < end; at++) {
+        const char *word = at;
+        uint64_t hash = 0xCBF29CE484222325;
+        for (; !is_separator(*at); at++) hash = (hash ^ (unsigned char)*at) * 0x100000001B3;
+        counts->lines += *at == '\n';
+        size_t length = at - word, index = (hash ^ hash >> 32) % SLOTS;
+        if (!length) continue;
+        counts->words++;
+        struct slot *slot;
+        for (; (slot = counts->slots + index)->count; index = (index + 1) % SLOTS)
+            if (slot->tail == hash && slot->length == length && !memcmp(counts->keys + slot->key, word, length)) break;
+        if (slot->count)
+            slot->count++;
+        else
+            insert(counts, slot, (struct slot){1, hash, counts->key_bytes, length}, word, length);
+    }
+}
+
+static int count(const char *path, void scanner(struct counts *, const char *, const char *)) {
     static char buffer[BUFFER_BYTES];
     int file = open(path, O_RDONLY);
     if (file < 0) return perror(path), 1;
@@ -122,13 +161,13 @@ static int count(const char *path) {
         if (got < 0) return perror(path), 1;
         size_t filled = pending + got, complete = filled;
         while (complete && !is_separator(buffer[complete - 1])) complete--;
-        scan(&counts, buffer, buffer + complete);
+        scanner(&counts, buffer, buffer + complete);
         pending = filled - complete;
         if (pending == sizeof buffer) fail("a word does not fit in the read buffer; raise BUFFER_BYTES");
         memmove(buffer, buffer + complete, pending);
     }
     buffer[pending] = '\n';
-    if (pending) scan(&counts, buffer, buffer + pending + 1);
+    if (pending) scanner(&counts, buffer, buffer + pending + 1);
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &to);
     printf("%lu %lu %lu %.3f\n", counts.lines, counts.words, counts.different,
            to.tv_sec - from.tv_sec + (to.tv_nsec - from.tv_nsec) / 1e9);
@@ -138,6 +177,7 @@ static int count(const char *path) {
 int main(int argc, char **argv) {
     if (argc == 3 && !strcmp(argv[1], "make")) return make(atol(argv[2]));
     if (argc == 3 && !strcmp(argv[1], "events")) return events(atol(argv[2]));
-    if (argc == 3 && !strcmp(argv[1], "count")) return count(argv[2]);
-    return fputs("usage: words make|events MIB | words count FILE\n", stderr), 2;
+    if (argc == 3 && !strcmp(argv[1], "count")) return count(argv[2], scan);
+    if (argc == 3 && !strcmp(argv[1], "plain")) return count(argv[2], scan_plain);
+    return fputs("usage: words make|events MIB | words count|plain FILE\n", stderr), 2;
 }

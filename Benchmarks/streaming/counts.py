@@ -11,9 +11,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from streaming.processes import BENCHMARKS, BUILT, JobProcess, Node, run, running_node
+from streaming.targets import Row
 
 # The window size and out-of-orderness of EventWindows.
 WINDOW_MILLISECONDS = OUT_OF_ORDERNESS_MILLISECONDS = 10_000
+
+# The most CPU that WordCount may use, relative to `words plain`.
+WORD_COUNT_TARGET = 1.8
 
 Check = Callable[[Node], bool]
 
@@ -105,14 +109,24 @@ def count_lines(text: Path) -> int:
     return int(run("wc", "-l", text).split()[0])
 
 
-def words(text: Path, is_generated: bool, options: Options, work: Path) -> None:
+def baseline_cpu(mode: str, text: Path, options: Options, work: Path) -> float:
+    """Return the median CPU seconds of one of the C word counts."""
+    runs = [float(run(work / "words", mode, text).split()[3]) for _ in range(options.repetitions)]
+    return max(statistics.median(runs), 0.001)
+
+
+def words(text: Path, is_generated: bool, options: Options, work: Path) -> list[Row]:
     lines = count_lines(text)
     print(f"words: {lines} lines", flush=True)
     # Other files are not checked: `millrace produce` removes carriage returns and byte order marks, and the C program does not.
     cost = measure("WordCount", "lines", text, check_words(text, work) if is_generated else None, options, work)
-    baseline = statistics.median(float(run(work / "words", "count", text).split()[3]) for _ in range(options.repetitions))
-    print(f"  CPU relative to C ({baseline:.2f} CPU-s): {cost.cpu / max(baseline, 0.001):.2f}")
+    plain, tuned = (baseline_cpu(mode, text, options, work) for mode in ("plain", "count"))
+    print(f"  CPU relative to plain C ({plain:.2f} CPU-s): {cost.cpu / plain:.2f}")
+    print(f"  CPU relative to tuned C ({tuned:.2f} CPU-s): {cost.cpu / tuned:.2f}")
     print(f"wordcount lines/s {lines / cost.seconds:.0f} cpu-s {cost.cpu:.2f} rss-mb {cost.peak_mib:.0f}")
+    workload = f"Word count, {cost.cpu:.2f} CPU-s"
+    return [Row(3, workload, cost.cpu / plain, WORD_COUNT_TARGET, "times", f"plain C hash table: {plain:.2f} CPU-s"),
+            Row(3, workload, cost.cpu / tuned, None, "times", f"tuned C with prefetching: {tuned:.2f} CPU-s")]
 
 
 def windows(text: Path, options: Options, work: Path) -> None:

@@ -10,19 +10,19 @@ class Row:
     line: int
     workload: str
     result: float
-    target: float
+    target: float | None  # None for a comparison that has no target.
     unit: str
     baseline: str  # What the result is compared with, and its figure from the same run.
     at_least: bool = False  # Whether the target is a minimum instead of a maximum.
 
-    def is_met(self) -> bool:
-        return self.result >= self.target if self.at_least else self.result <= self.target
-
     def cells(self) -> list[str]:
         result = f"{self.result:,.0f}" if self.result >= 100 else f"{self.result:.2f}"
-        target = f"{'at least' if self.at_least else 'at most'} {self.target:,.10g} {self.unit}"
-        return [str(self.line), self.workload, f"{result} {self.unit}", self.baseline, target,
-                "met" if self.is_met() else "MISSED"]
+        cells = [str(self.line), self.workload, f"{result} {self.unit}", self.baseline]
+        if self.target is None:
+            return [*cells, "none", ""]
+        is_met = self.result >= self.target if self.at_least else self.result <= self.target
+        bound = "at least" if self.at_least else "at most"
+        return [*cells, f"{bound} {self.target:,.10g} {self.unit}", "met" if is_met else "MISSED"]
 
 
 def print_table(rows: Sequence[Row]) -> None:
