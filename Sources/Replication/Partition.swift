@@ -329,6 +329,20 @@ package final class Partition {
         log.written(append)
         let stored = acknowledgeableEnd
         queue.written(append, storedEnd: stored, logStart: log.startOffset, into: &effects)
+        logGrew(storedEnd: stored, into: &effects)
+    }
+
+    /// Consecutive appends were written together.
+    package func written(_ appends: [StagedAppend], into effects: inout [PartitionEffect]) {
+        for append in appends { log.written(append) }
+        let (stored, start) = (acknowledgeableEnd, log.startOffset)
+        for append in appends {
+            queue.written(append, storedEnd: stored, logStart: start, into: &effects)
+        }
+        logGrew(storedEnd: stored, into: &effects)
+    }
+
+    private func logGrew(storedEnd stored: Offset, into effects: inout [PartitionEffect]) {
         switch role {
         case .leader:
             watches.written(into: &effects)

@@ -360,6 +360,19 @@ package final class Replicas {
     package func written(
         _ slot: PartitionSlot, _ append: StagedAppend, _ fault: FileFault?, now: Instant
     ) {
+        finishWrite(slot, fault, now: now) { $0.written(append, into: &told) }
+    }
+
+    /// Consecutive appends were written together, or their write failed.
+    package func written(
+        _ slot: PartitionSlot, _ appends: [StagedAppend], _ fault: FileFault?, now: Instant
+    ) {
+        finishWrite(slot, fault, now: now) { $0.written(appends, into: &told) }
+    }
+
+    private func finishWrite(
+        _ slot: PartitionSlot, _ fault: FileFault?, now: Instant, succeeded: (Partition) -> Void
+    ) {
         // A partition that was deleted meanwhile: its waiters were told.
         guard let partition = self[slot] else { return }
         // Once the directory is offline nothing counts as written: one append of several may have
@@ -367,7 +380,7 @@ package final class Replicas {
         if let fault = fault ?? directory.offlineCause {
             fail(fault, of: partition)
         } else {
-            partition.written(append, into: &told)
+            succeeded(partition)
             flushIfDue(partition, slot, now: now)
         }
         tell(slot)

@@ -40,6 +40,14 @@ package struct ProduceOutcome: Hashable, Sendable {
     package var message: String?
     package var recordErrors: [ProduceResponse.Response.PartitionResponse.RecordError] = []
 
+    /// The outcome of an acknowledged append.
+    package static func appended(
+        at baseOffset: Int64, logAppendTime: Int64, logStartOffset: Int64
+    ) -> ProduceOutcome {
+        ProduceOutcome(
+            baseOffset: baseOffset, logAppendTime: logAppendTime, logStartOffset: logStartOffset)
+    }
+
     static func refused(_ code: ErrorCode, _ message: String? = nil) -> ProduceOutcome {
         ProduceOutcome(errorCode: code, message: message)
     }

@@ -14,8 +14,10 @@ final class ProduceRequests {
 
     func handle(_ request: ProduceRequest, _ context: RequestContext, _ shard: Shard) {
         let topics = ProduceOperation.topics(of: request)
+        guard !topics.isEmpty else {
+            return respond(to: context.token, acks: request.acks, ProduceResults(for: []), shard)
+        }
         let operation = ProduceOperation(request, of: topics, token: context.token)
-        guard operation.remaining > 0 else { return finish(operation, shard) }
         if let deadline = operation.deadline { look(at: deadline, shard) }
         // The operation is put where results find it before the first append may give one.
         let id = operations.insert(operation)
@@ -288,13 +290,13 @@ final class ProduceRequests {
     func appended(
         _ result: Result<AppendResult, ErrorCode>, for waiter: AppendWaiter, _ shard: Shard
     ) {
-        var outcome = ProduceOutcome()
+        let outcome: ProduceOutcome
         switch result {
         case .success(let append):
-            outcome.baseOffset = append.baseOffset.rawValue
-            outcome.logAppendTime = append.logAppendTime.rawValue
-            outcome.logStartOffset = append.logStartOffset.rawValue
-        case .failure(let code): outcome.errorCode = code
+            outcome = .appended(
+                at: append.baseOffset.rawValue, logAppendTime: append.logAppendTime.rawValue,
+                logStartOffset: append.logStartOffset.rawValue)
+        case .failure(let code): outcome = .refused(code)
         }
         tell(outcome, waiter, shard)
     }
@@ -324,7 +326,8 @@ final class ProduceRequests {
             shard.metrics.failed(
                 api: ApiKey.produce.rawValue, errorCode: outcome.errorCode.rawValue)
         }
-        if let operation = operations.complete(id, item, outcome) { finish(operation, shard) }
+        guard let operation = operations.complete(id, item, outcome) else { return }
+        finish(operation, last: outcome, shard)
     }
 
     // MARK: Time
@@ -343,191 +346,41 @@ final class ProduceRequests {
         for operation in operations.takeExpired(at: shard.now.instant) {
             shard.metrics.failed(
                 api: ApiKey.produce.rawValue, errorCode: ErrorCode.requestTimedOut.rawValue)
-            finish(operation, shard)
+            finish(operation, last: .refused(.requestTimedOut), shard)
         }
         if let next = operations.nextDeadline { look(at: next, shard) }
     }
 
-    private func finish(_ operation: ProduceOperation, _ shard: Shard) {
-        guard operation.acks == 0 else {
-            var response = operation.response
-            if operation.hasFailed, operation.token.version >= 10 {
-                response.tellLeaders(operation.token, shard)
+    /// - Parameter outcome: of the partition that was completed last.
+    private func finish(_ operation: ProduceOperation, last outcome: ProduceOutcome, _ shard: Shard)
+    {
+        let (token, acks) = (operation.token, operation.acks)
+        switch operation.partitions {
+        case .several(let results): respond(to: token, acks: acks, results, shard)
+        case .one(let partition):
+            guard outcome.errorCode == .none else {
+                let results = ProduceResults(for: [partition.asTopic])
+                results.complete(0, outcome)
+                return respond(to: token, acks: acks, results, shard)
             }
-            return shard.reply(operation.token, response)
-        }
-        shard.staySilent(operation.token)
-        // With acks=0 there is no answer that could bear an error: the connection is closed.
-        if operation.hasFailed {
-            shard.close(operation.token.connection, "a Produce request with acks=0 failed")
+            guard acks != 0 else { return shard.staySilent(token) }
+            let reply = partition.acknowledgement(outcome, to: token, writer: &shard.writer)
+            shard.send(token, reply)
         }
     }
-}
 
-/// A Produce request that is being carried out, on the shard of its connection.
-struct ProduceOperation {
-    let token: ReplyToken
-    let acks: Int16
-    /// How long it waits for other replicas; nil if it waits for none.
-    let deadline: Instant?
-    /// The answer, as it is where nothing more becomes known in time.
-    private(set) var response = ProduceResponse()
-    /// The first item of each topic; none are kept of a single topic.
-    private var firstItems: [Int] = []
-    /// Items without an outcome.
-    private(set) var remaining = 0
-    private var hasRefused = false
-
-    /// - Parameter topics: of the request; their partitions, counted through, are its items.
-    init(
-        _ request: ProduceRequest, of topics: [ProduceRequest.TopicData], token: ReplyToken
+    private func respond(
+        to token: ReplyToken, acks: Int16, _ results: ProduceResults, _ shard: Shard
     ) {
-        (self.token, acks) = (token, request.acks)
-        let patience = Duration.milliseconds(max(0, request.timeoutMs))
-        deadline = request.acks == -1 ? token.received + patience : nil
-        response.responses.reserveCapacity(topics.count)
-        for topic in topics {
-            if topics.count > 1 { firstItems.append(remaining) }
-            remaining += topic.partitionData.count
-            var answer = ProduceResponse.Response()
-            (answer.name, answer.topicId) = (topic.name, topic.topicId)
-            answer.partitionResponses.reserveCapacity(topic.partitionData.count)
-            for partition in topic.partitionData {
-                var told = ProduceResponse.Response.PartitionResponse()
-                told.index = partition.index
-                told.note(.refused(.requestTimedOut))
-                answer.partitionResponses.append(told)
-            }
-            response.responses.append(answer)
+        guard acks == 0 else {
+            var response = results.response
+            if results.hasFailed, token.version >= 10 { response.tellLeaders(token, shard) }
+            return shard.reply(token, response)
         }
-    }
-
-    /// The topics of a request that name a partition, and each partition once.
-    static func topics(of request: ProduceRequest) -> [ProduceRequest.TopicData] {
-        let named = distinct(merged(request.topicData))
-        let hasEmpty = named.contains { $0.partitionData.isEmpty }
-        return hasEmpty ? named.filter { !$0.partitionData.isEmpty } : named
-    }
-
-    /// A topic that is named twice is one.
-    private static func merged(
-        _ topics: [ProduceRequest.TopicData]
-    ) -> [ProduceRequest.TopicData] {
-        guard topics.count > 1 else { return topics }
-        var places: [ProduceTopic: Int] = [:]
-        var merged: [ProduceRequest.TopicData] = []
-        for topic in topics {
-            let name = ProduceTopic(name: topic.name, id: topic.topicId)
-            if let place = places[name] {
-                merged[place].partitionData += topic.partitionData
-            } else {
-                places[name] = merged.count
-                merged.append(topic)
-            }
+        shard.staySilent(token)
+        // With acks=0 there is no answer that could bear an error: the connection is closed.
+        if results.hasFailed {
+            shard.close(token.connection, "a Produce request with acks=0 failed")
         }
-        return merged
-    }
-
-    /// Of a partition that is named twice the last words hold, as Kafka's map has it.
-    private static func distinct(
-        _ topics: [ProduceRequest.TopicData]
-    ) -> [ProduceRequest.TopicData] {
-        func hasRepeats(_ topic: ProduceRequest.TopicData) -> Bool {
-            let partitions = topic.partitionData
-            return partitions.count > 1
-                && Set(partitions.lazy.map(\.index)).count < partitions.count
-        }
-        guard topics.contains(where: hasRepeats) else { return topics }
-        return topics.map { topic in
-            var (topic, seen) = (topic, Set<Int32>())
-            let last = topic.partitionData.reversed().filter { seen.insert($0.index).inserted }
-            topic.partitionData = last.reversed()
-            return topic
-        }
-    }
-
-    mutating func complete(_ item: Int, _ outcome: ProduceOutcome) {
-        // The last topic that begins at the item or before it.
-        var (topic, end) = (0, firstItems.count)
-        while end - topic > 1 {
-            let middle = (topic + end) / 2
-            if firstItems[middle] <= item { topic = middle } else { end = middle }
-        }
-        let first = firstItems.isEmpty ? 0 : firstItems[topic]
-        response.responses[topic].partitionResponses[item - first].note(outcome)
-        remaining -= 1
-        if outcome.errorCode != .none { hasRefused = true }
-    }
-
-    /// Whether a partition took nothing, as far as is known.
-    var hasFailed: Bool { hasRefused || remaining > 0 }
-}
-
-/// How a request names a topic.
-private struct ProduceTopic: Hashable {
-    var name: String
-    var id: Uuid
-}
-
-extension ProduceResponse.Response.PartitionResponse {
-    fileprivate mutating func note(_ outcome: ProduceOutcome) {
-        errorCode = outcome.errorCode.rawValue
-        baseOffset = outcome.baseOffset
-        logAppendTimeMs = outcome.logAppendTime
-        logStartOffset = outcome.logStartOffset
-        errorMessage = outcome.message
-        recordErrors = outcome.recordErrors
-    }
-}
-
-/// Produce requests that wait for something, in slots that are used again: one is made, filled and
-/// taken for every request.
-struct ProduceOperations {
-    private var slots: [ProduceOperation?] = []
-    /// How often each slot was taken: an id names its operation only.
-    private var generations: [UInt32] = []
-    private var free: [Int] = []
-
-    /// Keeps an operation.
-    /// - Returns: its id, which is not used again.
-    mutating func insert(_ operation: ProduceOperation) -> UInt64 {
-        let slot: Int
-        if let used = free.popLast() {
-            slot = used
-            slots[slot] = operation
-        } else {
-            slot = slots.count
-            slots.append(operation)
-            generations.append(0)
-        }
-        return UInt64(generations[slot]) << 32 | UInt64(slot)
-    }
-
-    /// When the first of them has waited long enough.
-    var nextDeadline: Instant? { slots.lazy.compactMap { $0?.deadline }.min() }
-
-    /// Takes out those that have waited long enough.
-    mutating func takeExpired(at now: Instant) -> [ProduceOperation] {
-        slots.indices.compactMap { slot in
-            guard let deadline = slots[slot]?.deadline, deadline <= now else { return nil }
-            return take(slot)
-        }
-    }
-
-    private mutating func take(_ slot: Int) -> ProduceOperation? {
-        generations[slot] &+= 1
-        free.append(slot)
-        return slots[slot].take()
-    }
-
-    /// Notes what became of an item.
-    /// - Returns: the operation, which is then gone, if that was its last item.
-    mutating func complete(
-        _ id: UInt64, _ item: Int, _ outcome: ProduceOutcome
-    ) -> ProduceOperation? {
-        let slot = Int(id & 0xFFFF_FFFF)
-        guard slot < slots.count, UInt64(generations[slot]) == id >> 32 else { return nil }
-        slots[slot]?.complete(item, outcome)
-        return slots[slot]?.remaining == 0 ? take(slot) : nil
     }
 }

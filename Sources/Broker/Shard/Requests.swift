@@ -103,7 +103,10 @@ package struct Reply: Sendable {
         insertions = zip(writer.splices, slices).map { Insertion(position: $0.position, slice: $1) }
     }
 
-    /// The same with a writer of its own, for answers that are not frequent.
+    /// A response that is already encoded, with its size.
+    package init(frame: [UInt8]) { bytes = frame }
+
+    /// Encodes a body with a writer of its own, for infrequent responses.
     package init(_ body: some Message, to token: ReplyToken) {
         var writer = ByteWriter(capacity: 512)
         self.init(body, to: token, writer: &writer)

@@ -158,6 +158,9 @@ package final class Shard {
         case .written(let slot, let append, let fault):
             replicas.written(slot, append, fault, now: now.instant)
             if !fetchers.isIdle { fetchers.written(slot, self) }
+        case .writtenRun(let slot, let appends, let fault):
+            replicas.written(slot, appends, fault, now: now.instant)
+            if !fetchers.isIdle { fetchers.written(slot, self) }
         case .loaded(let key): deferredReads.finished(key, self)
         case .cleaned(let slot, let result): replicas.cleaned(slot, result, now: now)
         case .flushed(let slot, let job, let fault):

@@ -17,6 +17,8 @@ package enum ShardEvent {
     case message(ShardMessage)
     /// An append was written, or the write failed.
     case written(PartitionSlot, StagedAppend, FileFault?)
+    /// Consecutive appends were written together (`AppendRun`), or their write failed.
+    case writtenRun(PartitionSlot, [StagedAppend], FileFault?)
     case flushed(PartitionSlot, FlushJob, FileFault?)
     /// The checkpoints of `.saveStartOffsets` are on disk, or could not be written.
     case startOffsetsSaved(isWritten: Bool)

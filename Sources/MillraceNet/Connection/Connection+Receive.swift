@@ -144,6 +144,7 @@ extension Connection {
         if count == 0 {
             isReadable = false
             // It may have closed one direction only, and read what it asked for.
+            if state == .open { handler.inputEnded(on: self) }
             flush()
             return close(because: .peerClosed)
         }

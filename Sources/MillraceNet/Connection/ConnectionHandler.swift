@@ -13,6 +13,9 @@ package protocol ConnectionHandler: AnyObject {
     /// All that was received in one go has been handed over; what was sent leaves now.
     func burstEnded(on connection: Connection)
 
+    /// The peer has closed its sending direction. Responses that are queued now are still sent.
+    func inputEnded(on connection: Connection)
+
     /// The connection is gone: exactly once for each connection that was accepted or begun,
     /// opened or not. `send` does nothing from here on.
     func closed(_ connection: Connection, reason: CloseReason)
@@ -20,6 +23,7 @@ package protocol ConnectionHandler: AnyObject {
 
 extension ConnectionHandler {
     package func burstEnded(on connection: Connection) {}
+    package func inputEnded(on connection: Connection) {}
 }
 
 /// Names a connection of one loop: a slot that is used again, and a generation that is not.

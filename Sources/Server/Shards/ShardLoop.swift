@@ -1,12 +1,14 @@
 internal import Broker
 internal import MillraceBase
 internal import MillraceNet
+internal import MillraceProtocol
 internal import Replication
 internal import Settings
 internal import Storage
 
 /// Runs one shard on one event loop: carries events to it and its effects to sockets, disks and
-/// other threads. Decides nothing but where a write runs (`WritePace`). Loop's thread only.
+/// other threads. Decides nothing but where a write runs (`WritePace`) and which writes share a
+/// system call (`GatheredWrites`). Loop's thread only.
 final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     /// What a loop shares with the rest of the node.
     struct Surroundings: Sendable {
@@ -39,6 +41,9 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     private var timer: (deadline: Instant, id: LoopTimerID)?
     /// Appends that disk threads are writing, by partition: what follows must go there too.
     private var slowWrites: [PartitionSlot: Int] = [:]
+    private var gathered = GatheredWrites()
+    /// Set while a Produce request is handled. Its writes may wait for the end of the turn.
+    private var isGathering = false
     private var pace = WritePace()
     /// Of the checkpoints last taken: disk threads may come to an older one later.
     private var checkpointNumber = 0
@@ -93,13 +98,28 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on connection: Connection) {
-        guard shard.quotas.limitsRequestTime else {
-            return tell(.frame(Self.key(connection.id), frame))
+        let limitsRequestTime = shard.quotas.limitsRequestTime
+        // A quota on request time must charge each write to its own request.
+        if !limitsRequestTime, Self.isProduce(frame) {
+            isGathering = true
+            tell(.frame(Self.key(connection.id), frame))
+            isGathering = false
+            return
         }
+        // Other requests see the records that were produced before them.
+        completeGathered()
+        guard limitsRequestTime else { return tell(.frame(Self.key(connection.id), frame)) }
         let start = SystemClock.instant()
         tell(.frame(Self.key(connection.id), frame))
         shard.quotas.chargeRequestTime(SystemClock.instant() - start, at: loop.now)
     }
+
+    private static func isProduce(_ frame: UnsafeMutableRawBufferPointer) -> Bool {
+        frame.count >= 2
+            && Int16(bigEndian: frame.loadUnaligned(as: Int16.self)) == ApiKey.produce.rawValue
+    }
+
+    func inputEnded(on connection: Connection) { completeGathered() }
 
     func closed(_ connection: Connection, reason: CloseReason) {
         note(reason, of: connection)
@@ -123,6 +143,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     func turnEnded(_ loop: EventLoop) {
+        completeGathered()
         guard let deadline = shard.nextDeadline else { return }
         if let timer {
             if timer.deadline <= deadline { return }
@@ -136,6 +157,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     }
 
     private func receive(_ input: ShardInput) {
+        completeGathered()
         switch input {
         case .message(let message):
             tell(.message(message))
@@ -204,7 +226,10 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     private func run(_ effect: ShardEffect) {
         switch effect {
         case .send(let key, let reply): send(reply, on: key)
-        case .close(let key, let reason): connection(key)?.closeAfterFlush(reason)
+        case .close(let key, let reason):
+            // The responses to earlier requests leave before the connection closes.
+            writeGathered()
+            connection(key)?.closeAfterFlush(reason)
         case .pause(let key): connection(key)?.pauseReading()
         case .resume(let key): connection(key)?.resumeReading()
         case .session(let key, let effect): sessions?.run(effect, on: key)
@@ -292,15 +317,41 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         _ append: StagedAppend, _ bytes: UnsafeRawBufferPointer, _ slot: PartitionSlot
     ) {
         // A partition's writes stay in order: none overtakes those that a disk thread has.
-        if pace.isSlow(at: loop.now) || slowWrites[slot] != nil {
-            return writeElsewhere(append, Array(bytes), slot)
-        }
-        let start = pace.begin(at: SystemClock.instant(), sleeps: WritePace.threadSleeps)
+        let isSlow = pace.isSlow(at: loop.now) || (!slowWrites.isEmpty && slowWrites[slot] != nil)
+        let mayWait = isGathering && !isSlow
+        if mayWait, gathered.add(append, bytes, to: slot) { return }
+        writeGathered()
+        if mayWait, gathered.add(append, bytes, to: slot) { return }
+        if isSlow { return writeElsewhere(append, Array(bytes), slot) }
         let directory = shard.identity.directory
-        let fault = Self.fault { () throws(FileFault) in try append.perform(bytes, in: directory) }
+        let fault = timeWrite { () throws(FileFault) in try append.perform(bytes, in: directory) }
+        pending.append(.written(slot, append, fault))
+    }
+
+    /// Writes the gathered appends and reports them to the shard.
+    private func completeGathered() {
+        guard !gathered.isEmpty else { return }
+        writeGathered()
+        if !isRunning, let event = pending.popFirst() { tell(event) }
+    }
+
+    /// Writes the gathered appends and queues their events.
+    private func writeGathered() {
+        guard !gathered.isEmpty else { return }
+        let directory = shard.identity.directory
+        for (slot, run) in zip(gathered.slots, gathered.runs) {
+            let fault = timeWrite { () throws(FileFault) in try run.perform(in: directory) }
+            pending.append(.writtenRun(slot, run.appends, fault))
+        }
+        gathered.removeAll()
+    }
+
+    private func timeWrite(_ write: () throws(FileFault) -> Void) -> FileFault? {
+        let start = pace.begin(at: SystemClock.instant(), sleeps: WritePace.threadSleeps)
+        let fault = Self.fault(write)
         let time = pace.end(start, at: SystemClock.instant(), sleeps: WritePace.threadSleeps)
         appendTime.record(UInt64(clamping: time.nanosecondsClamped))
-        pending.append(.written(slot, append, fault))
+        return fault
     }
 
     private func writeElsewhere(_ append: StagedAppend, _ bytes: [UInt8], _ slot: PartitionSlot) {

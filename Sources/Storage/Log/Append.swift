@@ -35,6 +35,10 @@ package struct StagedAppend: Sendable {
         init(replacement: [UInt8]?, indexWrites: [SideWrite]) {
             (self.replacement, self.indexWrites) = (replacement, indexWrites)
         }
+
+        func writeIndexes() throws(FileFault) {
+            for write in indexWrites { try write.file.write(write.bytes, at: write.position) }
+        }
     }
 
     /// The bytes to write instead of the caller's, where the batch was encoded again.
@@ -63,8 +67,7 @@ package struct StagedAppend: Sendable {
             precondition(bytes.count == byteCount, "what was staged is what is written")
             try file.write(bytes, at: position)
         }
-        guard let extras else { return }
-        for write in extras.indexWrites { try write.file.write(write.bytes, at: write.position) }
+        try extras?.writeIndexes()
     }
 }
 
