@@ -5,31 +5,47 @@ package import Storage
 extension Replicas {
     /// Looks at all logs again, also at those that could not be cleaned the last time.
     package func tendCleaning(now: Moment) {
-        passedOver = []
+        (passedOver, cleaningQueue) = ([], [])
         cleanNext(now: now)
     }
 
     /// Begins to clean the log that needs it most; one of this shard's at a time.
     private func cleanNext(now: Moment) {
-        guard cleaning == nil, directory.offlineCause == nil else { return }
-        var chosen: (slot: PartitionSlot, dirt: PartitionLog.Dirt)?
-        for (index, partition) in partitions.enumerated() {
-            guard let partition, !uncleanable.contains(partition.name),
-                !passedOver.contains(partition.name)
-            else { continue }
-            do throws(StorageError) {
-                guard let dirt = try partition.dirt(now: now), partition.log.needsCleaning(dirt),
-                    dirt > chosen?.dirt
-                else { continue }
-                chosen = (PartitionSlot(index: index), dirt)
-            } catch {
-                note(error)
-            }
+        guard cleaning == nil, directory.offlineCause == nil, !cleanQueued(now: now) else { return }
+        let dirty = partitions.indices.compactMap { index in
+            let slot = PartitionSlot(index: index)
+            return dueDirt(slot, now: now).map { (slot: slot, dirt: $0) }
         }
-        guard let chosen, let partition = self[chosen.slot] else { return }
-        cleaning = partition.name
-        let job = partition.beginCleaning(chosen.dirt, known: assignmentsKnownUntil, now: now)
-        effects.append(.clean(chosen.slot, job))
+        // A scan queues a share of the slots, so the cost per cleaning does not grow with them.
+        let urgent = dirty.sorted { $0.dirt > $1.dirt }.prefix(1 + slotCount / 64)
+        cleaningQueue = urgent.map(\.slot).reversed()
+        _ = cleanQueued(now: now)
+    }
+
+    /// Starts the first queued cleaning that is still needed, and returns whether there was one.
+    private func cleanQueued(now: Moment) -> Bool {
+        while let slot = cleaningQueue.popLast() {
+            guard let partition = self[slot], let dirt = dueDirt(slot, now: now) else { continue }
+            cleaning = partition.name
+            let job = partition.beginCleaning(dirt, known: assignmentsKnownUntil, now: now)
+            effects.append(.clean(slot, job))
+            return true
+        }
+        return false
+    }
+
+    /// Returns nil unless the slot's log needs cleaning and can be cleaned.
+    private func dueDirt(_ slot: PartitionSlot, now: Moment) -> PartitionLog.Dirt? {
+        guard let partition = self[slot], !uncleanable.contains(partition.name),
+            !passedOver.contains(partition.name)
+        else { return nil }
+        do throws(StorageError) {
+            guard let dirt = try partition.dirt(now: now) else { return nil }
+            return partition.log.needsCleaning(dirt) ? dirt : nil
+        } catch {
+            note(error)
+            return nil
+        }
     }
 
     /// A cleaning has made a segment, or has ended.

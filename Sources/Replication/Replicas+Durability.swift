@@ -65,7 +65,7 @@ extension Replicas {
         if !savingStarts.isEmpty { effects.append(.saveStartOffsets(directory, checkpoints())) }
     }
 
-    /// Handles the result of `ReplicasEffect.saveStartOffsets`. After a failure, `tendFiles`
+    /// Handles the result of `ReplicasEffect.saveStartOffsets`. After a failure, `tendDirectory`
     /// retries.
     /// - Returns: the partitions whose `savedStartOffset` has advanced.
     package func startOffsetsSaved(isWritten: Bool) -> [PartitionSlot] {

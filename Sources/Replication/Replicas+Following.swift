@@ -61,11 +61,11 @@ extension Replicas {
     }
 
     /// Replicas that are late leave the ISR, and open questions are asked again.
-    /// - Returns: how many records each follower lacks, over all partitions that are led here.
-    package func tendReplicas(now: Moment) -> [NodeID: Int64] {
+    /// - Returns: how many records each follower lacks, over the slots that are led here.
+    package func tendReplicas(in slots: Range<Int>, now: Moment) -> [NodeID: Int64] {
         var lags: [(node: NodeID, records: Int64)] = []
-        for (index, partition) in partitions.enumerated() {
-            guard let partition, partition.isLeader else { continue }
+        for index in slots {
+            guard let partition = partitions[index], partition.isLeader else { continue }
             partition.tick(now: now, into: &told)
             tell(PartitionSlot(index: index))
             partition.forEachFollower { node, lag in

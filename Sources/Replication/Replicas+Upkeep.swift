@@ -27,14 +27,23 @@ extension Replicas {
         effects.append(.remove(job))
     }
 
-    /// Deletes removed files whose delay has passed, and retries a checkpoint that was skipped.
-    package func tendFiles(now: Instant) {
-        if let cause = directory.offlineCause { directoryFailed(cause) }
-        for case (let index, let partition?) in partitions.enumerated() {
+    /// Deletes removed files whose delay has passed, and notes the log ends for `isRecent`. Call it
+    /// for each slot once a second.
+    package func tendLogs(in slots: Range<Int>, now: Instant) {
+        for index in slots {
+            guard let partition = partitions[index] else { continue }
             collectRemovals(PartitionSlot(index: index), now)
             partition.recentEnds = (partition.recentEnds.latest, partition.endOffset)
         }
-        if directory.offlineCause == nil { saveStartOffsets() }
+    }
+
+    /// Reports an offline directory and writes postponed checkpoints. Call it once a second.
+    package func tendDirectory() {
+        if let cause = directory.offlineCause { return directoryFailed(cause) }
+        saveStartOffsets()
+        let isPostponed = removalCheckpoints > 1
+        if isPostponed { writeCheckpoints() }
+        removalCheckpoints = isPostponed ? 1 : 0
     }
 
     /// - Parameter isUrgent: they are on disk before the next event.
@@ -45,6 +54,8 @@ extension Replicas {
     /// What the checkpoint files say of these partitions.
     package func checkpoints() -> DirectoryCheckpoints {
         var checkpoints = DirectoryCheckpoints()
+        checkpoints.recoveryPoints.reserveCapacity(slotCount)
+        checkpoints.highWatermarks.reserveCapacity(slotCount)
         for case let partition? in partitions {
             checkpoints.recoveryPoints[partition.name] = partition.log.recoveryPoint
             if partition.log.startOffset > .zero {

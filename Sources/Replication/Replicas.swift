@@ -27,6 +27,9 @@ package final class Replicas {
     private static let removedNamesMax = 10_000
     /// One of these names has a new log.
     private var hasReopened = false
+    /// The number of checkpoints that removals have requested since the last `tendDirectory`. Only
+    /// the first is written at once, because each one lists every partition.
+    var removalCheckpoints = 0
     /// Partitions whose logs could not be opened.
     private(set) var unopened: Set<String> = []
     private let files: OpenFileCache
@@ -35,6 +38,8 @@ package final class Replicas {
     private var folderIDs: any RandomNumberGenerator & Sendable
     /// The partition whose log is being cleaned.
     var cleaning: String?
+    /// The partitions to clean before the next scan of all logs; the most urgent is last.
+    var cleaningQueue: [PartitionSlot] = []
     /// Partitions whose logs are damaged where they should be cleaned.
     var uncleanable: Set<String> = []
     /// Partitions that were not cleaned when it was tried: others come first.
@@ -66,6 +71,11 @@ package final class Replicas {
 
     /// All that are open.
     package var all: [Partition] { partitions.compactMap { $0 } }
+
+    /// The number of slots, free ones included. It never decreases.
+    package var slotCount: Int { partitions.count }
+
+    package var hasUnopened: Bool { !unopened.isEmpty }
 
     package subscript(slot: PartitionSlot) -> Partition? { partitions[slot.index] }
 
@@ -239,11 +249,12 @@ package final class Replicas {
     ///   - hasRemoved: some were removed since the last call.
     package func forgetRemoved(isFirst: Bool, hasRemoved: Bool) {
         if isFirst { strayNames = nil }
-        if isFirst || hasReopened || removedNames.count > Self.removedNamesMax {
+        if isFirst || hasReopened || removedNames.count > max(Self.removedNamesMax, slotCount) {
             writeCheckpoints(isUrgent: true)
             (hasReopened, removedNames) = (false, [])
         } else if hasRemoved {
-            writeCheckpoints()
+            removalCheckpoints += 1
+            if removalCheckpoints == 1 { writeCheckpoints() }
         }
     }
 

@@ -185,6 +185,47 @@ import Testing
                 == "Topic 'a_b.c' collides with existing topic: a.b_c")
     }
 
+    @Test func aNameCollidesUntilEverySpellingOfItIsDeleted() throws {
+        var cluster = try Cluster()
+        let spellings = ["a.b.c", "a.b_c", "a_b_c"]
+        let ids = (1...3).map { Uuid(high: 9, low: $0) }
+        for (name, id) in zip(spellings, ids) {
+            var record = TopicRecord()
+            (record.name, record.topicId) = (name, id)
+            try cluster.replay([.topic(record)])
+        }
+        for name in ["a.b", "a.b.cd"] { try cluster.create(name) }
+        var request = CreateTopicsRequest()
+        request.topics = [CreateTopicsRequest.Topic()]
+        request.topics[0].name = "a_b.c"
+        (request.topics[0].numPartitions, request.topics[0].replicationFactor) = (1, 1)
+        for index in [2, 0, 1] {
+            guard case .createTopics(let response) = try cluster.ask(.createTopics(request)) else {
+                Issue.record("no response")
+                return
+            }
+            #expect(response.topics.first?.errorMessage?.hasSuffix(spellings[index]) == true)
+            var removal = RemoveTopicRecord()
+            removal.topicId = ids[index]
+            try cluster.replay([.removeTopic(removal)])
+        }
+        try cluster.create("a_b.c")
+        #expect(cluster.image.topic(named: "a_b.c") != nil)
+    }
+
+    @Test func aDeltaListsChangedPartitionsOnceAndInOrder() throws {
+        var cluster = try Cluster()
+        try cluster.create("t", partitions: 9)
+        var (image, delta) = (cluster.image, ClusterDelta())
+        let id = try #require(image.topicIDs["t"])
+        for index in [8, 2, 5, 0, 5, 8, 3, 0] as [Int32] {
+            var record = PartitionChangeRecord()
+            (record.topicId, record.partitionId) = (id.uuid, index)
+            try image.apply(.partitionChange(record), at: image.end, into: &delta)
+        }
+        #expect(delta.topics[id]?.partitions == [0, 2, 3, 5, 8])
+    }
+
     @Test func missingTopicsOfKafkasOwnAreMadeAsTheyAreToBe() throws {
         var cluster = try Cluster()
         cluster.controller.settings.internalTopics["__consumer_offsets"] = .init(

@@ -61,6 +61,28 @@ struct RecoveryTests {
         #expect(again.log.producers().map(\.id) == [7])
     }
 
+    @Test func recoveryRewritesOnlyIndexesThatDiffer() throws {
+        var config = LogConfig()
+        config.indexIntervalBytes = 100
+        let fixture = try LogFixture(config: config)
+        // The file receives 64 entries at a time, so it holds a prefix of the index.
+        for index in 0..<200 { try fixture.append(TestBatch(values: ["\(index)"])) }
+        let name = "00000000000000000000.index"
+        let prefix = try #require(try fixture.contents(name))
+        _ = try fixture.reopened()
+        let whole = try #require(try fixture.contents(name))
+        #expect(!prefix.isEmpty && whole.count > prefix.count && whole.starts(with: prefix))
+        let writes = fixture.files.count(.write)
+        _ = try fixture.reopened()
+        #expect(fixture.files.count(.write) == writes && fixture.files.count(.truncate) == 0)
+        for position in [0, whole.count] {
+            let file = try fixture.files.open(path(name), .readWrite)
+            try file.write([UInt8](repeating: 0x7F, count: 8), at: Int64(position))
+            _ = try fixture.reopened()
+            #expect(try fixture.contents(name) == whole)
+        }
+    }
+
     @Test func afterAKillEverythingWrittenIsThere() throws {
         let fixture = try LogFixture(config: small())
         for index in 0..<50 { try fixture.append(TestBatch(values: ["\(index)"])) }

@@ -12,16 +12,19 @@ extension MetadataUpdate {
         var deleted: [TopicID] = []
         var changed: [TopicUpdate] = []
         var listed: Set<TopicID> = []
+        let configs = delta.configs
+        let reconfigured = Set(configs.lazy.filter { $0.kind == .topic }.map(\.name))
         for (id, change) in delta.topics {
             if let topic = image.topics[id] {
                 listed.insert(id)
-                changed.append(TopicUpdate(topic, view))
+                let isWhole = change.isCreated || reconfigured.contains(topic.name)
+                changed.append(TopicUpdate(topic, view, only: isWhole ? nil : change.partitions))
             } else if change.isDeleted {
                 deleted.append(id)
             }
         }
         var brokerConfigChanged = false
-        for resource in delta.configs {
+        for resource in configs {
             switch resource.kind {
             case .topic:
                 guard let topic = image.topic(named: resource.name),
@@ -39,15 +42,22 @@ extension MetadataUpdate {
 }
 
 extension TopicUpdate {
-    init(_ topic: TopicImage, _ view: MetadataView) {
-        self.init(
-            id: topic.id, name: topic.name,
-            partitions: topic.partitions.enumerated().map { index, partition in
+    /// - Parameter changed: the sorted indexes of the partitions to list; nil lists all.
+    init(_ topic: TopicImage, _ view: MetadataView, only changed: [Int32]? = nil) {
+        let indexes = changed ?? topic.partitions.indices.map(Int32.init)
+        // After an aborted metadata transaction, a delta can name partitions that do not exist.
+        let partitions = indexes.compactMap { index in
+            topic[partition: index].map { partition in
                 Partition(
-                    index: Int32(index), leader: partition.leader,
+                    index: index, leader: partition.leader,
                     leaderEpoch: partition.leaderEpoch, partitionEpoch: partition.partitionEpoch,
                     replicas: partition.replicas, isr: partition.isr,
                     adding: partition.addingReplicas, removing: partition.removingReplicas)
-            }, overrides: view.topicOverrides(topic.name))
+            }
+        }
+        self.init(
+            id: topic.id, name: topic.name, partitions: partitions,
+            overrides: view.topicOverrides(topic.name))
+        isPartial = partitions.count < topic.partitions.count
     }
 }

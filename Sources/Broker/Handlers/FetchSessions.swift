@@ -48,7 +48,8 @@ final class FetchSession {
     /// The follower's fetch that is under way.
     var operation: UInt64?
     private var due: [Entry] = []
-    private var allDueAt: Instant
+    private var sweep: Sweep
+    private var sweepAt: Instant
 
     /// So often all partitions are due: of a log's start, which may move, nobody tells.
     private static let allDueInterval = Duration.seconds(10)
@@ -56,7 +57,8 @@ final class FetchSession {
     init(id: Int32, usesTopicIDs: Bool, isFollowers: Bool, owner: Principal, now: Instant) {
         self.owner = owner
         (self.id, self.usesTopicIDs, self.isFollowers) = (id, usesTopicIDs, isFollowers)
-        (lastUsed, allDueAt) = (now, now + Self.allDueInterval)
+        sweep = Sweep(period: Self.allDueInterval, now: now)
+        (lastUsed, sweepAt) = (now, now)
     }
 
     var isEmpty: Bool { order.isEmpty }
@@ -89,9 +91,9 @@ final class FetchSession {
 
     /// Replaces `targets` with the partitions that are due; they are so no more.
     func takeDue(at now: Instant, into targets: inout [FetchTarget]) {
-        if now >= allDueAt {
-            allDueAt = now + Self.allDueInterval
-            for entry in order { markDue(entry) }
+        if now >= sweepAt {
+            for slot in sweep.step(slotCount: order.count, now: now).slots { markDue(order[slot]) }
+            sweepAt = sweep.nextStep(slotCount: order.count, after: now)
         }
         targets.removeAll(keepingCapacity: true)
         for entry in due where !entry.isRemoved {

@@ -57,8 +57,13 @@ package protocol ClusterSeen {
     func brokers() -> [SeenBroker]
     func topic(named name: String) -> SeenTopic?
     func topicName(of id: TopicID) -> String?
+    /// The names that do not sort before `first`, in order.
+    func topicNames(from first: String) -> AnySequence<String>
+}
+
+extension ClusterSeen {
     /// All names, sorted.
-    func topicNames() -> [String]
+    package func topicNames() -> [String] { Array(topicNames(from: "")) }
 }
 
 /// Answers Metadata: the cluster and its topics, by name or by id.
@@ -265,13 +270,14 @@ package struct TopicPartitionsAnswer {
                 return
             }
         }
-        let asked = isForAll ? cluster.topicNames() : Set(request.topics.map(\.name)).sorted()
         let start = request.cursor
         var left = max(min(limit, Int(request.responsePartitionLimit)), 1)
         let alive = Set(cluster.brokers().filter { !$0.isFenced }.map(\.id))
-        let remaining = asked.filter { name in start.map { name >= $0.topicName } ?? true }
+        let firstName = start?.topicName ?? ""
+        let remaining = Set(request.topics.map(\.name)).filter { $0 >= firstName }.sorted()
         // Every page reports the denied topics. A cursor never names a topic that is hidden.
-        let named = isForAll ? remaining : remaining.filter { admit($0, permissions) }
+        let admitted = remaining.filter { admit($0, permissions) }
+        let named = isForAll ? cluster.topicNames(from: firstName) : AnySequence(admitted)
         for name in named where !isForAll || permissions.allowsSilently(.describe, .topic(name)) {
             if left == 0 {
                 setCursor(name, 0)

@@ -32,6 +32,8 @@ package struct TopicUpdate: Sendable {
     package var partitions: [Partition]
     /// The topic's own settings, over the broker's defaults.
     package var overrides: [String: String]
+    /// Whether `partitions` lists only those that changed. The topic's settings are then unchanged.
+    package var isPartial = false
 
     package init(
         id: TopicID, name: String, partitions: [Partition], overrides: [String: String]
@@ -44,7 +46,7 @@ package struct TopicUpdate: Sendable {
 package struct MetadataUpdate: Sendable {
     package var view: MetadataView
     package var deleted: [TopicID]
-    /// New and changed topics, whole.
+    /// New and changed topics.
     package var changed: [TopicUpdate]
     /// Whether settings of the broker changed: all topics' settings are derived anew.
     package var brokerConfigChanged: Bool

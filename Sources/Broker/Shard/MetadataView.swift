@@ -101,5 +101,8 @@ package struct ImageSeen: ClusterSeen {
     }
 
     package func topicName(of id: TopicID) -> String? { view.image.topics[id]?.name }
-    package func topicNames() -> [String] { view.image.topicIDs.map(\.key) }
+
+    package func topicNames(from first: String) -> AnySequence<String> {
+        AnySequence(view.image.topicIDs.elements(from: first).lazy.map(\.key))
+    }
 }

@@ -30,7 +30,7 @@ extension Shard {
             throttles.rates = ReplicationRates(update.view.config)
         }
         if update.brokerConfigChanged { rederiveSettings(update.view) }
-        for topic in update.changed { apply(topic, update.view) }
+        for topic in update.changed { apply(completed(topic, update.view), update.view) }
         let hasRemoved = !update.deleted.isEmpty || !update.removedReplicas.isEmpty
         replicas.forgetRemoved(isFirst: isFirst, hasRemoved: hasRemoved)
         runReplicasEffects()
@@ -86,6 +86,15 @@ extension Shard {
         if !lives.isEmpty { upkeep.watchReplicas(now: now.instant) }
     }
 
+    /// Replaces a partial update with the whole topic if the topic has grown, or if the shard has
+    /// logs that failed to open and must be retried.
+    private func completed(_ update: TopicUpdate, _ view: MetadataView) -> TopicUpdate {
+        guard update.isPartial, let topic = view.image.topics[update.id] else { return update }
+        let known = topics.index(id: update.id).flatMap { topics[$0]?.partitions.count }
+        return known == topic.partitions.count && !replicas.hasUnopened
+            ? update : TopicUpdate(topic, view)
+    }
+
     private func apply(_ update: TopicUpdate, _ view: MetadataView) {
         let config = LogConfig(topic: update.overrides, view: view.config)
         let inSyncMin = view.inSyncMin(update.overrides)
@@ -112,8 +121,8 @@ extension Shard {
                 partition, of: update, config, inSyncMin, entry.partitions[place])
         }
         topics[index] = entry
-        for partition in entry.partitions {
-            guard let slot = partition.slot else { continue }
+        for partition in update.partitions {
+            guard let slot = entry.partitions[Int(partition.index)].slot else { continue }
             replicas.configure(slot, config, inSyncMin: inSyncMin, now: now)
         }
     }

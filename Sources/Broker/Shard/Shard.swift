@@ -356,6 +356,7 @@ package final class Shard {
     package var nextDeadline: Instant? { upkeep.timers.nextDeadline }
 
     private func tick() {
+        var hasCheckpointed = false
         while let timer = upkeep.timers.popDue(at: now.instant) {
             switch timer {
             case .fetch(let id): fetches.expire(id, self)
@@ -363,14 +364,17 @@ package final class Shard {
             case .produce: produces.expire(self)
             case .retention: replicas.enforceRetention(now: now)
             case .cleaning: replicas.tendCleaning(now: now)
-            case .recoveryPoints, .startOffsets: replicas.writeCheckpoints()
-            case .files:
-                replicas.tendFiles(now: now.instant)
-                orphans.tick(self)
+            case .recoveryPoints, .startOffsets:
+                // The two intervals are equal by default, and one checkpoint serves both.
+                if !hasCheckpointed { replicas.writeCheckpoints() }
+                hasCheckpointed = true
+            case .files: if upkeep.sweepFiles(of: replicas, now: now.instant) { orphans.tick(self) }
             case .flush(let slot): replicas.flushTimerFired(slot, now: now.instant)
             case .groups(let partition): groupCoordinators.tick(partition, self)
             case .transactions(let partition): transactions.coordinators.tick(partition, self)
-            case .inSync: metrics.followersLag(replicas.tendReplicas(now: now))
+            case .inSync:
+                let lags = upkeep.sweepReplicas(of: replicas, now: now)
+                if let lags { metrics.followersLag(lags) }
             case .replicas(let leader): fetchers.tick(leader, self)
             case .leadership(let id): leadershipProofs.tick(id, self)
             case .deletion(let id): deletions.expire(id, self)

@@ -14,7 +14,7 @@ enum ShardTimer: Equatable {
     case cleaning
     case recoveryPoints
     case startOffsets
-    /// Once a second: removed files whose delay has passed, and orphaned transactions.
+    /// A step of the pass, once a second, for removed files and orphaned transactions.
     case files
     /// A partition's `flush.ms` has passed.
     case flush(PartitionSlot)
@@ -40,12 +40,17 @@ enum ShardTimer: Equatable {
 struct Upkeep {
     var timers = TimerQueue<ShardTimer>()
     private let work: NodeSettings.LogWork
-    private var watchesReplicas = false
+    private var fileSweep: Sweep
+    /// Nil while there is no other broker.
+    private var replicaSweep: Sweep?
+    /// The followers' lag over the slots that the current pass has covered.
+    private var lags: [NodeID: Int64] = [:]
     /// Some times in `replica.lag.time.max.ms`: between two looks nobody is known to be level.
     private let inSyncInterval: Duration
 
     init(_ work: NodeSettings.LogWork, lagMax: Duration, now: Instant) {
         self.work = work
+        fileSweep = Sweep(period: .seconds(1), now: now)
         inSyncInterval = max(.milliseconds(10), min(.milliseconds(500), lagMax / 4))
         timers.schedule(.retention, at: now + work.initialDelay)
         if work.cleans { timers.schedule(.cleaning, at: now + work.cleaningInterval) }
@@ -56,9 +61,33 @@ struct Upkeep {
 
     /// From now on there are other brokers, whose replicas may be late.
     mutating func watchReplicas(now: Instant) {
-        guard !watchesReplicas else { return }
-        watchesReplicas = true
+        guard replicaSweep == nil else { return }
+        replicaSweep = Sweep(period: inSyncInterval, now: now)
         timers.schedule(.inSync, at: now + inSyncInterval)
+    }
+
+    /// Handles `ShardTimer.files`.
+    /// - Returns: whether the pass is complete.
+    mutating func sweepFiles(of replicas: Replicas, now: Instant) -> Bool {
+        let step = fileSweep.step(slotCount: replicas.slotCount, now: now)
+        replicas.tendLogs(in: step.slots, now: now)
+        if step.isLast { replicas.tendDirectory() }
+        timers.schedule(.files, at: fileSweep.nextStep(slotCount: replicas.slotCount, after: now))
+        return step.isLast
+    }
+
+    /// Handles `ShardTimer.inSync`.
+    /// - Returns: each follower's lag in records, if the pass is complete.
+    mutating func sweepReplicas(of replicas: Replicas, now: Moment) -> [NodeID: Int64]? {
+        guard var sweep = replicaSweep else { return nil }
+        let step = sweep.step(slotCount: replicas.slotCount, now: now.instant)
+        replicaSweep = sweep
+        lags.merge(replicas.tendReplicas(in: step.slots, now: now), uniquingKeysWith: &+)
+        let next = sweep.nextStep(slotCount: replicas.slotCount, after: now.instant)
+        timers.schedule(.inSync, at: next)
+        guard step.isLast else { return nil }
+        defer { lags = [:] }
+        return lags
     }
 
     /// Schedules the next run of something that recurs.
@@ -69,10 +98,8 @@ struct Upkeep {
         case .cleaning: interval = work.cleaningInterval
         case .recoveryPoints: interval = work.recoveryPointInterval
         case .startOffsets: interval = work.startOffsetInterval
-        case .files: interval = .seconds(1)
-        case .inSync: interval = inSyncInterval
         case .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
-            .deletion, .throttle, .throttledReads, .flush:
+            .deletion, .throttle, .throttledReads, .flush, .files, .inSync:
             return
         }
         timers.schedule(timer, at: now + interval)

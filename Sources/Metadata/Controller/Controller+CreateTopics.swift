@@ -18,7 +18,6 @@ extension Controller {
         let isExcessive = isExcessive(request.topics.filter { counts[$0.name] == 1 })
         var response = CreateTopicsResponse()
         var records: [MetadataRecord] = []
-        var names = NameCollisions(image: context.image)
         for topic in request.topics {
             do throws(Refusal) {
                 if let count = counts[topic.name], count > 1 {
@@ -30,7 +29,7 @@ extension Controller {
                     throw Refusal(
                         .policyViolation, "Excessively large number of partitions per request.")
                 }
-                try checkName(topic.name, context, &names)
+                try checkName(topic.name, context)
                 let (answer, changes) = try createTopic(topic, context, &random)
                 response.topics.append(answer)
                 records += changes
@@ -60,9 +59,7 @@ extension Controller {
     }
 
     /// As in Kafka, only topics that are there already are looked at, not others of the request.
-    private func checkName(
-        _ name: String, _ context: DecisionContext, _ names: inout NameCollisions
-    ) throws(Refusal) {
+    private func checkName(_ name: String, _ context: DecisionContext) throws(Refusal) {
         if name == "__cluster_metadata" {
             throw Refusal(
                 .invalidRequest, "Creation of internal topic __cluster_metadata is prohibited.")
@@ -73,7 +70,7 @@ extension Controller {
         if context.image.topicIDs.contains(name) {
             throw Refusal(.topicAlreadyExists, "Topic '\(name)' already exists.")
         }
-        if let other = names.topic(like: name) {
+        if let other = context.image.topicName(collidingWith: name) {
             throw Refusal(
                 .invalidTopicException, "Topic '\(name)' collides with existing topic: \(other)")
         }
@@ -203,33 +200,5 @@ extension ControllerSettings {
             return topic
         }
         return request
-    }
-}
-
-/// Topics whose names differ from others only by `.` and `_`: they would share the names of
-/// metrics.
-private struct NameCollisions {
-    let image: ClusterImage
-    /// By what a name begins with, up to the first such letter: only these can collide.
-    private var known: [String: [String: String]] = [:]
-
-    init(image: ClusterImage) { self.image = image }
-
-    private static func key(_ name: String) -> String {
-        String(name.map { $0 == "." ? "_" : $0 })
-    }
-
-    /// A topic that is there already.
-    mutating func topic(like name: String) -> String? {
-        let prefix = String(name.prefix { $0 != "." && $0 != "_" })
-        guard prefix.utf8.count < name.utf8.count else { return nil }
-        if let found = known[prefix] { return found[Self.key(name)] }
-        var found: [String: String] = [:]
-        for (other, _) in image.topicIDs.elements(from: prefix) {
-            guard other.hasPrefix(prefix) else { break }
-            found[Self.key(other)] = other
-        }
-        known[prefix] = found
-        return found[Self.key(name)]
     }
 }

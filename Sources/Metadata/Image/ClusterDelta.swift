@@ -12,7 +12,11 @@ package struct TopicChange: Equatable, Sendable {
     mutating func note(_ index: Int32) {
         // Records come in order of index, mostly.
         if let last = partitions.last, last < index { return partitions.append(index) }
-        let place = partitions.firstIndex { $0 >= index } ?? partitions.count
+        var (place, end) = (0, partitions.count)
+        while place < end {
+            let middle = (place + end) / 2
+            if partitions[middle] < index { place = middle + 1 } else { end = middle }
+        }
         if place < partitions.count, partitions[place] == index { return }
         partitions.insert(index, at: place)
     }

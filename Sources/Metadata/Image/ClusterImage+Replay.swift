@@ -115,6 +115,7 @@ extension ClusterImage {
         }
         topics[topic.id] = topic
         topicIDs[topic.name] = topic.id
+        dottedTopicNames.insert(topic.name)
         delta.noteCreated(topic)
     }
 
@@ -125,6 +126,7 @@ extension ClusterImage {
             throw .inconsistent("cannot remove unknown topic \(record.topicId)")
         }
         topicIDs[topic.name] = nil
+        dottedTopicNames.remove(topic.name)
         configs[ConfigResource(.topic, topic.name)] = nil
         delta.noteDeleted(topic)
     }

@@ -9,6 +9,7 @@ internal import MillraceProtocol
 package struct ClusterImage: Equatable, Sendable {
     package internal(set) var topics = PersistentMap<TopicID, TopicImage>()
     package internal(set) var topicIDs = PersistentMap<String, TopicID>()
+    var dottedTopicNames = DottedTopicNames()
     package internal(set) var brokers = PersistentMap<NodeID, BrokerImage>()
     package internal(set) var controllers = PersistentMap<NodeID, RegisterControllerRecord>()
     /// Settings as they were written, by resource and name; a resource without any is not there.

@@ -69,14 +69,23 @@ final class IndexFile {
         storedCount = count
     }
 
-    /// Replaces everything by `bytes`.
-    func replace(with bytes: [UInt8]) throws(FileFault) {
+    /// Forgets all entries. The file is unchanged until `storeRebuilt`.
+    func beginRebuild() { (tail, handedCount, storedCount) = ([], 0, 0) }
+
+    /// Makes the file hold exactly the entries that were added since `beginRebuild`.
+    ///
+    /// After a crash, most files already hold all of them or a prefix. Such a file is not
+    /// truncated, because freeing its blocks can take milliseconds for each partition.
+    func storeRebuilt() throws(FileFault) {
         let file = try slot.open()
-        try file.truncate(to: 0)
-        if !bytes.isEmpty { try file.write(bytes, at: 0) }
-        tail = []
-        handedCount = 0
-        storedCount = bytes.count / entrySize
+        var kept = Int(try file.size())
+        let found = kept > 0 && kept <= tail.count ? try file.bytes(at: 0, count: kept) : []
+        if found.count != kept || !tail.starts(with: found) {
+            try file.truncate(to: 0)
+            kept = 0
+        }
+        if kept < tail.count { try file.write(Array(tail[kept...]), at: Int64(kept)) }
+        (storedCount, tail) = (tail.count / entrySize, [])
     }
 
     /// Calls `body` with the bytes of an entry.

@@ -214,14 +214,21 @@ final class SegmentIndexes {
         self.bytesSinceEntry = bytesSinceEntry
     }
 
-    /// Forgets everything: the segment is scanned anew. Files are written by `store`.
-    func reset() throws(FileFault) {
-        try offsets.replace(with: [])
-        try times.replace(with: [])
+    /// Forgets everything: the segment is scanned anew. Files are written by `finishRebuild`.
+    func beginRebuild() {
+        offsets.beginRebuild()
+        times.beginRebuild()
         lastTime = nil
         lastIndexed = base
         bytesSinceEntry = 0
         maxTime = TimeIndexEntry(timestamp: .none, offset: base)
+    }
+
+    /// Completes the rebuilt indexes and writes them.
+    func finishRebuild() throws(FileFault) {
+        try appendMaxTime()
+        try offsets.storeRebuilt()
+        try times.storeRebuilt()
     }
 
     /// Drops the entries at and after `offset`.

@@ -48,9 +48,9 @@ struct SegmentRecovery {
         var recovery = SegmentRecovery(
             segment: segment, file: file, size: try file.size(), mends: mends,
             outcome: Outcome(validBytes: 0, nextOffset: segment.baseOffset, defect: nil))
-        try segment.indexes.reset()
+        segment.indexes.beginRebuild()
         try recovery.scan(interval: config.indexIntervalBytes, visit)
-        try segment.finish()
+        try segment.indexes.finishRebuild()
         return recovery.outcome
     }
 

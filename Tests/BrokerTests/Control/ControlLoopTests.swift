@@ -163,6 +163,25 @@ private struct Driven {
         #expect(node.metadata.last?.view.image.topicIDs["a"] == nil)
     }
 
+    @Test func anUpdateListsOnlyTheChangedPartitionsOfATopic() throws {
+        var node = try Driven()
+        node.start()
+        node.create(["a"])
+        node.persist()
+        #expect(node.metadata.last?.changed.map(\.isPartial) == [false])
+        var request = CreatePartitionsRequest()
+        request.timeoutMs = 60_000
+        request.topics = [.filled { ($0.name, $0.count, $0.assignments) = ("a", 3, nil) }]
+        let token = ReplyToken(
+            shard: 1, connection: ConnectionKey(slot: 0, generation: 0), sequence: 1,
+            correlationID: 2, api: .createPartitions, version: 3, received: .zero)
+        let info = ConnectionInfo(listener: "PLAINTEXT", clientHost: "/::1")
+        node.step(.message(.request(request, token, info)))
+        node.persist()
+        let update = try #require(node.metadata.last?.changed.first)
+        #expect(update.isPartial && update.partitions.map(\.index) == [1, 2])
+    }
+
     @Test func theNodeServesOnlyWhenEveryShardHasSeenItUnfenced() throws {
         var node = try Driven()
         node.step(.started)

@@ -36,7 +36,9 @@ private struct FewBrokers: ClusterSeen {
     }
 
     func topicName(of id: TopicID) -> String? { id == Self.idOfA ? "a" : nil }
-    func topicNames() -> [String] { ["a", "b", "led"] }
+    func topicNames(from first: String) -> AnySequence<String> {
+        AnySequence(["a", "b", "led"].filter { $0 >= first })
+    }
 }
 
 @Suite struct MetadataAnswersTests {

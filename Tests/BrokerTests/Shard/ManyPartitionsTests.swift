@@ -1,0 +1,72 @@
+import Broker
+import MillraceBase
+import Replication
+import Storage
+import Testing
+
+/// The work of a shard for one event does not grow with the number of its partitions.
+struct ManyPartitionsTests {
+    @Test func aSweepCoversEverySlotOnceInSmallSteps() {
+        var now = Instant.zero
+        var sweep = Sweep(period: .seconds(1), now: now)
+        for pass in 1...2 {
+            var (next, isLast) = (0, false)
+            while !isLast {
+                now = sweep.nextStep(slotCount: 50_000, after: now)
+                let step = sweep.step(slotCount: 50_000, now: now)
+                #expect(step.slots.lowerBound == next && step.slots.count <= Sweep.stepSize)
+                (next, isLast) = (step.slots.upperBound, step.isLast)
+            }
+            #expect(next == 50_000 && now == .zero + .seconds(pass))
+        }
+    }
+
+    @Test func aLateSweepCatchesUpAndToleratesFewerSlots() {
+        var sweep = Sweep(period: .seconds(1), now: .zero)
+        #expect(sweep.nextStep(slotCount: 100, after: .zero) == .zero + .seconds(1))
+        #expect(sweep.step(slotCount: 8000, now: .zero + .milliseconds(500)).slots == 0..<4000)
+        let last = sweep.step(slotCount: 10, now: .zero + .seconds(5))
+        #expect(last.slots.isEmpty && last.isLast)
+    }
+
+    @Test func deletionsWithinASecondShareACheckpoint() throws {
+        let harness = try ShardHarness()
+        let ids = (0..<20).map { harness.makeTopic("t\($0)") }
+        harness.pass(.seconds(61))
+        func checkpointed() throws -> Int {
+            let path = "/data/recovery-point-offset-checkpoint"
+            let bytes = try #require(try harness.fileSystem.contents(path))
+            return try Checkpoint.decodeOffsets(bytes, path: path).count
+        }
+        for id in ids.dropLast() { harness.deleteTopic(id) }
+        #expect(try checkpointed() == 19)
+        harness.pass(.seconds(1))
+        #expect(try checkpointed() == 1)
+        let renames = harness.fileSystem.count(.rename)
+        harness.pass(.seconds(1))
+        #expect(harness.fileSystem.count(.rename) == renames)
+    }
+
+    @Test func aPartialUpdateTouchesOnlyItsPartitionsUnlessTheTopicHasGrown() throws {
+        let harness = try ShardHarness()
+        let id = harness.makeTopic("t", partitions: 3)
+        func publish(_ index: Int32) {
+            let partition = TopicUpdate.Partition(
+                index: index, leader: NodeID(1), leaderEpoch: LeaderEpoch(1), partitionEpoch: 1,
+                replicas: [NodeID(1)], isr: [NodeID(1)])
+            var topic = TopicUpdate(
+                id: id, name: "t", partitions: [partition], overrides: ["retention.ms": "7"])
+            topic.isPartial = true
+            let update = MetadataUpdate(
+                view: harness.view, deleted: [], changed: [topic], brokerConfigChanged: false)
+            harness.tell(0, .message(.metadata(update)))
+        }
+        publish(1)
+        let replicas = harness.shards[0].replicas
+        #expect(replicas.all.map(\.leaderEpoch.rawValue) == [0, 1, 0])
+        #expect(replicas.all.map { $0.log.config.retentionMs == 7 } == [false, true, false])
+        harness.makeTopic("t", partitions: 5, in: 0..<0, epoch: 1)
+        publish(4)
+        #expect(replicas.all.map(\.name) == (0..<5).map { "t-\($0)" })
+    }
+}
