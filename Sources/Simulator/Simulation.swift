@@ -71,6 +71,7 @@ package final class Simulation {
         world.plan.delaysVerifications = hasTransactions && seed % 16 == 12
         if hasTransactions, seed % 16 == 13 { world.plan.faults.concentrate(on: .isolate) }
         let runsJob = runsJob ?? (seed % 5 == 3) && world.plan.workload == .records
+        world.plan.hasAutomaticInterval = seed % 3 == 2
         world.plan.hasConsumerGroup = hasConsumerGroup && world.plan.workload == .records
         consumerGroup = world.plan.hasConsumerGroup ? MixedGroup(world, histories, seed: seed) : nil
         load = try Load(world, histories, job: runsJob ? SimulatedJob.Variant(seed: seed) : nil)

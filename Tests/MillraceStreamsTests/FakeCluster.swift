@@ -50,6 +50,13 @@ final class FakeCluster {
     var fetchLimits: [NamedPartition: Int] = [:]
     /// Logs as a leader has them that was replaced and does not know it. It still answers.
     var outdated: [NamedPartition: Log] = [:]
+    /// Whether a waiting fetch returns as soon as records arrive.
+    var wakesFetches = false
+    /// The requests that lanes have sent.
+    var requestCounts: [ApiKey: Int] = [:]
+    /// The committed offsets of the job's group, and those of open transactions.
+    private(set) var groupOffsets: [NamedPartition: Int64] = [:]
+    private var openOffsets: [String: [NamedPartition: Int64]] = [:]
     /// Whether what comes behind some record waits for the lane.
     var hasOpenTransaction: Bool { !open.isEmpty }
 
@@ -138,7 +145,7 @@ final class FakeCluster {
         case .initProducerID(let request):
             let id = request.transactionalId ?? ""
             let epoch = epochs[id, default: 0] + 1
-            epochs[id] = epoch
+            (epochs[id], openOffsets[id]) = (epoch, nil)
             open.removeAll { $0.id == id }
             var answer = InitProducerIdResponse()
             (answer.producerId, answer.producerEpoch) = (1, epoch)
@@ -151,7 +158,14 @@ final class FakeCluster {
         case .addPartitions(let request): return .addPartitions(added(request))
         case .addOffsets: return .addOffsets(AddOffsetsToTxnResponse())
         case .produce(let request, _): return .produce(produced(request))
-        case .transactionOffsets: return .transactionOffsets(TxnOffsetCommitResponse())
+        case .transactionOffsets(let request, _):
+            for topic in request.topics {
+                for part in topic.partitions {
+                    let name = NamedPartition(topic.name, part.partitionIndex)
+                    openOffsets[request.transactionalId, default: [:]][name] = part.committedOffset
+                }
+            }
+            return .transactionOffsets(TxnOffsetCommitResponse())
         case .endTransaction(let request, let level):
             return .endTransaction(ended(request, level))
         default: preconditionFailure("no lane asks for \(request.api.name)")
@@ -298,6 +312,8 @@ final class FakeCluster {
             append(batch, to: partition)
         }
         open.removeAll { $0.id == id }
+        let offsets = openOffsets.removeValue(forKey: id) ?? [:]
+        if request.committed { groupOffsets.merge(offsets) { $1 } }
         if level >= 2 {
             epochs[id] = epoch + 1
             (answer.producerId, answer.producerEpoch) = (1, epoch + 1)
@@ -360,6 +376,7 @@ final class LaneRun {
         for effect in effects {
             switch effect {
             case .send(let call, _, let request):
+                cluster.requestCounts[request.api, default: 0] += 1
                 asked.append((cluster.now + cluster.delay(of: request), call, request))
             case .located, .committed: break
             case .interrupted: told.append("interrupted")
@@ -391,6 +408,10 @@ final class LaneRun {
 
     /// - Returns: false if nothing happens until then.
     func passNext(until end: Instant) -> Bool {
+        for index in asked.indices where cluster.wakesFetches && asked[index].request.api == .fetch {
+            let delay = cluster.delay(of: asked[index].request)
+            asked[index].due = min(asked[index].due, cluster.now + delay)
+        }
         let tick = max(lane.deadline, cluster.now + .milliseconds(1))
         let first = asked.indices.min { asked[$0].due < asked[$1].due }
         guard let first, asked[first].due <= tick else {

@@ -10,6 +10,18 @@ import Testing
         #expect(arguments.values == ["--until-end": "", "--state-dir": "/s"])
     }
 
+    @Test func intervalIsAutomaticUnlessItIsANumber() throws {
+        func interval(_ words: String...) throws -> Duration? {
+            try JobCommand.Arguments(words).fixedInterval()
+        }
+        #expect(try interval() == nil)
+        #expect(try interval("--interval", "auto") == nil)
+        #expect(try interval("--interval=100") == .milliseconds(100))
+        for text in ["0", "60001", "fast", ""] {
+            #expect(throws: JobCommand.Usage.self) { try interval("--interval", text) }
+        }
+    }
+
     @Test(arguments: [
         (["--param", "gap"], "--param requires KEY=VALUE"),
         (["--param", "=1"], "--param requires KEY=VALUE"),

@@ -48,7 +48,7 @@ import Testing
     }
 
     /// Its lanes die at any step, freeze, and are run twice at a time. Seeds 18 and 38 add keyed
-    /// state and a join; seeds 28 and 128 add supersteps.
+    /// state and a join; seeds 28 and 128 add supersteps. Seeds 2 and 38 use `--interval auto`.
     @Test(arguments: [1, 2, 3, 18, 38, 28, 128] as [UInt64])
     func aJobCountsEachRecordOnce(seed: UInt64) throws {
         let summary = try Simulation(seed: seed, runsJob: true).run(seconds: 60)

@@ -41,6 +41,8 @@ struct Plan {
     var repairs = false
     /// Whether a group uses the consumer protocol (KIP-848).
     var hasConsumerGroup = false
+    /// Whether the job runs with `--interval auto`.
+    var hasAutomaticInterval = false
 
     static let ms: Int64 = 1_000_000
 

@@ -1,0 +1,155 @@
+import MillraceBase
+import MillraceClientCore
+import MillraceProtocol
+import MillraceStreamCore
+import MillraceStreams
+import Testing
+
+/// `--interval auto`, in virtual time. Every request takes 1 ms.
+struct AutomaticIntervalTests {
+    private static let source = NamedPartition("in", 0)
+    private let cluster = FakeCluster()
+
+    private func countWords(_ job: Job) {
+        job.topic("in", as: .string).keyBy { $0 }.countByKey().to(.topic("out", as: .json))
+    }
+
+    /// Starts a lane and lets it become idle.
+    private func start(isAutomatic: Bool = true, _ build: (Job) -> Void) throws -> LaneRun {
+        cluster.wakesFetches = true
+        let job = Job(name: "job")
+        build(job)
+        var settings = LaneSettings()
+        settings.isIntervalAutomatic = isAutomatic
+        let run = LaneRun(cluster, try Plan(job), settings: settings)
+        run.pass(.seconds(1))
+        cluster.requestCounts = [:]
+        return run
+    }
+
+    /// Writes one record per millisecond, and returns the number of transactions in that time.
+    @discardableResult
+    private func load(
+        _ run: LaneRun, milliseconds: Int, value: String = "a", cpuShare: Double = 0
+    ) -> Int {
+        let before = cluster.requestCounts[.endTxn, default: 0]
+        for _ in 0..<milliseconds {
+            cluster.write(value)
+            run.lane.charge(cpu: .milliseconds(1) * cpuShare, at: cluster.now)
+            run.pass(.milliseconds(1))
+        }
+        return cluster.requestCounts[.endTxn, default: 0] - before
+    }
+
+    @Test func commitsWithinMillisecondsWhenCaughtUp() throws {
+        let run = try start(countWords)
+        for count in 1...20 {
+            cluster.write("a")
+            run.pass(.milliseconds(7))
+            #expect(try cluster.values(of: "out").last == "\(count)")
+        }
+    }
+
+    @Test func fixedIntervalCommitsTenTimesPerSecondWithOffsets() throws {
+        let run = try start(isAutomatic: false, countWords)
+        #expect(load(run, milliseconds: 1000) == 10)
+        #expect(cluster.requestCounts[.txnOffsetCommit] == 10)
+    }
+
+    @Test func idleLaneWritesNothing() throws {
+        let run = try start(countWords)
+        load(run, milliseconds: 50)
+        run.pass(.seconds(1))
+        cluster.requestCounts = [:]
+        run.pass(.seconds(20))
+        #expect(Set(cluster.requestCounts.keys) == [.fetch])
+    }
+
+    @Test func fetchesOncePerBatchAndUpdatesTheGroupOncePerInterval() throws {
+        let run = try start(countWords)
+        let commits = load(run, milliseconds: 500)
+        #expect(commits >= 100)
+        #expect(cluster.requestCounts[.fetch, default: 0] <= commits + 1)
+        #expect(cluster.requestCounts[.txnOffsetCommit] == 5)
+        run.pass(.milliseconds(250))
+        #expect(cluster.groupOffsets[Self.source] == 500)
+    }
+
+    @Test func revokedLaneUpdatesTheGroupBeforeItLeaves() throws {
+        for delay in 0..<6 {
+            let run = try start(countWords)
+            load(run, milliseconds: 20 + delay)
+            run.step(.revoked)
+            run.pass(.milliseconds(10))
+            #expect(run.told == ["released"])
+            let counted = try cluster.values(of: "out").last.flatMap { Int64($0) }
+            #expect(cluster.groupOffsets[Self.source] == counted)
+        }
+    }
+
+    @Test func restartedLaneCountsOnceAndUpdatesTheGroup() throws {
+        let first = try start(countWords)
+        load(first, milliseconds: 30)
+        first.pass(.milliseconds(20))
+        #expect(cluster.groupOffsets[Self.source] != 30)
+        _ = try start(countWords)
+        #expect(cluster.groupOffsets[Self.source] == 30)
+        #expect(try cluster.values(of: "out").last == "30")
+    }
+
+    @Test func busyLaneUsesTheFullIntervalAndRecovers() throws {
+        let run = try start(countWords)
+        #expect(load(run, milliseconds: 300, cpuShare: 0.2) >= 60)
+        load(run, milliseconds: 400, cpuShare: 0.8)
+        #expect((4...6).contains(load(run, milliseconds: 500, cpuShare: 0.8)))
+        load(run, milliseconds: 150)
+        #expect(load(run, milliseconds: 100) >= 20)
+    }
+
+    @Test func oneSlowBatchDelaysNothing() throws {
+        let run = try start(countWords)
+        run.lane.charge(cpu: .milliseconds(20), at: cluster.now)
+        #expect(load(run, milliseconds: 50) >= 10)
+    }
+
+    @Test func largeStateIsRewrittenLessOften() throws {
+        let run = try start { job in
+            job.topic("in", as: .string).keyBy { $0 }
+                .mapValues { _ in String(repeating: "x", count: 100_000) }
+                .reduceByKey { first, _ in first }.changes.map(\.key).to(.topic("out", as: .string))
+        }
+        load(run, milliseconds: 50)
+        // 100 kB every 25 ms are 4 MB/s.
+        #expect((3...5).contains(load(run, milliseconds: 100)))
+    }
+
+    @Test func backlogIsCombinedInOneBatch() throws {
+        let run = try start(countWords)
+        cluster.fetchLimits[Self.source] = 1
+        for _ in 0..<50 { cluster.write("a") }
+        run.pass(.milliseconds(200))
+        #expect(try cluster.values(of: "out").suffix(1) == ["50"])
+        #expect(try cluster.values(of: "out").count <= 2)
+    }
+
+    @Test func openTransactionInTheInputDelaysNothing() throws {
+        let run = try start(countWords)
+        cluster.logs[Self.source, default: FakeCluster.Log()].undecided = 5
+        #expect(load(run, milliseconds: 100) >= 20)
+    }
+
+    @Test(arguments: ["foreachBatch", "groupByKey", "glom", "show"])
+    func perBatchOperatorsKeepTheInterval(kind: String) throws {
+        let run = try start { job in
+            let texts = job.topic("in", as: .string)
+            switch kind {
+            case "foreachBatch": texts.foreachBatch { _, _ in }
+            case "groupByKey":
+                texts.keyBy { $0 }.groupByKey().map(\.key).to(.topic("out", as: .string))
+            case "glom": texts.glom().map(\.count).to(.topic("out", as: .json))
+            default: texts.show(1) { _ in }
+            }
+        }
+        #expect((4...6).contains(load(run, milliseconds: 500)))
+    }
+}
