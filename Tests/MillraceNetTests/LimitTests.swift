@@ -107,6 +107,21 @@ import Testing
         #expect(busy.isClosedByPeer())
     }
 
+    /// One step of the sweep checks 1,024 connections.
+    @Test func idleTimeoutReachesEveryOneOfManyConnections() throws {
+        ProcessLimits.raiseDescriptorLimit()
+        var settings = ConnectionSettings()
+        settings.idleMax = .milliseconds(500)
+        let server = try serve(settings)
+        defer { server.loop.stop() }
+        let clients = try (0..<1100).map { _ in
+            defer { _ = try? server.opened.next() }
+            return try TestSocket(port: server.port)
+        }
+        for _ in clients { #expect(try server.closed.next() == .idle) }
+        withExtendedLifetime(clients) {}
+    }
+
     @Test func aReaderThatTakesNothingIsClosedAsIdle() throws {
         var settings = ConnectionSettings()
         settings.idleMax = .milliseconds(300)

@@ -9,6 +9,7 @@ internal import Storage
 /// its partitions; keeps the sessions of its clients.
 final class FetchRequests {
     private var waiting: [UInt64: FetchOperation] = [:]
+    private var byConnection = ConnectionOperations()
     private var sessions: FetchSessions
     private var followerReads = FollowerReads()
     /// Fetches of other shards' connections that partitions of this shard tell of what is new.
@@ -75,7 +76,9 @@ final class FetchRequests {
         {
             return refuseReplica(operation, context, shard)
         }
-        start(operation, id: shard.newOperation(), shard)
+        let id = shard.newOperation()
+        byConnection.add(id, of: context.token.connection)
+        start(operation, id: id, shard)
     }
 
     static func replica(_ request: FetchRequest, version: Int16) -> ISRMember? {
@@ -433,6 +436,7 @@ final class FetchRequests {
     /// The operation is over: nobody tells it anything any more.
     private func end(_ operation: FetchOperation, _ id: UInt64, _ shard: Shard) {
         waiting[id] = nil
+        byConnection.remove(id, of: operation.token.connection)
         if let session = sessions[operation.sessionID], session.operation == id {
             session.operation = nil
         }
@@ -444,8 +448,9 @@ final class FetchRequests {
 
     /// Fetches of a connection that is gone wait no more.
     func end(of key: ConnectionKey, _ shard: Shard) {
-        let ended = waiting.filter { $0.value.token.connection == key }
-        for (id, operation) in ended.sorted(by: { $0.key < $1.key }) { end(operation, id, shard) }
+        for id in byConnection[key] {
+            if let operation = waiting[id] { end(operation, id, shard) }
+        }
         sessions.end(of: key)
     }
 

@@ -128,6 +128,9 @@ struct FetchSessions {
     private var counter: Int32 = 0
     private var byID: [Int32: FetchSession] = [:]
     private var followers: [ConnectionKey: Int32] = [:]
+    /// No session can be evicted until then. Consumers without a session request one with every
+    /// fetch, and would otherwise scan the full cache each time.
+    private var earliestEviction: Instant?
 
     /// Kafka's time before a session may be evicted.
     private static let evictionAge = Duration.seconds(120)
@@ -185,10 +188,12 @@ struct FetchSessions {
     private func id(_ counter: Int32) -> Int32 { counter * Int32(shards) + Int32(shard) }
 
     private mutating func evict(_ now: Instant) -> Bool {
+        if let earliestEviction, now <= earliestEviction { return false }
         let consumers = byID.values.lazy.filter { !$0.isFollowers }
-        guard let oldest = consumers.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) }),
-            now - oldest.lastUsed > Self.evictionAge
+        guard let oldest = consumers.min(by: { ($0.lastUsed, $0.id) < ($1.lastUsed, $1.id) })
         else { return false }
+        earliestEviction = oldest.lastUsed + Self.evictionAge
+        guard now - oldest.lastUsed > Self.evictionAge else { return false }
         byID[oldest.id] = nil
         return true
     }

@@ -46,6 +46,11 @@ final class ConnectionTable {
         return slots[Int(id.slot)].connection
     }
 
+    /// The number of slots, used or free. It never decreases.
+    var slotCount: Int { slots.count }
+
+    subscript(slot slot: Int) -> Connection? { slots[slot].connection }
+
     func all() -> [Connection] { slots.compactMap(\.connection) }
 }
 

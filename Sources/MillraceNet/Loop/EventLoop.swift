@@ -57,6 +57,8 @@ package final class EventLoop {
     private let events: UnsafeMutableBufferPointer<epoll_event>
     private var sweepTimer: LoopTimerID?
     private var sweepInterval: Duration = .seconds(1)
+    /// The first connection slot of the next sweep step.
+    private var sweepCursor = 0
 
     let receiveBuffer: UnsafeMutableRawBufferPointer
     let vectors: UnsafeMutableBufferPointer<iovec>
@@ -461,9 +463,14 @@ extension EventLoop {
         scheduleSweep()
     }
 
+    /// A sweep of many connections takes several steps, so that it does not delay requests.
     private func scheduleSweep() {
-        sweepTimer = schedule(at: now + sweepInterval) { [unowned self] in
-            for connection in connections.all() { connection.checkTime(at: now) }
+        let slotsPerStep = 1024
+        let steps = max(1, (connections.slotCount + slotsPerStep - 1) / slotsPerStep)
+        sweepTimer = schedule(at: now + sweepInterval / steps) { [unowned self] in
+            let end = min(connections.slotCount, sweepCursor + slotsPerStep)
+            for slot in sweepCursor..<end { connections[slot: slot]?.checkTime(at: now) }
+            sweepCursor = end == connections.slotCount ? 0 : end
             acceptors.lookAtCertificates()
             if connections.count == 0, acceptors.isEmpty {
                 sweepTimer = nil

@@ -131,6 +131,34 @@ struct FetchTests {
         return try harness.answer(.fetch, version: 12, as: FetchResponse.self).body
     }
 
+    @Test func fullSessionCacheEvictsOnlySessionsUnusedForTwoMinutes() throws {
+        let harness = try ShardHarness(settings: ["max.incremental.fetch.session.cache.slots=1"])
+        harness.makeTopic("t", partitions: 1)
+        func newSession() throws -> Int32 {
+            try fetch(harness, session: 0, epoch: 0, [0]).sessionId
+        }
+        let first = try newSession()
+        #expect(try newSession() == 0)
+        harness.pass(.seconds(60))
+        #expect(try fetch(harness, session: first, epoch: 1, []).sessionId == first)
+        harness.pass(.seconds(61))
+        #expect(try newSession() == 0)
+        harness.pass(.seconds(60))
+        #expect(try ![0, first].contains(newSession()))
+        #expect(try newSession() == 0)
+    }
+
+    @Test func closingAConnectionKeepsTheFetchesOfOthers() throws {
+        let harness = try ShardHarness()
+        harness.makeTopic("t", partitions: 1)
+        let other = ConnectionKey(slot: 5, generation: 1)
+        harness.tell(0, .opened(other, ConnectionInfo(listener: "PLAINTEXT", clientHost: "/other")))
+        try harness.fetch("t", partitions: [0], waitMs: 500)
+        harness.tell(0, .closed(other))
+        try harness.sendProduce("t", partition: 0, ["x"], acks: 0)
+        #expect(try harness.fetched() == ["x"])
+    }
+
     @Test func aSessionEndsWithItsLastPartition() throws {
         let harness = try ShardHarness()
         harness.makeTopic("t", partitions: 2)
