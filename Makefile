@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-changes bench-sql screenshot lint docs package clean help
+.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs package clean help
 
 MINUTES ?= 60
 SEED ?= 1
@@ -65,6 +65,10 @@ bench-console: deps ## Benchmark the web console: make bench-console [ONLY=laten
 bench-security: ## Benchmark authentication, ACLs and quotas: make bench-security [BASELINE=binary] [ONLY=cpu,...]
 	swift build -c release --product millrace
 	@Benchmarks/security $(if $(BASELINE),--baseline $(BASELINE)) $(if $(ONLY),--only $(ONLY))
+
+bench-connections: ## Benchmark 1,000 and 10,000 client connections: make bench-connections [ONLY=plaintext|tls]
+	swift build -c release --product millrace
+	@Benchmarks/connections $(if $(ONLY),--only $(ONLY))
 
 bench-changes: ## Benchmark moves, rolling restarts and rebalance plans: make bench-changes [ONLY=move,...]
 	swift build -c release --product millrace

@@ -75,5 +75,5 @@ def measure(millrace: Path, logins: int, idle: int, seconds: int, rounds: int, w
     # Later rounds reuse the memory of the first.
     print(f"  resident memory per idle connection: {memory[0] / 1024:.2f} KiB (target: less than 16)", flush=True)
     if min(held) < idle:
-        print(f"  the node kept only {min(held):,} of {idle:,} connections open; it admits as many as about a quarter of "
+        print(f"  the node kept only {min(held):,} of {idle:,} connections open; it admits as many as about half of "
               f"the open-file limit, which is {resource.getrlimit(resource.RLIMIT_NOFILE)[1]:,} (ulimit -Hn)")

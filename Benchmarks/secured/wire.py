@@ -5,6 +5,7 @@ import hashlib
 import hmac
 import os
 import socket
+import ssl
 import struct
 import time
 from collections.abc import Sequence
@@ -81,12 +82,15 @@ def scram_keys(password: str, salt: bytes, iterations: int) -> tuple[bytes, byte
 class Connection:
     """A blocking connection with at most one request in flight."""
 
-    def __init__(self, address: Address, user: User | None = None) -> None:
+    def __init__(self, address: Address, user: User | None = None, tls: ssl.SSLContext | None = None) -> None:
         self.socket = socket.create_connection(address, TIMEOUT_SECONDS)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # A timeout in the kernel saves Python's poll before each call.
-        self.socket.settimeout(None)
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", TIMEOUT_SECONDS, 0))
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=address[0])
+        else:
+            # A timeout in the kernel saves Python's poll before each call.
+            self.socket.settimeout(None)
+            self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", TIMEOUT_SECONDS, 0))
         self.reader = self.socket.makefile("rb")
         if user:
             self._log_in(user)
@@ -119,9 +123,9 @@ class Connection:
         check("Fetch", response, 18 + len(TOPIC))
         return len(response) - 44 - len(TOPIC)
 
-    def create_topic(self) -> None:
-        topic = string(TOPIC) + struct.pack(">ihii", 1, 1, 0, 0)
-        check("CreateTopics", self.call(19, 2, struct.pack(">i", 1) + topic + struct.pack(">ib", 30_000, 0)), 10 + len(TOPIC))
+    def create_topic(self, name: str = TOPIC) -> None:
+        topic = string(name) + struct.pack(">ihii", 1, 1, 0, 0)
+        check("CreateTopics", self.call(19, 2, struct.pack(">i", 1) + topic + struct.pack(">ib", 30_000, 0)), 10 + len(name))
 
     def create_acls(self, acls: Sequence[Acl]) -> None:
         for start in range(0, len(acls), 500):
