@@ -43,9 +43,9 @@ demo: ## Watch a job's live dashboard on a local cluster while a node and a work
 	for product in millrace millrace-sql RoutesByWeek; do swift build -c release --product $$product; done
 	@deploy/demo/run
 
-bench: deps ## Benchmark the broker against a minimal C server
+bench: deps ## Benchmark the broker against a minimal C server: make bench [ONLY=tiny,...] [BASELINE=binary]
 	swift build -c release --product millrace
-	@Benchmarks/run
+	@Benchmarks/run $(if $(ONLY),--cells $(ONLY)) $(if $(BASELINE),--beside $(BASELINE))
 
 bench-stream: ## Benchmark streaming jobs: make bench-stream [INPUT=file] [SPARK=python] [FLINK=python]
 	@.ci/deps clients
