@@ -47,12 +47,12 @@ bench: deps ## Benchmark the broker against a minimal C server: make bench [ONLY
 	swift build -c release --product millrace
 	@Benchmarks/run $(if $(ONLY),--cells $(ONLY)) $(if $(BASELINE),--beside $(BASELINE))
 
-bench-stream: ## Benchmark streaming jobs: make bench-stream [INPUT=file] [SPARK=python] [FLINK=python]
+bench-stream: ## Benchmark streaming jobs: make bench-stream [ONLY=words,...] [INPUT=file] [SPARK=python] [FLINK=python]
 	@.ci/deps clients
 	for product in millrace WordCount EventWindows OperatorCosts AdAttribution UserSessions; do \
 	    swift build -c release --product $$product; \
 	done
-	@Benchmarks/stream $(if $(INPUT),--input $(INPUT)) $(if $(SPARK),--spark $(SPARK)) $(if $(FLINK),--flink $(FLINK))
+	@Benchmarks/stream $(if $(ONLY),--only $(ONLY)) $(if $(INPUT),--input $(INPUT)) $(if $(SPARK),--spark $(SPARK)) $(if $(FLINK),--flink $(FLINK))
 
 bench-connectors: deps ## Benchmark sources and sinks: make bench-connectors [SPARK=python] [ONLY=parquet,...]
 	for product in millrace ConnectorBench; do swift build -c release --product $$product; done

@@ -2,7 +2,7 @@
 //   words make MIB > FILE      lines of 6 to 14 words, the n-th word n times as rare as the first (100,000 words)
 //   words events MIB > FILE    TIME,KEY,VALUE: 50 in a millisecond, up to 2 s out of order, of 10,000 keys
 //   words count FILE           prints: lines, words, different words, CPU seconds. Keys are stored in the table's
-//                              slots, and the slots are prefetched.
+//                              slots, which are prefetched and use huge pages.
 //   words plain FILE           prints the same. It is a conventional hash table: FNV-1a, linear probing and memcmp.
 #include <fcntl.h>
 #include <math.h>
@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -130,30 +131,38 @@ static void scan(struct counts *counts, const char *at, const char *end) {
 
 // The conventional way to do the work of `scan`. Here `tail` is the word's hash, and `keys` holds the whole word.
 static void scan_plain(struct counts *counts, const char *at, const char *end) {
+    struct slot *slots = counts->slots;
+    const char *keys = counts->keys;
+    uint64_t lines = 0, words = 0;
     for (; at < end; at++) {
         const char *word = at;
         uint64_t hash = 0xCBF29CE484222325;
-        for (; !is_separator(*at); at++) hash = (hash ^ (unsigned char)*at) * 0x100000001B3;
-        counts->lines += *at == '\n';
+        for (; *at != ' ' && *at != '\n'; at++) hash = (hash ^ (unsigned char)*at) * 0x100000001B3;
+        lines += *at == '\n';
         size_t length = at - word, index = (hash ^ hash >> 32) % SLOTS;
         if (!length) continue;
-        counts->words++;
+        words++;
         struct slot *slot;
-        for (; (slot = counts->slots + index)->count; index = (index + 1) % SLOTS)
-            if (slot->tail == hash && slot->length == length && !memcmp(counts->keys + slot->key, word, length)) break;
+        for (; (slot = slots + index)->count; index = (index + 1) % SLOTS)
+            if (slot->tail == hash && slot->length == length && !memcmp(keys + slot->key, word, length)) break;
         if (slot->count)
             slot->count++;
         else
             insert(counts, slot, (struct slot){1, hash, counts->key_bytes, length}, word, length);
     }
+    counts->lines += lines;
+    counts->words += words;
 }
 
 static int count(const char *path, void scanner(struct counts *, const char *, const char *)) {
     static char buffer[BUFFER_BYTES];
     int file = open(path, O_RDONLY);
     if (file < 0) return perror(path), 1;
-    struct counts counts = {.slots = calloc(SLOTS, sizeof(struct slot)), .keys = malloc(KEY_BYTES)};
-    if (!counts.slots || !counts.keys) fail("out of memory");
+    size_t table_bytes = SLOTS * sizeof(struct slot);
+    void *table = mmap(NULL, table_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    struct counts counts = {.slots = table, .keys = malloc(KEY_BYTES)};
+    if (table == MAP_FAILED || !counts.keys) fail("out of memory");
+    if (scanner == scan) madvise(table, table_bytes, MADV_HUGEPAGE);
     struct timespec from, to;
     clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &from);
     size_t pending = 0;  // the bytes of a word that continues in the next read
