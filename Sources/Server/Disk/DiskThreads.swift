@@ -45,18 +45,20 @@ final class DiskThreads: Sendable {
     }
 
     private let lanes: [Lane]
+    private let writeLanes: [Lane]
     private let threads: [WorkerThread]
 
-    /// - Parameter count: threads; at least one.
-    init(count: Int, name: String = "disk") throws(NetError) {
-        var lanes: [Lane] = []
+    /// - Parameters:
+    ///   - count: threads for `submit`; at least one.
+    ///   - writers: further threads, for `submitWrite`.
+    init(count: Int, writers: Int = 0, name: String = "disk") throws(NetError) {
+        lanes = (0..<max(1, count)).map { _ in Lane() }
+        writeLanes = (0..<writers).map { _ in Lane() }
         var threads: [WorkerThread] = []
-        for index in 0..<max(1, count) {
-            let lane = Lane()
-            lanes.append(lane)
+        for (index, lane) in (lanes + writeLanes).enumerated() {
             threads.append(try WorkerThread(name: "\(name)-\(index)") { lane.run() })
         }
-        (self.lanes, self.threads) = (lanes, threads)
+        self.threads = threads
     }
 
     /// Runs `job` on the thread of its lane, after the lane's earlier jobs.
@@ -64,9 +66,16 @@ final class DiskThreads: Sendable {
         lanes[((lane % lanes.count) + lanes.count) % lanes.count].add(job)
     }
 
+    /// Runs an append after the lane's earlier appends. It never queues behind a job of `submit`:
+    /// syncing a full segment takes seconds.
+    func submitWrite(lane: Int, _ job: @escaping Job) {
+        precondition(lane >= 0 && !writeLanes.isEmpty, "appends need a thread of their own")
+        writeLanes[lane % writeLanes.count].add(job)
+    }
+
     /// Runs what was submitted, then ends the threads.
     func stop() {
-        for lane in lanes { lane.stop() }
+        for lane in lanes + writeLanes { lane.stop() }
         for thread in threads { thread.join() }
     }
 }

@@ -62,7 +62,9 @@ package final class NodeProcess: Sendable {
         let sampler = ShardSampler(log: log)
         http = try parts.startHTTP(health, sampler)
         httpPort = http?.port ?? 0
-        disks = try Self.net { () throws(NetError) in try DiskThreads(count: settings.diskThreads) }
+        disks = try Self.net { () throws(NetError) in
+            try DiskThreads(count: settings.diskThreads, writers: settings.diskThreads)
+        }
         let cleanerSettings = CleanerSettings(BrokerConfigView(fixed: settings.config))
         cleaner = try Self.net { () throws(NetError) in
             try LogCleaner(shards: parts.shardCount, cleanerSettings)

@@ -1,25 +1,23 @@
-package import Replication
-package import Storage
+internal import Replication
+internal import Storage
 
 /// The small appends of one turn of a shard's loop, grouped by partition. Each group is written
 /// with one system call before the turn ends, so no request waits for a later one.
-package struct GatheredWrites {
+struct GatheredWrites {
     /// Bounds the memory, the files that stay open, and the linear search for a partition.
-    package static let partitionsMax = 32
+    private static let partitionsMax = 32
 
     /// The partition of each run that is in use.
-    package private(set) var slots: [PartitionSlot] = []
+    private(set) var slots: [PartitionSlot] = []
     /// Runs beyond `slots.count` are empty and kept for their memory.
-    package private(set) var runs: [AppendRun] = []
+    private(set) var runs: [AppendRun] = []
 
-    package init() {}
-
-    package var isEmpty: Bool { slots.isEmpty }
+    var isEmpty: Bool { slots.isEmpty }
 
     /// Adds an append with a copy of its batch.
     /// - Returns: false if the gathered appends must be written first, or the append is not one
     ///   that `AppendRun` accepts.
-    package mutating func add(
+    mutating func add(
         _ append: StagedAppend, _ batch: UnsafeRawBufferPointer, to slot: PartitionSlot
     ) -> Bool {
         if let index = slots.firstIndex(where: { $0.index == slot.index }) {
@@ -32,7 +30,7 @@ package struct GatheredWrites {
         return true
     }
 
-    package mutating func removeAll() {
+    mutating func removeAll() {
         for index in slots.indices { runs[index].removeAll() }
         slots.removeAll(keepingCapacity: true)
     }

@@ -359,7 +359,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         around.requestMemory.keep(bytes.count)
         let (inbox, appendTime) = (around.shards[index], around.metrics.appendTime)
         let directory = shard.identity.directory
-        around.disks.submit(lane: lane(of: slot)) {
+        around.disks.submitWrite(lane: lane(of: slot)) {
             let (begin, sleeps) = (SystemClock.instant(), WritePace.threadSleeps())
             let fault = bytes.withUnsafeBytes { bytes in
                 Self.fault { () throws(FileFault) in try append.perform(bytes, in: directory) }
