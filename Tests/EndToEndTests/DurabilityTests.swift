@@ -6,4 +6,8 @@ struct DurabilityTests {
     func acknowledgedStateSurvives(scenario: String) async throws {
         try await Story.run("durability.py", [scenario], timeout: .seconds(180))
     }
+
+    @Test func produceRequestsThatShareAWriteKeepTheirOrderAndResponses() async throws {
+        try await Story.run("pipelined_produce.py")
+    }
 }

@@ -151,6 +151,8 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         }
         let id = loop.schedule(at: deadline) { [unowned self] in
             timer = nil
+            // Under constant load, periodic work would otherwise always find appends in flight.
+            completeGathered()
             tell(.tick)
         }
         timer = (deadline, id)
