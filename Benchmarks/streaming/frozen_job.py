@@ -29,10 +29,11 @@ class Flow:
     def __init__(self, node: Node) -> None:
         self.sent, self.counts, self.is_sending = 0, dict.fromkeys(WORDS, 0), True
         self.errors: list[str] = []
-        self.producers = [subprocess.Popen(node.command("produce", "lines", "-p", str(lane)), stdin=subprocess.PIPE, bufsize=0)
-                          for lane in range(LANES)]
-        self.consumer = subprocess.Popen(node.command("consume", "words", "--committed", "--offset", "earliest", "-f", r"%k %v\n"),
-                                         stdout=subprocess.PIPE, text=True)
+        consume = node.command("consume", "words", "--committed", "--offset", "earliest", "-f", r"%k %v\n")
+        with (node.work / "clients.log").open("ab") as log:
+            self.producers = [subprocess.Popen(node.command("produce", "lines", "-p", str(lane)), stdin=subprocess.PIPE,
+                                               stderr=log, bufsize=0) for lane in range(LANES)]
+            self.consumer = subprocess.Popen(consume, stdout=subprocess.PIPE, stderr=log)
         self.sender = threading.Thread(target=self._send, daemon=True)
         self.sender.start()
         threading.Thread(target=self._receive, daemon=True).start()
@@ -48,7 +49,7 @@ class Flow:
 
     def _receive(self) -> None:
         for line in self.consumer.stdout or []:
-            word, count = line.split()
+            word, count = line.decode().split()
             if not self.counts[word] < int(count) <= self.sent:
                 self.errors.append(f"{word} has count {count} after {self.counts[word]}, of {self.sent} sent")
             self.counts[word] = int(count)
@@ -109,8 +110,8 @@ def pauses(work: Path, faults: Sequence[signal.Signals], arguments: Sequence[str
         node = stack.enter_context(running_node(work))
         for topic, partitions in (("lines", LANES), ("words", 1)):
             run(*node.command("topic", "create", topic, "--partitions", str(partitions)))
-        survivor, victim = (stack.enter_context(JobProcess(BUILT / "WordCount", "frozen", node, ("--lanes", str(LANES), *arguments)))
-                            for _ in range(2))
+        flags = ("--lanes", str(LANES), *arguments)
+        survivor, victim = (stack.enter_context(JobProcess(BUILT / "WordCount", "frozen", node, flags)) for _ in range(2))
         stack.callback(victim.process.send_signal, signal.SIGCONT)
         flow = Flow(node)
         stack.callback(flow.close)
