@@ -1,4 +1,4 @@
-"""Measure the word count and the windowed count, and the word count's latency and idle cost."""
+"""Measure the word count and the windowed count, and the word count's idle cost."""
 import json
 import shutil
 import statistics
@@ -132,13 +132,6 @@ def words(text: Path, is_generated: bool, options: Options, work: Path) -> list[
 def windows(text: Path, options: Options, work: Path) -> None:
     print(f"windows: {count_lines(text)} lines", flush=True)
     measure("EventWindows", "events", text, check_windows(text), options, work)
-
-
-def latency(lanes: int, work: Path) -> None:
-    python, script = BENCHMARKS.parent / ".venv/clients/bin/python", BENCHMARKS / "load/stream_latency.py"
-    with running_node(work) as node:
-        result = run(python, script, BUILT / "WordCount", node.server, str(lanes), work / "latency.log")
-    print(f"latency, {lanes} lane{'s' * (lanes > 1)}: {result.strip()}", flush=True)
 
 
 def idle(work: Path) -> None:
