@@ -168,8 +168,10 @@ public final class KeyedTable<Value> {
     package func withPrefetching(
         _ keys: UnsafeBufferPointer<KeyBytes>, _ body: (Int) throws -> Void
     ) rethrows {
-        let (far, near) = (prefetchDistance, prefetchDistance / 2)
+        // Frequent keys are cached and take little time, so the distances are long.
+        let (far, near) = (4 * prefetchDistance, 2 * prefetchDistance)
         for key in keys.prefix(far) { prefetch(key) }
+        for key in keys.prefix(near) { prefetchEntry(key) }
         for position in keys.indices {
             if position + far < keys.count { prefetch(keys[position + far]) }
             if position + near < keys.count { prefetchEntry(keys[position + near]) }
