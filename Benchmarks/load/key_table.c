@@ -32,7 +32,8 @@ static struct entry *find(const struct entry *wanted) {
     uint64_t words[2];
     memcpy(words, wanted, sizeof words);
     __uint128_t product = (__uint128_t)(words[0] ^ 0x9E3779B97F4A7C15) * (words[1] ^ 0xBF58476D1CE4E5B9);
-    size_t slot = (uint64_t)(product ^ product >> 64) & (capacity - 1);
+    uint64_t hash = (uint64_t)(product ^ product >> 64) * 0x94D049BB133111EB;
+    size_t slot = hash >> __builtin_clzll(capacity - 1);
     while (entries[slot].length && memcmp(&entries[slot], wanted, sizeof words)) slot = (slot + 1) & (capacity - 1);
     return &entries[slot];
 }

@@ -1,11 +1,12 @@
 #define _GNU_SOURCE
 #include "millrace_region.h"
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
-enum { HUGE_PAGE_BYTES = 2 << 20 };
+enum { HUGE_PAGE_BYTES = 2 << 20, TRIM_BYTES = 32 << 20 };
 
 static bool is_mapped(size_t size) { return size >= HUGE_PAGE_BYTES; }
 
@@ -33,6 +34,8 @@ void *millrace_region_allocate(size_t size, bool zeroed) {
 }
 
 void *millrace_region_grow(void *region, size_t size, size_t new_size) {
+    // A mapping cannot reuse the heap's free memory, so that is returned to the system first.
+    if (size >= TRIM_BYTES) malloc_trim(0);
     if (is_mapped(size)) {
         void *moved = mremap(region, mapped_size(size), mapped_size(new_size), MREMAP_MAYMOVE);
         return checked(moved, new_size);

@@ -351,7 +351,7 @@ package final class Lane {
         _ batch: LaneBatch, at now: Instant, _ time: Timestamp, into out: inout [Effect]
     ) throws(LaneFailure) {
         try inputs?.updatePauses(at: now, into: &out)
-        try inputs?.step(.taken(bytes: batch.bytes), at: now, into: &out)
+        try inputs?.release(batch.bytes, at: now, into: &out)
         phase = .committing
         try command(.begin, .begin, at: now, time, into: &out)
         var effects: [ProducerCore.Effect] = []

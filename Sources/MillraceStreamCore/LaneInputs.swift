@@ -12,6 +12,9 @@ final class LaneInputs {
     /// The lane's run that requests belong to.
     private let life: UInt64
     private var consumer: ConsumerCore
+    private let bufferBytes: Int
+    /// Processed bytes that the consumer still counts as buffered, so that it fetches less.
+    private var withheldBytes = 0
     var idleness: IdleDetector
     /// Nil if the lane fetches continuously.
     var gate: FetchGate?
@@ -39,7 +42,7 @@ final class LaneInputs {
         (reading.isolation, reading.bufferBytes) = (.readCommitted, settings.batchBytes)
         // The offset at which it then continues is compared with the position.
         reading.reset = .earliest
-        consumer = ConsumerCore(reading, seed: seed)
+        (consumer, bufferBytes) = (ConsumerCore(reading, seed: seed), settings.batchBytes)
         idleness = IdleDetector(timeout: mode == .draining ? nil : scope.plan.idleTimeout)
     }
 
@@ -48,6 +51,11 @@ final class LaneInputs {
     /// Whether a pending partition has more committed records than were fetched.
     var isCatchingUp: Bool {
         pending.contains { next[$0.partition] ?? .zero < readableEnds[$0.partition] ?? .zero }
+    }
+
+    /// Whether the pending fetches fill at least half of the buffer.
+    var isHalfFull: Bool {
+        pending.reduce(0) { $0 + $1.bytes.count } >= (bufferBytes - withheldBytes) / 2
     }
 
     var hasReadAll: Bool { pending.isEmpty && scope.inputs.allSatisfy(idleness.isEmpty) }
@@ -85,6 +93,14 @@ final class LaneInputs {
         }
         pending.removeFirst(count)
         noteCaughtUp()
+    }
+
+    /// Frees a batch's part of the buffer. Batches of distinct keys are small, so the lane then
+    /// uses only a quarter of the buffer.
+    func release(_ bytes: Int, at now: Instant, into out: inout [Lane.Effect]) throws(LaneFailure) {
+        let processed = withheldBytes + bytes
+        withheldBytes = task.batchLimit.hasDistinctKeys ? min(processed, bufferBytes / 4 * 3) : 0
+        try step(.taken(bytes: processed - withheldBytes), at: now, into: &out)
     }
 
     private func noteCaughtUp() {

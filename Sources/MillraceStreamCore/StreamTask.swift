@@ -15,8 +15,8 @@ package final class StreamTask {
         package var late = 0
     }
 
-    /// A batch ends once operators have written this many bytes or hold this many changed keys.
-    private static let batchLimit = (bytes: 16 << 20, keys: 1 << 18)
+    /// A batch ends once operators have written this many bytes.
+    private static let writtenBytesLimit = 16 << 20
     private static let recordsAtATime = 1000
     /// The changelog name of the number of late records.
     private static let lateCountName = "/late"
@@ -37,6 +37,8 @@ package final class StreamTask {
     private let contexts = CodecContexts()
     /// Source operators by topic.
     private let readers: [String: [Int]]
+    /// The inputs of the operators that write to a shuffle.
+    private let shuffleFeeders: [Int]
     private var sourceCounts: [Int: Int] = [:]
 
     package private(set) var counts = Counts()
@@ -53,6 +55,7 @@ package final class StreamTask {
     /// Whether something has changed that only a batch can act on.
     private var isDirty = false
     private var hasWallTime = false
+    private(set) var batchLimit = BatchLimit()
 
     /// - Parameters:
     ///   - copy: the local copy of the changelog; nil keeps all state in memory.
@@ -79,6 +82,7 @@ package final class StreamTask {
         readers = Dictionary(grouping: plan.nodes.filter { $0.role == .source }.map(\.id)) {
             plan.nodes[$0].topic ?? ""
         }
+        shuffleFeeders = plan.nodes.flatMap(\.writers).flatMap { plan.nodes[$0].inputs }
         connect()
         // The last operator first, so that each finds those that it calls.
         for node in plan.nodes.reversed() { node.install(wiring) }
@@ -240,10 +244,18 @@ package final class StreamTask {
 
     /// Whether the batch should end before more is read.
     package var isBatchFull: Bool {
-        let keyLimit = min(Self.batchLimit.keys, (changelog.copy?.cacheBytes ?? .max) / 512)
+        let keys = pendingKeys
         return wiring.budget.pointee < Wiring.workBudget / 2
-            || wiring.writtenBytes >= Self.batchLimit.bytes
-            || wiring.pendingKeys.reduce(0) { $0 + $1() } >= keyLimit
+            || wiring.writtenBytes >= Self.writtenBytesLimit
+            || keys >= (changelog.copy?.cacheBytes ?? .max) / 512
+            || batchLimit.isReached(keys: keys, elements: keyedElements)
+    }
+
+    private var pendingKeys: Int { wiring.pendingKeys.reduce(0) { $0 + $1() } }
+
+    /// The number of elements that the operators on both sides of each shuffle have received.
+    private var keyedElements: Int {
+        shuffleFeeders.reduce(exchange.received.values.reduce(0, +)) { $0 + made(by: $1) }
     }
 
     // MARK: Ending a batch
@@ -279,6 +291,8 @@ package final class StreamTask {
     /// - Returns: whether a transaction has anything to write.
     package func flush() -> Bool {
         (wiring.wakeTime, isDirty) = (.max, false)
+        let (keys, elements) = (pendingKeys, keyedElements)
+        batchLimit.willFlush(keys: keys, elements: elements)
         if mode == .untilEnd, areSourcesExhausted { watermarks.clocks.endProcessingTime() }
         watermarks.wakeIfNeeded()
         watermarks.willRead(partition: scope.partitions.count)
@@ -290,6 +304,7 @@ package final class StreamTask {
             wiring.flushes[node.id]?()
             exchange.sendToPeers(of: node.id)
         }
+        batchLimit.didFlush(elements: keyedElements)
         isBehind = !wiring.hasBudget
         wiring.budget.pointee = Wiring.workBudget
         checkpoint()

@@ -41,8 +41,8 @@ struct Trigger {
         guard inputs.isCatchingUp else {
             return max(nextBatch, inputs.gate?.awaitsResponsesUntil ?? .zero)
         }
-        let isLarge = inputs.pending.reduce(0) { $0 + $1.bytes.count } >= settings.batchBytes / 2
-        return lastBatch + settings.interval * (isLarge ? 1 : 10)
+        guard inputs.isHalfFull else { return lastBatch + settings.interval * 10 }
+        return task.batchLimit.hasDistinctKeys ? lastBatch : lastBatch + settings.interval
     }
 
     /// When the next batch is due, unless an event comes first.
