@@ -57,9 +57,8 @@ package struct JobCommand {
                                             (default: one per input partition, up to 8)
         --session-timeout MS                Move the lanes of a process that is frozen this long
                                             (default: 2000, or 10000 if the broker refuses that)
-        --interval MS|auto                  Commit at this interval (default: auto, which is a few
-                                            milliseconds, or 100 under load and for jobs with
-                                            connectors, dashboards, RocksDB or per-batch operators)
+        --interval MS|auto                  Commit at this interval (default: 100); auto commits
+                                            within a few milliseconds while the job keeps up
         --param KEY=VALUE                   Set a parameter of the job; can be repeated
         --until-end                         Read to the end of the input, close all windows and exit
         --state-dir DIR                     Keep local state (RocksDB) under this directory
@@ -200,6 +199,7 @@ package struct JobCommand {
         options.sessionTimeout = try arguments.number("--session-timeout", 1_000...3_600_000)
             .map { .milliseconds($0) }
         if let interval = try arguments.fixedInterval() { options.interval = interval }
+        options.isIntervalAutomatic = values["--interval"] == "auto"
         options.stopsAtEnd = values["--until-end"] != nil
         for flag in ["--state-dir", "--secrets-dir"] where values[flag] == "" {
             throw Usage(description: "\(flag) requires a directory")

@@ -17,11 +17,11 @@ public struct JobOptions: Sendable {
     /// How long the process may be frozen or unreachable before its lanes move to other processes.
     /// Nil selects 2 seconds, or 10 seconds if the broker refuses that.
     public var sessionTimeout: Duration?
-    /// The time from one commit to the next. Setting it turns `isIntervalAutomatic` off.
-    public var interval: Duration = .milliseconds(100) { didSet { isIntervalAutomatic = false } }
+    /// The time from one commit to the next.
+    public var interval: Duration = .milliseconds(100)
     /// Whether a lane that has caught up commits within milliseconds. A busy lane still uses
     /// `interval`, as does a job with connectors, dashboards, RocksDB or per-batch operators.
-    public var isIntervalAutomatic = true
+    public var isIntervalAutomatic = false
     /// Whether the job stops at the end of its input, after it has closed all windows.
     public var stopsAtEnd = false
     /// The directory for local copies of the state; nil selects the default.

@@ -54,11 +54,13 @@ extension StreamTask {
         "lookupJoin",
     ]
 
-    /// Whether small batches leave the job's results, and its load on other systems, unchanged.
-    var allowsSmallBatches: Bool {
-        let plan = scope.plan
-        return plan.connectors.isEmpty && plan.panels.isEmpty && wiring.peers.isEmpty
-            && changelog.copy == nil
-            && !plan.nodes.contains { Self.perBatchKinds.contains($0.kind) }
+    /// The part of the job whose results, or whose load on another system, would change with small
+    /// batches; nil if there is none.
+    var obstacleToSmallBatches: String? {
+        if !scope.plan.connectors.isEmpty { return "a connector" }
+        if !scope.plan.panels.isEmpty { return "a dashboard" }
+        if !wiring.peers.isEmpty { return "an iterative algorithm" }
+        if changelog.copy != nil { return "RocksDB" }
+        return scope.plan.nodes.first { Self.perBatchKinds.contains($0.kind) }?.kind
     }
 }

@@ -365,6 +365,7 @@ package final class Lane {
             producer.step(
                 .appended(records, tickets: tickets, timestamp: time), at: now, into: &effects)
         }
+        producer.step(.flush, at: now, into: &effects)
         try perform(effects, at: now, time, into: &out)
         groupOffsets.add(batch.offsets)
         try sendOffsets(at: now, time, into: &out)

@@ -54,7 +54,10 @@ package struct LaneSettings: Equatable, Sendable {
     package init() {}
 
     func producer(for scope: LaneScope, timeoutMs: Int32) -> ProducerSettings {
-        producer(id: "\(scope.plan.job)/\(scope.lane)", timeoutMs: timeoutMs)
+        var producer = producer(id: "\(scope.plan.job)/\(scope.lane)", timeoutMs: timeoutMs)
+        // The lane flushes after its last record, so that each broker gets one request.
+        producer.linger = .seconds(1)
+        return producer
     }
 
     func producer(id: String, timeoutMs: Int32) -> ProducerSettings {

@@ -18,10 +18,15 @@ struct Trigger {
 
     /// Chooses between the automatic and the fixed interval for a new run of the lane.
     mutating func start(_ task: StreamTask) {
-        let isPaced =
-            settings.isIntervalAutomatic && settings.mode == .continuous && task.allowsSmallBatches
-        pacer =
-            isPaced ? CommitPacer(lanes: task.scope.lanes, longestPause: settings.interval) : nil
+        pacer = nil
+        guard settings.isIntervalAutomatic, settings.mode == .continuous else { return }
+        guard let obstacle = task.obstacleToSmallBatches else {
+            pacer = CommitPacer(lanes: task.scope.lanes, longestPause: settings.interval)
+            return
+        }
+        task.wiring.warn(
+            "--interval auto commits every \(settings.interval.wholeMilliseconds) ms because the "
+                + "job uses \(obstacle); pass --interval MS to commit more often")
     }
 
     /// The earliest start of the next batch of a lane that has caught up.

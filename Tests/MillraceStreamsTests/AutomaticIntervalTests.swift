@@ -65,11 +65,12 @@ struct AutomaticIntervalTests {
         #expect(Set(cluster.requestCounts.keys) == [.fetch])
     }
 
-    @Test func fetchesOncePerBatchAndUpdatesTheGroupOncePerInterval() throws {
+    @Test func fetchesAndProducesOncePerBatchAndUpdatesTheGroupOncePerInterval() throws {
         let run = try start(countWords)
         let commits = load(run, milliseconds: 500)
         #expect(commits >= 100)
         #expect(cluster.requestCounts[.fetch, default: 0] <= commits + 1)
+        #expect(cluster.requestCounts[.produce, default: 0] <= commits + 1)
         #expect(cluster.requestCounts[.txnOffsetCommit] == 5)
         run.pass(.milliseconds(250))
         #expect(cluster.groupOffsets[Self.source] == 500)
@@ -151,5 +152,7 @@ struct AutomaticIntervalTests {
             }
         }
         #expect((4...6).contains(load(run, milliseconds: 500)))
+        let warnings = run.lane.status(at: Timestamp(0)).warnings ?? []
+        #expect(warnings.contains { $0.contains("every 100 ms because the job uses \(kind);") })
     }
 }

@@ -10,7 +10,7 @@ import Testing
         #expect(arguments.values == ["--until-end": "", "--state-dir": "/s"])
     }
 
-    @Test func intervalIsAutomaticUnlessItIsANumber() throws {
+    @Test func intervalIsANumberOrAuto() throws {
         func interval(_ words: String...) throws -> Duration? {
             try JobCommand.Arguments(words).fixedInterval()
         }
