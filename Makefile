@@ -47,8 +47,7 @@ bench: deps ## Benchmark the broker against a minimal C server: make bench [ONLY
 	swift build -c release --product millrace
 	@Benchmarks/run $(if $(ONLY),--cells $(ONLY)) $(if $(BASELINE),--beside $(BASELINE))
 
-bench-stream: ## Benchmark streaming jobs: make bench-stream [ONLY=words,...] [INPUT=file] [SPARK=python] [FLINK=python]
-	@.ci/deps clients
+bench-stream: deps ## Benchmark streaming jobs: make bench-stream [ONLY=words,...] [INPUT=file] [SPARK=python] [FLINK=python]
 	for product in millrace WordCount EventWindows OperatorCosts AdAttribution UserSessions; do \
 	    swift build -c release --product $$product; \
 	done
