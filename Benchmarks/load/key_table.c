@@ -5,11 +5,12 @@
 //   key_table load FILE               load a dump; print keys, CPU seconds, RSS and peak RSS in KiB
 //
 // The table uses linear probing, stores keys of up to 15 bytes inline, and doubles when it is
-// three quarters full.
+// three quarters full. Like the job's table, it requests transparent huge pages.
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <time.h>
 
 enum { KEYS_PER_LINE = 10, FIRST_NUMBER = 100000000 };
@@ -42,12 +43,14 @@ static void grow(void) {
     struct entry *old = entries;
     size_t old_capacity = capacity;
     capacity = capacity ? 2 * capacity : 1024;
-    entries = calloc(capacity, sizeof *entries);
-    if (!entries) fail("out of memory");
+    size_t size = capacity * sizeof *entries;
+    entries = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (entries == MAP_FAILED) fail("out of memory");
+    madvise(entries, size, MADV_HUGEPAGE);
     for (size_t slot = 0; slot < old_capacity; slot++) {
         if (old[slot].length) *find(&old[slot]) = old[slot];
     }
-    free(old);
+    if (old) munmap(old, old_capacity * sizeof *old);
 }
 
 static long status_kib(const char *field) {
