@@ -105,18 +105,22 @@ def write_each(connection: Connection, partitions: Sequence[Partition]) -> None:
 
 
 def read_each(connection: Connection, partitions: Sequence[Partition]) -> None:
-    """Fetch all partitions in one request, and check that each returns a record."""
+    """Fetch every partition's record. Each request names all partitions that are still unread."""
     limits = struct.pack(">iiiib", -1, 0, 1, 50 << 20, 0)
-    reader = Reader(connection.call(1, 4, limits + by_topic(partitions, struct.pack(">qi", 0, 1 << 20))))
-    reader.take(4)
-    count = 0
-    for _ in reader.array():
-        reader.string()
+    unread = list(partitions)
+    while unread:
+        reader = Reader(connection.call(1, 4, limits + by_topic(unread, struct.pack(">qi", 0, 1 << 20))))
+        reader.take(4)
+        served = set()
         for _ in reader.array():
-            reader.take(4)
-            reader.check("Fetch")
-            reader.take(16)
-            reader.take(16 * max(0, reader.integer(4)))
-            count += b"x" * VALUE_BYTES in reader.take(max(0, reader.integer(4)))
-    if count != len(partitions):
-        raise ResponseError(f"Fetch returned records for {count} of {len(partitions)} partitions")
+            topic = reader.string()
+            for _ in reader.array():
+                index = reader.integer(4)
+                reader.check("Fetch")
+                reader.take(16)
+                reader.take(16 * max(0, reader.integer(4)))
+                if b"x" * VALUE_BYTES in reader.take(max(0, reader.integer(4))):
+                    served.add((topic, index))
+        if not served:
+            raise ResponseError(f"Fetch returned no records for {len(unread)} partitions")
+        unread = [partition for partition in unread if partition not in served]

@@ -159,6 +159,12 @@ final class ProduceRequests {
                     ? refusal.errorCode : .outOfOrderSequenceNumber,
                 logStartOffset: partition.startOffset.rawValue)
         }
+        guard !shard.holdsTooManyWrites else {
+            partition.noteRejectedAppend(at: shard.now.instant)
+            return .refused(
+                .kafkaStorageError,
+                "too many partitions in one request for the open file limit; retry")
+        }
         // An oversized batch gets its own error below, and must not mark the disk as full.
         guard
             header.byteCount > partition.log.config.batchBytesMax

@@ -63,6 +63,7 @@ package final class Shard {
     var connections: [ShardConnection?] = []
     var upkeep: Upkeep
     var disk: DiskAdmission
+    var heldFiles: HeldLogFiles
     var lostBrokers = LostBrokers()
 
     // What is asked of the shard: each has its requests that wait. They are told the shard with
@@ -115,6 +116,7 @@ package final class Shard {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
         audit = Audit(log)
+        heldFiles = HeldLogFiles(beside: files)
         disk = DiskAdmission(identity.directory.reserve)
         throttles = ThrottleRules(identity)
         access = ShardAccess(policy: identity.settings.security.authorization)

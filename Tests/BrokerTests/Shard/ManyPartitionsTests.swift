@@ -1,5 +1,7 @@
 import Broker
 import MillraceBase
+import MillraceProtocol
+import MillraceRecords
 import Replication
 import Storage
 import Testing
@@ -45,6 +47,46 @@ struct ManyPartitionsTests {
         let renames = harness.fileSystem.count(.rename)
         harness.pass(.seconds(1))
         #expect(harness.fileSystem.count(.rename) == renames)
+    }
+
+    /// The harness caches 64 files, so its responses may hold 128.
+    @Test func aRequestHoldsABoundedNumberOfFilesAndTheNextOnesDoTheRest() throws {
+        let harness = try ShardHarness()
+        harness.makeTopic("t", partitions: 300)
+        var unread = Array(Int32(0)..<300)
+        let refused = try produce(to: unread, harness)
+        #expect(refused == Array(256..<300))
+        #expect(try produce(to: refused, harness).isEmpty)
+        var values: [String] = []
+        for _ in 0..<10 where !unread.isEmpty {
+            try harness.fetch("t", partitions: unread)
+            let fetched = try harness.fetched()
+            #expect((1...128).contains(fetched.count))
+            values += fetched
+            unread.removeAll { fetched.contains("\($0)") }
+            harness.pass(.milliseconds(1))
+        }
+        #expect(values.compactMap { Int($0) }.sorted() == Array(0..<300))
+    }
+
+    /// Writes each partition's index to it in one request, and returns the partitions to retry.
+    private func produce(to partitions: [Int32], _ harness: ShardHarness) throws -> [Int32] {
+        var data = ProduceRequest.TopicData()
+        data.name = "t"
+        data.partitionData = partitions.map { index in
+            var builder = BatchBuilder()
+            let value = Array("\(index)".utf8)
+            builder.append(timestamp: harness.now.timestamp, key: [1], value: value)
+            var item = ProduceRequest.TopicData.PartitionData()
+            (item.index, item.records) = (index, .bytes(builder.finish()))
+            return item
+        }
+        var request = ProduceRequest()
+        (request.acks, request.timeoutMs, request.topicData) = (-1, 30_000, [data])
+        try harness.send(request, .produce, version: 9)
+        let response = try harness.answer(.produce, version: 9, as: ProduceResponse.self).body
+        return response.responses.flatMap(\.partitionResponses)
+            .filter { $0.errorCode == ErrorCode.kafkaStorageError.rawValue }.map(\.index)
     }
 
     @Test func aPartialUpdateTouchesOnlyItsPartitionsUnlessTheTopicHasGrown() throws {
