@@ -79,17 +79,23 @@ def check_sums():
     wait("exact sums", is_exact)
 
 
-def stable_group(size):
-    """Return the member IDs and the coordinator, once the group is stable with that many members."""
-    def describe():
+def stable_members(size):
+    """Return the member IDs, once the group is stable with that many members."""
+    def members():
         command = [options.millrace, "group", "describe", "job", "-b", cluster.bootstrap, "-o", "json", "--timeout", "5s"]
         result = subprocess.run(command, capture_output=True, check=False)
         group = json.loads(result.stdout) if result.returncode == 0 else None
         group = group[0] if isinstance(group, list) else group
-        return group if group and group["state"] == "Stable" and len(group["members"]) == size else None
+        is_stable = group and group["state"] == "Stable" and len(group["members"]) == size
+        return is_stable and {member["id"] for member in group["members"]}
 
-    group = wait(f"{size} members", describe)
-    return {member["member_id"] for member in group["members"]}, group["coordinator"]
+    return wait(f"{size} members", members)
+
+
+def coordinator():
+    partitions = wait("the offsets topic", lambda: cluster.partitions("__consumer_offsets"))
+    java_hash = (ord("j") * 31 + ord("o")) * 31 + ord("b")
+    return partitions[java_hash % len(partitions)].leader
 
 
 def refused():
@@ -97,15 +103,15 @@ def refused():
     assert explicit.wait(TIMEOUT) != 0 and "INVALID_SESSION_TIMEOUT; set --session-timeout" in log.read_text(), log.read_text()
     start()
     check_sums()
-    assert "session.ms=10000" in log.read_text(), log.read_text()
+    assert '"session.ms":10000' in log.read_text(), log.read_text()
 
 
 def slow():
     processes = [start(), start()]
-    members, _ = stable_group(2)
+    members = stable_members(2)
     send("slow", 2500, 0)
     check_sums()
-    assert stable_group(2)[0] == members, log.read_text()
+    assert stable_members(2) == members, log.read_text()
     processes[0].send_signal(signal.SIGSTOP)
     check_sums()
     processes[0].send_signal(signal.SIGCONT)
@@ -115,7 +121,7 @@ def slow():
 
 def brokers():
     start(), start()
-    members, _ = stable_group(2)
+    members = stable_members(2)
 
     def fault(verb, node, seconds, recovery):
         cluster.local(verb, node)
@@ -123,12 +129,12 @@ def brokers():
         cluster.local(recovery, node)
         cluster.wait_until_in_sync("__consumer_offsets", nodes)
         check_sums()
-        assert stable_group(2)[0] == members, f"a process was removed after `{verb}` for {seconds} s\n{log.read_text()}"
+        assert stable_members(2) == members, f"a process was removed after `{verb}` for {seconds} s\n{log.read_text()}"
 
     check_sums()
     # The first pause ends before the controller fences the node. The second outlasts the next coordinator's sessions.
     for verb, seconds, recovery in ("pause", 2.3, "resume"), ("pause", 13, "resume"), ("kill", 8, "start"):
-        fault(verb, stable_group(2)[1], seconds, recovery)
+        fault(verb, coordinator(), seconds, recovery)
     for node in cluster.ids:
         fault("stop", node, 2.5, "start")
 
