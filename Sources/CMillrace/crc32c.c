@@ -108,8 +108,15 @@ HARDWARE static uint32_t three_ways(
     return (uint32_t)a;
 }
 
+#if defined(__x86_64__)
+#include "crc32c_vector.h"
+#endif
+
 HARDWARE static uint32_t hardware(uint32_t crc, const uint8_t *p, size_t length) {
     uint32_t c = ~crc;
+#ifdef VECTOR
+    if (length >= CHUNK_BYTES && use_vectors) c = vector_chunks(c, &p, &length);
+#endif
     c = three_ways(c, &p, &length, LONG_BLOCK, shift_long);
     c = three_ways(c, &p, &length, SHORT_BLOCK, shift_short);
     uint64_t wide = c;
@@ -127,6 +134,9 @@ static void choose(void) {
     make_shift(shift_long, LONG_BLOCK);
     make_shift(shift_short, SHORT_BLOCK);
     use_hardware = hardware_present();
+#endif
+#ifdef VECTOR
+    prepare_vectors();
 #endif
 }
 

@@ -41,7 +41,17 @@ final class TopicTable {
     /// Counts removed topics. An index names the same topic for as long as this does not change.
     private(set) var removals = 0
 
-    func index(name: String) -> Int? { byName[exact: name] }
+    /// The last name that was found. Requests tend to repeat it, and comparing is cheaper than
+    /// hashing.
+    private var recent: (name: String, index: Int)?
+
+    func index(name: String) -> Int? {
+        if let recent, recent.name.hasSameBytes(as: name) { return recent.index }
+        guard let index = byName[exact: name] else { return nil }
+        recent = (name, index)
+        return index
+    }
+
     func index(id: TopicID) -> Int? { byID[id] }
 
     subscript(index: Int) -> TopicEntry? {
@@ -86,6 +96,7 @@ final class TopicTable {
     func insert(_ entry: TopicEntry) -> Int {
         let index = free.popLast() ?? entries.count
         if index == entries.count { entries.append(entry) } else { entries[index] = entry }
+        recent = nil
         byName[exact: entry.name] = index
         byID[entry.id] = index
         return index
@@ -95,6 +106,7 @@ final class TopicTable {
         guard let entry = entries[index] else { return }
         // A topic of the same name may have been made before this one was taken out.
         if byName[exact: entry.name] == index { byName[exact: entry.name] = nil }
+        recent = nil
         byID[entry.id] = nil
         entries[index] = nil
         free.append(index)

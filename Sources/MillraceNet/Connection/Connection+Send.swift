@@ -42,8 +42,8 @@ extension Connection {
         var left = Self.flushBytesMax
         while !output.isEmpty {
             guard left > 0 else { return loop.flushNextTurn(self) }
-            let piece = output.pieces[output.head]
-            let count = piece.isFile ? sendFile(piece, left) : sendMemory()
+            let count =
+                output.startsWithFile ? sendFile(output.pieces[output.head], left) : sendMemory()
             guard count > 0 else { return }
             left -= count
             output.advance(count)

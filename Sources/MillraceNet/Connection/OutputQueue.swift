@@ -20,6 +20,8 @@ struct OutputQueue {
     private(set) var byteCount = 0
 
     var isEmpty: Bool { head == pieces.count }
+    /// Whether the next piece is part of a file. The queue must not be empty.
+    var startsWithFile: Bool { pieces[head].isFile }
 
     mutating func append(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
@@ -70,14 +72,16 @@ struct OutputQueue {
     }
 
     private mutating func dropHead() {
-        pieces[head].bytes = []
-        pieces[head].owner = nil
-        head += 1
-        if head == pieces.count {
+        guard head + 1 < pieces.count else {
             // An idle connection keeps nothing.
             pieces.removeAll(keepingCapacity: pieces.capacity <= 4)
             head = 0
-        } else if head >= 64, head * 2 >= pieces.count {
+            return
+        }
+        pieces[head].bytes = []
+        pieces[head].owner = nil
+        head += 1
+        if head >= 64, head * 2 >= pieces.count {
             pieces.removeSubrange(..<head)
             head = 0
         }

@@ -209,7 +209,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         guard !isRunning else { return pending.append(event) }
         isRunning = true
         carryOut(event)
-        while let event = pending.popFirst() { carryOut(event) }
+        while !pending.isEmpty, let event = pending.popFirst() { carryOut(event) }
         isRunning = false
     }
 
@@ -320,7 +320,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     ) {
         // A partition's writes stay in order: none overtakes those that a disk thread has.
         let isSlow = pace.isSlow(at: loop.now) || (!slowWrites.isEmpty && slowWrites[slot] != nil)
-        let mayWait = isGathering && !isSlow
+        let mayWait = isGathering && !isSlow && AppendRun.accepts(append)
         if mayWait, gathered.add(append, bytes, to: slot) { return }
         writeGathered()
         if mayWait, gathered.add(append, bytes, to: slot) { return }
