@@ -191,8 +191,10 @@ extension SendingTests {
         try loop.listen(on: socket, settings) { TestHandler.echo(closed) }
         // Each has a fourth of a frame there, and room for all of it.
         let stuck = try (0..<6).map { _ in try TestSocket(port: socket.address.port) }
-        for client in stuck { try client.send(Array(framed(pattern(1_000_000)).prefix(300_000))) }
-        for _ in stuck { #expect(try closed.next() == .memoryExhausted) }
+        let start = Array(framed(pattern(1_000_000)).prefix(300_000))
+        for client in stuck { try client.send(start) }
+        // The last one may stay open: alone, it can hold less than half of the memory.
+        for _ in stuck.dropLast() { #expect(try closed.next() == .memoryExhausted) }
         let client = try TestSocket(port: socket.address.port)
         try client.send(framed(pattern(500_000)))
         #expect(try client.receiveFrame() == pattern(500_000))
