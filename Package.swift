@@ -22,12 +22,20 @@ func library(
         plugins: plugins)
 }
 
+/// Optimizing these tests takes longer than it saves. The modules that they test stay optimized.
+let unoptimizedTests: Set = [
+    "ConsoleTests", "EndToEndTests", "MillraceClientCoreTests", "MillraceClientTests",
+    "MillraceConnectorsTests", "ServerTests", "SettingsTests",
+]
+
 func tests(
     _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = []
 ) -> Target {
-    .testTarget(
+    let releaseFlags =
+        ["-Xfrontend", "-gline-tables-only"] + (unoptimizedTests.contains(name) ? ["-Onone"] : [])
+    return .testTarget(
         name: name, dependencies: dependencies + ["TestSupport"], exclude: exclude,
-        swiftSettings: swiftSettings)
+        swiftSettings: swiftSettings + [.unsafeFlags(releaseFlags, .when(configuration: .release))])
 }
 
 // A target imports only targets listed before it, and only those that its row names: TidyTests holds this.
