@@ -55,7 +55,8 @@ enum MillraceKeys {
           disables both limits.
         millrace.disk.threads|int|4|read-only|[1,...,64]|medium
           Number of threads for blocking disk work, such as syncs, checkpoints, file deletion and
-          loading fetched records that are not in the page cache.
+          loading fetched records that are not in the page cache. The same number of threads
+          handles appends to a slow disk.
         millrace.reassignment.rate|long|67108864|cluster-wide|[1,...]|medium
           Maximum bytes per second that a broker sends, and that it receives, for the replicas that
           reassignments add. In-sync replicas are never throttled.

@@ -49,26 +49,26 @@ struct DescriptorBudgetTests {
     func sharesFitIntoTheLimit(limit: Int, shards: Int) {
         let http = min(256, limit / 32)
         let budget = DescriptorBudget(limit: limit, shards: shards, httpConnections: http)
-        #expect(budget.logFilesPerShard * shards + budget.connections + http + 128 <= limit)
+        #expect(budget.logFilesPerShard * 5 / 4 * shards + budget.connections + http + 128 <= limit)
         #expect(budget.logFilesPerShard >= 64)
         #expect(budget.reservedPerGroup > 0 && 3 * budget.reservedPerGroup < budget.connections)
     }
 
     @Test func singleListenerGetsAllConnections() throws {
-        #expect(try Node(listeners: ["PLAINTEXT"]).flood("PLAINTEXT") == 13_720)
+        #expect(try Node(listeners: ["PLAINTEXT"]).flood("PLAINTEXT") == 12_470)
     }
 
     @Test(arguments: ["PLAINTEXT", "EXTERNAL"])
     func eitherClientListenerCanUseTheSpareConnections(name: String) throws {
         let node = try Node(listeners: ["PLAINTEXT", "EXTERNAL"])
-        #expect(try node.flood(name) == 13_408)
+        #expect(try node.flood(name) == 12_158)
         #expect(try node.flood(name == "EXTERNAL" ? "PLAINTEXT" : "EXTERNAL") == 312)
     }
 
     @Test func clientFloodLeavesTheReservesOfBrokersAndControllers() throws {
         let node = try Node(listeners: ["PLAINTEXT", "EXTERNAL", "CONTROLLER"])
-        #expect(try node.flood("EXTERNAL") == 13_096)
-        #expect(try node.quota("EXTERNAL").admit(node.address) == .descriptors(13_096))
+        #expect(try node.flood("EXTERNAL") == 11_846)
+        #expect(try node.quota("EXTERNAL").admit(node.address) == .descriptors(11_846))
         #expect(try node.flood("PLAINTEXT") == 312)
         #expect(try node.flood("CONTROLLER") == 312)
 
@@ -85,14 +85,14 @@ struct DescriptorBudgetTests {
 
     @Test func listenersForNodesTakeAtMostAQuarter() throws {
         let node = try Node(listeners: ["INTERNAL", "EXTERNAL", "CONTROLLER"])
-        #expect(try node.flood("INTERNAL") == 3430)
-        #expect(try node.flood("EXTERNAL") == 10_290)
+        #expect(try node.flood("INTERNAL") == 3117)
+        #expect(try node.flood("EXTERNAL") == 9353)
     }
 
     @Test func refusalAtMaxConnectionsTakesNoSpareConnection() throws {
         let node = try Node(listeners: ["PLAINTEXT", "EXTERNAL"], ["max.connections=7000"])
         #expect(try node.flood("EXTERNAL") == 7000)
         #expect(try node.quota("EXTERNAL").admit(node.address) == .total(7000))
-        #expect(try node.flood("PLAINTEXT") == 6720)
+        #expect(try node.flood("PLAINTEXT") == 5470)
     }
 }

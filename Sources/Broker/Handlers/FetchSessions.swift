@@ -89,7 +89,7 @@ final class FetchSession {
         due.append(entry)
     }
 
-    /// Replaces `targets` with the partitions that are due; they are so no more.
+    /// Replaces `targets` with the partitions that are due, and clears their due flags.
     func takeDue(at now: Instant, into targets: inout [FetchTarget]) {
         if now >= sweepAt {
             for slot in sweep.step(slotCount: order.count, now: now).slots { markDue(order[slot]) }

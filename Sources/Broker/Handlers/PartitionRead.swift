@@ -24,7 +24,7 @@ struct PartitionRead {
         guard offset < partition.end(for: seen) else { return false }
         guard bytesMax > 0 || minOneBatch else { return true }
         // The first partition with records is always served, so every fetch makes progress.
-        guard minOneBatch || shard.heldFiles.hasRoom(at: shard.now.instant) else { return true }
+        guard minOneBatch || shard.canHoldFile(forFollower: follower != nil) else { return true }
         let throttle = follower.flatMap { shard.throttles.sending(partition, to: $0, from: offset) }
         guard
             let limit = shard.deferredReads.admit(
@@ -48,10 +48,7 @@ struct PartitionRead {
             outcome = FetchOutcome(errorCode: error.errorCode.rawValue)
             return true
         }
-        let isTracked = shard.replicas.slotCount > HeldLogFiles.untrackedPartitionsMax
-        if isTracked, let slice = outcome.slice {
-            shard.heldFiles.note(slice, at: shard.now.instant)
-        }
+        if let slice = outcome.slice { shard.holdFile(of: slice, forFollower: follower != nil) }
         if !shard.traffic.isEmpty { shard.meter(&outcome, of: partition, offset, as: seen) }
         return true
     }

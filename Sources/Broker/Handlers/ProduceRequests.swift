@@ -163,7 +163,8 @@ final class ProduceRequests {
             partition.noteRejectedAppend(at: shard.now.instant)
             return .refused(
                 .kafkaStorageError,
-                "too many partitions in one request for the open file limit; retry")
+                "the request writes to more than \(shard.writesPerEventMax) partitions of one "
+                    + "shard; retry the others, or raise the broker's open-file limit")
         }
         // An oversized batch gets its own error below, and must not mark the disk as full.
         guard

@@ -42,11 +42,30 @@ struct HeldLogFiles {
 }
 
 extension Shard {
+    /// The most partitions that one event may write.
+    var writesPerEventMax: Int {
+        max(HeldLogFiles.untrackedPartitionsMax, heldFiles.consumers.limit)
+    }
+
+    func canHoldFile(forFollower: Bool) -> Bool {
+        forFollower
+            ? heldFiles.followers.hasRoom(at: now.instant)
+            : heldFiles.consumers.hasRoom(at: now.instant)
+    }
+
+    func holdFile(of slice: LogSlice, forFollower: Bool) {
+        guard replicas.slotCount > HeldLogFiles.untrackedPartitionsMax else { return }
+        if forFollower {
+            heldFiles.followers.note(slice, at: now.instant)
+        } else {
+            heldFiles.consumers.note(slice, at: now.instant)
+        }
+    }
+
     /// Whether this event has staged so many writes that another could exhaust the descriptors.
     /// Each write holds its file until the runner has carried out the event's effects.
     var holdsTooManyWrites: Bool {
         guard effects.count >= HeldLogFiles.untrackedPartitionsMax else { return false }
-        let writes = min(effects.count, replicas.slotCount)
-        return writes >= max(HeldLogFiles.untrackedPartitionsMax, heldFiles.limit)
+        return min(effects.count, replicas.slotCount) >= writesPerEventMax
     }
 }

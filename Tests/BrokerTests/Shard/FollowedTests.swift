@@ -97,6 +97,23 @@ struct FollowedTests {
         #expect(try partitions(harness).map(\.partitionIndex) == [1])
     }
 
+    @Test func filesThatConsumersHoldDoNotLimitFollowers() throws {
+        let harness = try harness()
+        harness.makeTopic("wide", partitions: 300)
+        for index in Int32(0)..<300 {
+            try harness.sendProduce("wide", partition: index, ["a"], acks: 0)
+        }
+        let id = harness.makeTopic("t", partitions: 3, replicas: [1, 2])
+        for index in Int32(0)..<3 { try harness.sendProduce("t", partition: index, ["a"], acks: 0) }
+        try harness.fetch("wide", partitions: Array(0..<300))
+        #expect(try harness.fetched().count < 300, "consumers are at their bound")
+        try fetch(harness, id, [(0, 0), (1, 0), (2, 0)])
+        let served = try partitions(harness).filter {
+            if case .frame(let range)? = $0.records { !range.isEmpty } else { false }
+        }
+        #expect(served.count == 3)
+    }
+
     @Test func aBacklogDoesNotHoldUpOtherPartitions() throws {
         let harness = try harness()
         let id = harness.makeTopic("t", partitions: 2, replicas: [1, 2])
