@@ -5,7 +5,27 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int millrace_epoll_wait(int epoll, struct epoll_event *events, int capacity, int64_t timeout_ns) {
+    if (timeout_ns <= 0) return epoll_wait(epoll, events, capacity, timeout_ns < 0 ? -1 : 0);
+#ifdef SYS_epoll_pwait2
+    // Kernels before 5.11 lack the call, and older container profiles refuse it.
+    static atomic_bool is_unavailable;
+    if (timeout_ns < 4000000 && !atomic_load_explicit(&is_unavailable, memory_order_relaxed)) {
+        struct timespec timeout = {.tv_nsec = timeout_ns};
+        long count = syscall(SYS_epoll_pwait2, epoll, events, capacity, &timeout, NULL, 0);
+        if (count >= 0 || (errno != ENOSYS && errno != EPERM)) return (int)count;
+        atomic_store_explicit(&is_unavailable, true, memory_order_relaxed);
+    }
+#endif
+    int64_t timeout_ms = (timeout_ns - 1) / 1000000 + 1;
+    return epoll_wait(epoll, events, capacity, timeout_ms < INT32_MAX ? (int)timeout_ms : INT32_MAX);
+}
 
 static int set(int socket, int level, int option, int value) {
     return setsockopt(socket, level, option, &value, sizeof value);

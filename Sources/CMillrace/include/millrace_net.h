@@ -1,7 +1,13 @@
 // Socket calls that Glibc's module does not show to Swift, or shows without their types.
 #pragma once
 #include <stdint.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
+
+/// epoll_wait with a timeout in nanoseconds; a negative one waits forever. A timeout below 4 ms is
+/// exact if the kernel has epoll_pwait2. Others are rounded up to milliseconds, so that timers
+/// share wake-ups and never fire early.
+int millrace_epoll_wait(int epoll, struct epoll_event *events, int capacity, int64_t timeout_ns);
 
 /// accept4 with SOCK_NONBLOCK and SOCK_CLOEXEC.
 int millrace_accept(int listener, struct sockaddr_storage *peer, socklen_t *length);

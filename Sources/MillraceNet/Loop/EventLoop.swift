@@ -193,28 +193,27 @@ package final class EventLoop {
     }
 
     private func waitForEvents() -> Int {
-        var timeout: Int32 = 0
+        var timeout: Int64 = 0
         if ready.isEmpty, dirty.isEmpty, postponed.isEmpty, finished.isEmpty {
-            timeout = milliseconds(until: timers.nextDeadline())
+            timeout = nanoseconds(until: timers.nextDeadline())
         }
         if timeout != 0 {
             waker.willSleep()
             if waker.isStopping || ports.contains(where: \.isFilled) { timeout = 0 }
         }
-        let count = epoll_wait(epoll, events.baseAddress, Int32(events.count), timeout)
+        let count = millrace_epoll_wait(epoll, events.baseAddress, Int32(events.count), timeout)
         waker.didWake()
         return max(0, Int(count))
     }
 
-    /// −1 for ever; else rounded up, so that a timer is not found early again and again.
-    private func milliseconds(until deadline: Instant?) -> Int32 {
+    /// Returns -1 if there is no deadline.
+    private func nanoseconds(until deadline: Instant?) -> Int64 {
         guard let deadline else { return -1 }
         let left = deadline.nanoseconds.subtractingReportingOverflow(
             Self.monotonicNow().nanoseconds
         )
         guard !left.overflow else { return .max }
-        return left.partialValue <= 0
-            ? 0 : Int32(clamping: (left.partialValue - 1) / 1_000_000 + 1)
+        return max(0, left.partialValue)
     }
 
     private func handle(_ event: epoll_event) {
