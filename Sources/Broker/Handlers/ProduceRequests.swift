@@ -29,6 +29,7 @@ final class ProduceRequests {
         let transaction = request.transactionalId.map {
             ProduceTransaction(id: $0, version: context.version)
         }
+        if transaction != nil { shard.admissions.checks.startCollecting() }
         var item = 0
         for topic in topics {
             let found = resolve(topic, context, access, shard)
@@ -54,6 +55,7 @@ final class ProduceRequests {
                 }
             }
         }
+        if transaction != nil { shard.admissions.checks.sendCollected(shard) }
         guard !remote.isEmpty else { return }
         for (owner, items) in remote.sorted(by: { $0.key < $1.key }) {
             shard.post(
@@ -266,6 +268,8 @@ final class ProduceRequests {
     /// Appends what another shard's connection brought.
     func append(_ part: ProducePart, _ shard: Shard) {
         var results: [ProducePartResult] = []
+        shard.admissions.checks.startCollecting()
+        defer { shard.admissions.checks.sendCollected(shard) }
         for item in part.items {
             let bytes = shard.hold(item.batch)
             let outcome: ProduceOutcome?

@@ -3,7 +3,6 @@ internal import MillraceBase
 internal import MillraceProtocol
 internal import MillraceRecords
 internal import Replication
-internal import Settings
 internal import Storage
 
 /// A producer that writes to a partition as part of its transaction.
@@ -73,6 +72,7 @@ final class TransactionAdmissions {
         var sequence: Int32
     }
 
+    let checks = CoordinatorChecks(timeout: TransactionAdmissions.timeout)
     private var gates: [Key: Gate] = [:]
     private var missing: [Key: Missing] = [:]
     private var bytes = 0
@@ -195,7 +195,7 @@ final class TransactionAdmissions {
                     finish(gate, .none, shard)
                 } else {
                     (gate.answer, gate.askedAt) = (.asked, shard.now.instant)
-                    ask(first.claim, key.partition, shard) { [self] shard, code in
+                    checks.ask(first.claim, key.partition, shard) { [self] shard, code in
                         let rules = shard.identity.brokenRules.transactions
                         if case .outdated = gate.answer, !rules.contains(.trustOvertaken) {
                             // Where the next transaction has the same epoch, nothing tells of which
@@ -227,68 +227,5 @@ final class TransactionAdmissions {
         bytes -= first.bytes
         count -= 1
         first.then(shard, code)
-    }
-
-    // MARK: The coordinator
-
-    private func ask(
-        _ claim: TransactionClaim, _ partition: TopicPartition, _ shard: Shard,
-        then: @escaping (Shard, ErrorCode) -> Void
-    ) {
-        let topics = shard.topics
-        guard let name = topics.index(id: partition.topic).flatMap({ topics[$0]?.name }) else {
-            return then(shard, .unknownTopicOrPartition)
-        }
-        guard let coordinator = coordinator(of: claim.id, in: topics) else {
-            return then(shard, .notEnoughReplicas)
-        }
-        var topic = AddPartitionsToTxnRequest.Transaction.Topic()
-        (topic.name, topic.partitions) = (name, [partition.index])
-        var transaction = AddPartitionsToTxnRequest.Transaction()
-        transaction.transactionalId = claim.id
-        transaction.producerId = claim.producerID
-        transaction.producerEpoch = claim.producerEpoch
-        transaction.verifyOnly = !claim.joins
-        transaction.topics = [topic]
-        var request = AddPartitionsToTxnRequest()
-        request.transactions = [transaction]
-        let finish: (Shard, AddPartitionsToTxnResponse?) -> Void = { shard, response in
-            then(shard, Self.code(of: response))
-        }
-        guard coordinator != shard.identity.settings.nodeID else {
-            return shard.transactions.addPartitions(request, shard, finish: finish)
-        }
-        shard.peerCalls.ask(
-            coordinator, request, api: .addPartitionsToTxn, version: 5, timeout: Self.timeout,
-            shard, then: finish)
-    }
-
-    /// The node that leads the partition of `__transaction_state` which has the id.
-    private func coordinator(of id: String, in topics: TopicTable) -> NodeID? {
-        guard let index = topics.index(name: InternalTopic.transactionState),
-            let entry = topics[index]
-        else { return nil }
-        let partition = Hashes.coordinatorPartition(id, count: Int32(entry.partitions.count))
-        guard let leader = topics.partition(index, partition)?.leader, leader != .none else {
-            return nil
-        }
-        return leader
-    }
-
-    /// What a producer is told. That the coordinator cannot say now is no fault of the producer's,
-    /// and every client sends again what too few replicas have taken.
-    private static func code(of response: AddPartitionsToTxnResponse?) -> ErrorCode {
-        guard let response else { return .notEnoughReplicas }
-        let result = response.resultsByTransaction.first?.topicResults.first?
-            .resultsByPartition.first
-        let code = response.errorCode != 0 ? response.errorCode : result?.partitionErrorCode
-        switch code.map(ErrorCode.init(rawValue:)) {
-        case .none?: return .none
-        case .producerFenced?: return .invalidProducerEpoch
-        case .notCoordinator?, .coordinatorNotAvailable?, .coordinatorLoadInProgress?,
-            .concurrentTransactions?, nil:
-            return .notEnoughReplicas
-        case let code?: return code
-        }
     }
 }

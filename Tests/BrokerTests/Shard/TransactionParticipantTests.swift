@@ -38,15 +38,22 @@ struct TransactionParticipantTests {
 
     private func answer(
         _ question: (PeerTicket, AddPartitionsToTxnRequest.Transaction),
-        _ code: ErrorCode = .none, in harness: ShardHarness, shard: Int = 0
+        _ code: ErrorCode = .none, except codes: [Int32: ErrorCode] = [:],
+        in harness: ShardHarness, shard: Int = 0
     ) throws {
         typealias Result = AddPartitionsToTxnResponse.ResultsByTransaction
-        var partition = Result.TopicResult.ResultsByPartition()
-        partition.partitionErrorCode = code.rawValue
-        var topic = Result.TopicResult()
-        topic.resultsByPartition = [partition]
         var result = Result()
-        result.topicResults = [topic]
+        result.topicResults = question.1.topics.map { asked in
+            var topic = Result.TopicResult()
+            topic.name = asked.name
+            topic.resultsByPartition = asked.partitions.map { index in
+                var partition = Result.TopicResult.ResultsByPartition()
+                partition.partitionIndex = index
+                partition.partitionErrorCode = (codes[index] ?? code).rawValue
+                return partition
+            }
+            return topic
+        }
         var response = AddPartitionsToTxnResponse()
         response.resultsByTransaction = [result]
         var writer = ByteWriter()
@@ -99,6 +106,32 @@ struct TransactionParticipantTests {
         #expect(harness.answers.count == 3 && harness.calls.isEmpty)
         try harness.fetch("t")
         #expect(try harness.fetched() == ["a", "b", "c"])
+    }
+
+    @Test func thePartitionsOfOneRequestShareAQuestionAndGetTheirOwnAnswers() throws {
+        let harness = try harness()
+        harness.makeTopic("wide", partitions: 3)
+        var data = ProduceRequest.TopicData()
+        data.name = "wide"
+        data.partitionData = (Int32(0)..<3).map { index in
+            var builder = BatchBuilder(producer: producer(0), isTransactional: true)
+            builder.append(timestamp: harness.now.timestamp, key: nil, value: [1])
+            var item = ProduceRequest.TopicData.PartitionData()
+            (item.index, item.records) = (index, .bytes(builder.finish()))
+            return item
+        }
+        var request = ProduceRequest()
+        (request.acks, request.timeoutMs, request.topicData) = (-1, 30_000, [data])
+        request.transactionalId = "x"
+        try harness.send(request, .produce, version: 11)
+        let asked = try question(harness)
+        #expect(harness.calls.isEmpty && asked.1.topics.map(\.partitions) == [[0, 1, 2]])
+        try answer(asked, except: [1: .transactionAbortable, 2: .operationNotAttempted], in: harness)
+        let response = try harness.answer(.produce, version: 11, as: ProduceResponse.self).body
+        let expected: [ErrorCode] = [.none, .transactionAbortable, .notEnoughReplicas]
+        #expect(
+            response.responses.flatMap(\.partitionResponses).map(\.errorCode)
+                == expected.map(\.rawValue))
     }
 
     @Test func whatTheCoordinatorRefusesIsRefused() throws {
