@@ -408,7 +408,8 @@ final class LaneRun {
 
     /// - Returns: false if nothing happens until then.
     func passNext(until end: Instant) -> Bool {
-        for index in asked.indices where cluster.wakesFetches && asked[index].request.api == .fetch {
+        for index in asked.indices
+        where cluster.wakesFetches && asked[index].request.api == .fetch {
             let delay = cluster.delay(of: asked[index].request)
             asked[index].due = min(asked[index].due, cluster.now + delay)
         }

@@ -24,7 +24,10 @@ struct PartitionRead {
         guard offset < partition.end(for: seen) else { return false }
         guard bytesMax > 0 || minOneBatch else { return true }
         // The first partition with records is always served, so every fetch makes progress.
-        guard minOneBatch || shard.canHoldFile(forFollower: follower != nil) else { return true }
+        let (byFollower, now) = (follower != nil, shard.now.instant)
+        guard minOneBatch || shard.fileBounds.allowsRead(byFollower: byFollower, at: now) else {
+            return true
+        }
         let throttle = follower.flatMap { shard.throttles.sending(partition, to: $0, from: offset) }
         guard
             let limit = shard.deferredReads.admit(
@@ -48,7 +51,10 @@ struct PartitionRead {
             outcome = FetchOutcome(errorCode: error.errorCode.rawValue)
             return true
         }
-        if let slice = outcome.slice { shard.holdFile(of: slice, forFollower: follower != nil) }
+        if let slice = outcome.slice {
+            let partitions = shard.replicas.slotCount
+            shard.fileBounds.didRead(slice, byFollower: byFollower, partitions: partitions, at: now)
+        }
         if !shard.traffic.isEmpty { shard.meter(&outcome, of: partition, offset, as: seen) }
         return true
     }

@@ -59,7 +59,7 @@ struct ProduceOperation {
         return merged
     }
 
-    /// Of a partition that is named twice the last words hold, as Kafka's map has it.
+    /// If a partition is named twice, the last entry counts, as in Kafka.
     private static func distinct(
         _ topics: [ProduceRequest.TopicData]
     ) -> [ProduceRequest.TopicData] {

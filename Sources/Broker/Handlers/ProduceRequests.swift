@@ -161,12 +161,15 @@ final class ProduceRequests {
                     ? refusal.errorCode : .outOfOrderSequenceNumber,
                 logStartOffset: partition.startOffset.rawValue)
         }
-        guard !shard.holdsTooManyWrites else {
+        guard
+            shard.fileBounds.allowsWrite(
+                effects: shard.effects.count, partitions: shard.replicas.slotCount)
+        else {
             partition.noteRejectedAppend(at: shard.now.instant)
             return .refused(
                 .kafkaStorageError,
-                "the request writes to more than \(shard.writesPerEventMax) partitions of one "
-                    + "shard; retry the others, or raise the broker's open-file limit")
+                "the request writes to more than \(shard.fileBounds.writesMax) partitions of "
+                    + "one shard; retry the others, or raise the broker's open-file limit")
         }
         // An oversized batch gets its own error below, and must not mark the disk as full.
         guard

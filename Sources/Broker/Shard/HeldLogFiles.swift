@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import Replication
 internal import Storage
 
 /// Bounds the log files that fetch responses keep open. A response holds each of its files until it
@@ -41,31 +40,32 @@ struct HeldLogFiles {
     }
 }
 
-extension Shard {
+/// A shard's bounds on the log files that requests hold open. Consumers and followers have separate
+/// bounds, so that a stalled consumer cannot slow down replication.
+struct LogFileBounds {
+    private var consumers: HeldLogFiles
+    private var followers: HeldLogFiles
+
+    init(beside cache: OpenFileCache) {
+        (consumers, followers) = (HeldLogFiles(beside: cache), HeldLogFiles(beside: cache))
+    }
+
     /// The most partitions that one event may write.
-    var writesPerEventMax: Int {
-        max(HeldLogFiles.untrackedPartitionsMax, heldFiles.consumers.limit)
+    var writesMax: Int { max(HeldLogFiles.untrackedPartitionsMax, consumers.limit) }
+
+    /// Whether an event may stage another write. Each write holds its file until the runner has
+    /// carried out the event's effects.
+    func allowsWrite(effects: Int, partitions: Int) -> Bool {
+        let writes = min(effects, partitions)
+        return writes < HeldLogFiles.untrackedPartitionsMax || writes < writesMax
     }
 
-    func canHoldFile(forFollower: Bool) -> Bool {
-        forFollower
-            ? heldFiles.followers.hasRoom(at: now.instant)
-            : heldFiles.consumers.hasRoom(at: now.instant)
+    mutating func allowsRead(byFollower: Bool, at now: Instant) -> Bool {
+        byFollower ? followers.hasRoom(at: now) : consumers.hasRoom(at: now)
     }
 
-    func holdFile(of slice: LogSlice, forFollower: Bool) {
-        guard replicas.slotCount > HeldLogFiles.untrackedPartitionsMax else { return }
-        if forFollower {
-            heldFiles.followers.note(slice, at: now.instant)
-        } else {
-            heldFiles.consumers.note(slice, at: now.instant)
-        }
-    }
-
-    /// Whether this event has staged so many writes that another could exhaust the descriptors.
-    /// Each write holds its file until the runner has carried out the event's effects.
-    var holdsTooManyWrites: Bool {
-        guard effects.count >= HeldLogFiles.untrackedPartitionsMax else { return false }
-        return min(effects.count, replicas.slotCount) >= writesPerEventMax
+    mutating func didRead(_ slice: LogSlice, byFollower: Bool, partitions: Int, at now: Instant) {
+        guard partitions > HeldLogFiles.untrackedPartitionsMax else { return }
+        if byFollower { followers.note(slice, at: now) } else { consumers.note(slice, at: now) }
     }
 }

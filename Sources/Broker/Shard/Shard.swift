@@ -63,8 +63,7 @@ package final class Shard {
     var connections: [ShardConnection?] = []
     var upkeep: Upkeep
     var disk: DiskAdmission
-    /// Separate bounds, so that a stalled consumer cannot slow down replication.
-    var heldFiles: (consumers: HeldLogFiles, followers: HeldLogFiles)
+    var fileBounds: LogFileBounds
     var lostBrokers = LostBrokers()
 
     // What is asked of the shard: each has its requests that wait. They are told the shard with
@@ -117,7 +116,7 @@ package final class Shard {
         (self.identity, self.metrics, self.log) = (identity, metrics, log)
         (self.now, self.makeRandom) = (now, makeRandom)
         audit = Audit(log)
-        heldFiles = (HeldLogFiles(beside: files), HeldLogFiles(beside: files))
+        fileBounds = LogFileBounds(beside: files)
         disk = DiskAdmission(identity.directory.reserve)
         throttles = ThrottleRules(identity)
         access = ShardAccess(policy: identity.settings.security.authorization)

@@ -214,7 +214,7 @@ final class SegmentIndexes {
         self.bytesSinceEntry = bytesSinceEntry
     }
 
-    /// Forgets everything: the segment is scanned anew. Files are written by `finishRebuild`.
+    /// Forgets everything: the segment is scanned again. Files are written by `finishRebuild`.
     func beginRebuild() {
         offsets.beginRebuild()
         times.beginRebuild()

@@ -126,7 +126,8 @@ struct TransactionParticipantTests {
         try harness.send(request, .produce, version: 11)
         let asked = try question(harness)
         #expect(harness.calls.isEmpty && asked.1.topics.map(\.partitions) == [[0, 1, 2]])
-        try answer(asked, except: [1: .transactionAbortable, 2: .operationNotAttempted], in: harness)
+        let refusals: [Int32: ErrorCode] = [1: .transactionAbortable, 2: .operationNotAttempted]
+        try answer(asked, except: refusals, in: harness)
         let response = try harness.answer(.produce, version: 11, as: ProduceResponse.self).body
         let expected: [ErrorCode] = [.none, .transactionAbortable, .notEnoughReplicas]
         #expect(
