@@ -73,10 +73,12 @@ def broker_away(node):
     node.local("start")
     node.run("bench", "produce", "numbers", "--records", "1", "-b", node.bootstrap)
     assert reader.stdout.readline() == b"%d\n" % RECORDS
+    # Records can arrive before the connection to the coordinator is back, which ends the outage.
+    notes = [reader.stderr.readline(), reader.stderr.readline()]
+    assert notes[0].startswith(b"waiting: ") and notes[1] == b"reading resumed\n", notes
     reader.send_signal(signal.SIGTERM)
     _, errors = reader.communicate(timeout=30)
     assert reader.returncode == 130, (reader.returncode, errors)
-    assert b"waiting: " in errors and b"reading resumed" in errors, errors
     assert node.committed("away")[0] == [RECORDS + 1]
 
 
