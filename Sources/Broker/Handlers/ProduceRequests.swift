@@ -161,15 +161,10 @@ final class ProduceRequests {
                     ? refusal.errorCode : .outOfOrderSequenceNumber,
                 logStartOffset: partition.startOffset.rawValue)
         }
-        guard
-            shard.fileBounds.allowsWrite(
-                effects: shard.effects.count, partitions: shard.replicas.slotCount)
-        else {
+        let (effects, partitions) = (shard.effects.count, shard.replicas.slotCount)
+        guard shard.fileBounds.allowsWrite(effects: effects, partitions: partitions) else {
             partition.noteRejectedAppend(at: shard.now.instant)
-            return .refused(
-                .kafkaStorageError,
-                "the request writes to more than \(shard.fileBounds.writesMax) partitions of "
-                    + "one shard; retry the others, or raise the broker's open-file limit")
+            return .refused(.kafkaStorageError, shard.fileBounds.writeRefusal)
         }
         // An oversized batch gets its own error below, and must not mark the disk as full.
         guard

@@ -51,7 +51,13 @@ struct LogFileBounds {
     }
 
     /// The most partitions that one event may write.
-    var writesMax: Int { max(HeldLogFiles.untrackedPartitionsMax, consumers.limit) }
+    private var writesMax: Int { max(HeldLogFiles.untrackedPartitionsMax, consumers.limit) }
+
+    /// The error message for a write that is not allowed.
+    var writeRefusal: String {
+        "the request writes to more than \(writesMax) partitions of one shard; retry the others, "
+            + "or raise the broker's open-file limit"
+    }
 
     /// Whether an event may stage another write. Each write holds its file until the runner has
     /// carried out the event's effects.

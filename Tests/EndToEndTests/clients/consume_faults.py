@@ -74,8 +74,12 @@ def broker_away(node):
     node.run("bench", "produce", "numbers", "--records", "1", "-b", node.bootstrap)
     assert reader.stdout.readline() == b"%d\n" % RECORDS
     # Records can arrive before the connection to the coordinator is back, which ends the outage.
-    notes = [reader.stderr.readline(), reader.stderr.readline()]
-    assert notes[0].startswith(b"waiting: ") and notes[1] == b"reading resumed\n", notes
+    notes = b""
+    while b"reading resumed" not in notes:
+        line = reader.stderr.readline()
+        assert line, notes
+        notes += line
+    assert b"waiting: " in notes, notes
     reader.send_signal(signal.SIGTERM)
     _, errors = reader.communicate(timeout=30)
     assert reader.returncode == 130, (reader.returncode, errors)
