@@ -1,8 +1,8 @@
 package import MillraceBase
 
-/// Divides a periodic pass over many partitions into steps, so that requests are served in
+/// Divides a periodic scan of many partitions into steps, so that requests are served in
 /// between. Progress follows the clock: a late step covers more slots, so a busy shard still
-/// completes each pass in time.
+/// completes each scan in time.
 package struct Sweep {
     /// The number of slots that a punctual step covers at most.
     package static let stepSize = 1024
