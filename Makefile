@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs package clean help
+.PHONY: deps build unit test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs package clean help
 
 MINUTES ?= 60
 SEED ?= 1
@@ -23,6 +23,10 @@ deps: ## Install the Debian and Python packages for all targets
 build: ## Build .build/release/millrace, millrace-sql and the tests
 	@.ci/deps build
 	$(SWIFT_BUILD)
+
+unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter]
+	@.ci/deps build
+	@.ci/unit '$(T)' '$(value F)'
 
 test: deps ## Run the static checks, then build and run the tests; SERIAL=1 runs one test at a time
 	@.ci/lint
@@ -88,6 +92,7 @@ screenshot: deps ## Regenerate the README's screenshot, docs/images/dashboard.pn
 lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt
 	@.ci/deps lint
 	@.ci/lint
+	@.venv/lint/bin/pytest -q Tests/Tidy
 
 docs: ## Regenerate the generated pages in docs/reference/
 	@.ci/deps build

@@ -2,435 +2,262 @@
 import Foundation
 import PackageDescription
 
-/// One set of settings for every Swift target: complete concurrency checking, no warnings.
-let swiftSettings: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
-    .enableUpcomingFeature("ExistentialAny"),
-    .enableUpcomingFeature("InternalImportsByDefault"),
-    .enableUpcomingFeature("MemberImportVisibility"),
-    .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
-    .enableExperimentalFeature("Lifetimes"),
-    .treatAllWarnings(as: .error),
+// Each row gives a target's directory and the targets that it may import. The last component of the directory is the
+// module's name. A target imports only targets in earlier rows; Tests/Tidy checks this. Every Swift library may import
+// MillraceBase. The functions that turn a row into a target are below the table.
+let targets: [Target] = [
+    // C code and system libraries
+    c("C/CMillrace"),
+    c("C/CMillraceKernels", links: "m"),
+    c("C/CMillraceRegex", links: "re2"),
+    system("C/CMillraceCodecs", apt: "liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev"),
+    system("C/CMillraceTLS", apt: "libssl-dev", pkgConfig: "openssl"),
+    system("C/CMillraceHTTP", apt: "libevent-dev", pkgConfig: "libevent_openssl"),
+    system("C/CMillraceRocksDB", apt: "librocksdb-dev"),
+    system("C/CMillracePostgres", apt: "libpq-dev"),
+    system("C/CMillraceSQLite", apt: "libsqlite3-dev"),
+    system("C/CMillraceCurl", apt: "libcurl4-openssl-dev"),
+    system("C/CMillraceEdit", apt: "libedit-dev"),
+
+    // Code generation
+    .executableTarget(name: "SchemaCompiler", path: "Sources/Plugins/SchemaCompiler", swiftSettings: settings([])),
+    plugin("Plugins/SchemaPlugin", "SchemaCompiler"),
+    plugin("Plugins/AssetPlugin"),
+    plugin("Plugins/VersionPlugin"),
+
+    // Base and protocol
+    library("Base/MillraceBase", "CMillrace"),
+    library("Base/MillraceConfig"),
+    library("Base/MillraceNet", "CMillrace CMillraceTLS"),
+    library("Base/MillraceHTTP", "CMillraceTLS CMillraceHTTP MillraceNet"),
+    library("Protocol/MillraceProtocol", "", .schemas),
+    library("Protocol/BrokerProtocol", "MillraceProtocol", .schemas),
+    library("Protocol/MillraceRecords", "CMillrace CMillraceCodecs"),
+    library("Base/MillraceAuth", "CMillraceTLS MillraceProtocol"),
+
+    // Client
+    library("Client/MillraceClientCore", "@wire"),
+    library("Client/MillraceClient", "@wire MillraceAuth MillraceConfig MillraceNet MillraceClientCore"),
+
+    // Streams and connectors
+    library("Streams/MillraceStreams", "CMillrace"),
+    library("Streams/MillraceStreamCore", "@wire MillraceClientCore MillraceStreams"),
+    library("Streams/MillraceRuntime", "@client MillraceStreams MillraceStreamCore"),
+    library("Connectors/MillraceConnectors", "CMillrace CMillraceCodecs MillraceRecords MillraceStreams"),
+    library("Connectors/MillracePostgres", "CMillracePostgres MillraceStreams"),
+    library("Connectors/MillraceSQLite", "CMillraceSQLite MillraceStreams"),
+    library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS MillraceStreams MillraceConnectors"),
+    library("Streams/Millrace", "@client MillraceStreams MillraceConnectors MillraceRuntime"),
+    library("Streams/MillraceML", "CMillraceKernels MillraceStreams"),
+    library("Streams/MillraceGraph", "CMillraceKernels MillraceStreams"),
+    library("Streams/MillraceRocksDB", "CMillraceRocksDB MillraceStreams"),
+    library("Streams/MillraceTestKit", "MillraceClientCore MillraceStreams MillraceStreamCore Millrace"),
+
+    // Broker
+    library("Broker/Storage", "CMillrace @wire BrokerProtocol"),
+    library("Broker/Raft", "@wire BrokerProtocol"),
+    library("Broker/Metadata", "MillraceAuth MillraceProtocol BrokerProtocol"),
+    library("Broker/Replication", "@wire Storage Metadata"),
+    library("Broker/Coordinators", "@wire BrokerProtocol Metadata"),
+    library("Broker/Settings", "@wire MillraceAuth MillraceConfig Storage Metadata"),
+    library("Broker/Broker", "@cores BrokerProtocol MillraceClientCore"),
+    library("Broker/Simulator", "@cores BrokerProtocol MillraceClientCore Broker MillraceStreams MillraceStreamCore"),
+    library("Broker/Server", "CMillrace @cores MillraceConfig MillraceNet MillraceHTTP Broker"),
+
+    // SQL
+    library("SQL/SQLLanguage", "CMillraceRegex"),
+    library("SQL/SQLEngine", "CMillraceRegex MillraceStreams SQLLanguage", .uncheckedExclusivity),
+    library("SQL/SQLPython", "CMillrace MillraceStreams SQLLanguage SQLEngine", .assets),
+    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS SQLLanguage SQLEngine"),
+    program(
+        "SQL/SQLShell", named: "millrace-sql",
+        "CMillrace CMillraceEdit @client @lanes Millrace MillraceRocksDB SQLLanguage SQLEngine SQLPython SQLConnectors"),
+
+    // Workers and tools
+    library("Streams/Workers", "CMillrace @client @lanes MillraceHTTP Settings"),
+    library("Tools/Operations", "@client @lanes Metadata Settings Workers"),
+    library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers Operations", .assets),
+    program(
+        "Tools/CLI", named: "millrace",
+        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Operations Console", .version),
+
+    // Jobs, with what each needs in addition to the Millrace product
+    job("Examples/WordCount"),
+    job("Examples/RoutesByWeek"),
+    job("Examples/NetworkWordCount"),
+    job("Examples/AdAttribution", "MillraceRocksDB"),
+    job("Examples/EnrichOrders", "MillraceRocksDB"),
+    job("Examples/UserSessions", "MillraceRocksDB"),
+    job("Examples/PaymentTimeouts", "MillraceRocksDB"),
+    job("Examples/FilesToDatabase", "MillracePostgres MillraceSQLite"),
+    job("Examples/KinesisToFiles", "MillraceAWS"),
+    job("Examples/ClusterPoints", "MillraceML"),
+    job("Examples/TrainClassifier", "MillraceML"),
+    job("Examples/GraphRanks", "MillraceGraph"),
+    job("Tests/PoolTestJob", "MillraceRocksDB"),
+    job("Tests/ConnectorTestJob", "MillracePostgres MillraceSQLite MillraceAWS"),
+    job("Benchmarks/EventWindows"),
+    job("Benchmarks/OperatorCosts", "MillraceRecords MillraceClientCore MillraceStreamCore"),
+    job("Benchmarks/StateBench", "MillraceRocksDB"),
+    job("Benchmarks/ConnectorBench", "MillracePostgres"),
+    job("Benchmarks/LearningBench", "MillraceML MillraceClientCore MillraceStreamCore"),
+    job("Benchmarks/GraphBench", "MillraceGraph MillraceClientCore MillraceStreamCore"),
+
+    // Tests
+    .target(name: "TestSupport", dependencies: ["MillraceBase"], path: "Tests/TestSupport", swiftSettings: settings([.unoptimized])),
+    tests("MillraceBaseTests"),
+    tests("MillraceNetTests", "CMillrace CMillraceTLS MillraceNet MillraceHTTP"),
+    tests("MillraceProtocolTests", "@wire BrokerProtocol", exclude: ["Vectors", "clients"]),
+    tests("MillraceRecordsTests", "CMillrace MillraceRecords"),
+    tests("MillraceAuthTests", "MillraceProtocol MillraceAuth"),
+    tests("MillraceClientCoreTests", "@wire MillraceClientCore"),
+    tests("MillraceClientTests", "@client"),
+    tests("MillraceStreamsTests", "CMillrace @testKit MillraceProtocol MillraceRocksDB"),
+    tests("MillraceRocksDBTests", "@wire MillraceClientCore MillraceStreams MillraceStreamCore MillraceRocksDB"),
+    tests("MillraceConnectorsTests", "@testKit MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS"),
+    tests("MillraceMLTests", "CMillraceKernels @testKit MillraceML"),
+    tests("MillraceGraphTests", "@testKit MillraceGraph"),
+    tests("StorageTests", "@wire Storage"),
+    tests("RaftTests", "@wire BrokerProtocol Raft", optimized: true),
+    tests("MetadataTests", "MillraceAuth MillraceProtocol BrokerProtocol Metadata"),
+    tests("ReplicationTests", "@wire Storage Metadata Replication"),
+    tests("CoordinatorsTests", "@wire BrokerProtocol Metadata Coordinators"),
+    tests("SettingsTests", "MillraceAuth MillraceProtocol Metadata Settings"),
+    tests("BrokerTests", "@cores BrokerProtocol Broker"),
+    tests("SimulatorTests", "Broker Simulator"),
+    tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server"),
+    tests("SQLTests", "MillraceStreams SQLLanguage SQLEngine"),
+    tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers"),
+    tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
+    tests("ConformanceTests", "MillraceProtocol", exclude: ["clients"]),
+    tests("EndToEndTests", "@client BrokerProtocol", exclude: ["clients"]),
 ]
 
-func library(
-    _ name: String, _ dependencies: [Target.Dependency] = [], plugins: [Target.PluginUsage]? = nil,
-    exclude: [String] = []
-) -> Target {
-    .target(
-        name: name, dependencies: dependencies, exclude: exclude, swiftSettings: swiftSettings,
-        plugins: plugins)
+// The executables have no declared product. SwiftPM creates one only where this package is the root, so a package that
+// depends on the client may have targets with the names of the broker's.
+let optionalProducts = "MillraceClient MillraceTestKit MillraceRocksDB MillracePostgres MillraceSQLite MillraceAWS MillraceML MillraceGraph"
+// SwiftPM recompiles a job only for changes to the modules that a product lists. `@job` must therefore name every module
+// whose inlinable code reaches a job.
+let products: [Product] =
+    [.library(name: "Millrace", targets: expand("@job"))] + expand(optionalProducts).map { .library(name: $0, targets: [$0]) }
+
+let package = Package(name: "millrace", products: products, targets: targets, cxxLanguageStandard: .cxx17)
+
+// An installed copy has only the targets that jobs are compiled against (deploy/sources).
+package.targets.removeAll { !FileManager.default.fileExists(atPath: "\(Context.packageDirectory)/\($0.path ?? "")") }
+
+// MILLRACE_ONLY=name,... keeps only those targets and their dependencies, so that one `swift build` compiles nothing else.
+// A name that ends in a slash selects the targets below that directory, and `products` those of the library products.
+if let only = Context.environment["MILLRACE_ONLY"], !only.isEmpty {
+    var needed: Set<String> = []
+    var pending = only.split(separator: ",").flatMap { name -> [String] in
+        if name == "products" { return expand("@job \(optionalProducts)") }
+        return package.targets.filter { $0.name == name || (name.hasSuffix("/") && $0.path?.hasPrefix(name) == true) }.map(\.name)
+    }
+    while let name = pending.popLast() {
+        guard needed.insert(name).inserted, let target = package.targets.first(where: { $0.name == name }) else { continue }
+        for case .byNameItem(let name, _) in target.dependencies { pending.append(name) }
+        for case .plugin(let name, _) in target.plugins ?? [] { pending.append(name) }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products = []
 }
 
-/// Optimizing these tests takes longer than it saves. The modules that they test stay optimized.
-let unoptimizedTests: Set = [
-    "ConsoleTests", "EndToEndTests", "MillraceClientCoreTests", "MillraceClientTests",
-    "MillraceConnectorsTests", "ServerTests", "SettingsTests",
-]
-
-func tests(
-    _ name: String, _ dependencies: [Target.Dependency], exclude: [String] = []
-) -> Target {
-    let releaseFlags =
-        ["-Xfrontend", "-gline-tables-only"] + (unoptimizedTests.contains(name) ? ["-Onone"] : [])
-    return .testTarget(
-        name: name, dependencies: dependencies + ["TestSupport"], exclude: exclude,
-        swiftSettings: swiftSettings + [.unsafeFlags(releaseFlags, .when(configuration: .release))])
+/// Splits a list of modules and replaces each `@group` with its members.
+func expand(_ list: String) -> [String] {
+    let groups = [
+        "@wire": "MillraceProtocol MillraceRecords",
+        "@client": "@wire MillraceAuth MillraceNet MillraceClientCore MillraceClient",
+        "@cores": "@wire MillraceAuth Storage Raft Metadata Replication Coordinators Settings",
+        "@lanes": "MillraceStreams MillraceStreamCore MillraceRuntime",
+        "@job": "Millrace MillraceStreams MillraceConnectors MillraceBase",
+        "@testKit": "MillraceRecords MillraceClientCore MillraceStreams MillraceStreamCore Millrace MillraceTestKit",
+    ]
+    return list.split(separator: " ").map(String.init).flatMap { groups[$0].map(expand) ?? [$0] }
 }
 
-// A target imports only targets listed before it, and only those that its row names: TidyTests holds this.
-let package = Package(
-    name: "millrace",
-    // The executable has a product that is not declared: SwiftPM makes it only where this package
-    // is the root. A package that depends on the client is then free to have targets with the names
-    // of the broker's.
-    products: [
-        .library(name: "MillraceClient", targets: ["MillraceClient"]),
-        // Every module whose inlinable code reaches a job is named here: SwiftPM recompiles a job
-        // only for those. Through the re-export alone a changed layout met old code.
-        .library(
-            name: "Millrace",
-            targets: ["Millrace", "MillraceStreams", "MillraceConnectors", "MillraceBase"]),
-        .library(name: "MillraceTestKit", targets: ["MillraceTestKit"]),
-        .library(name: "MillraceRocksDB", targets: ["MillraceRocksDB"]),
-        .library(name: "MillracePostgres", targets: ["MillracePostgres"]),
-        .library(name: "MillraceSQLite", targets: ["MillraceSQLite"]),
-        .library(name: "MillraceAWS", targets: ["MillraceAWS"]),
-        .library(name: "MillraceML", targets: ["MillraceML"]),
-        .library(name: "MillraceGraph", targets: ["MillraceGraph"]),
-    ],
-    targets: [
-        // Ground
-        .target(name: "CMillrace"),
-        .target(name: "CMillraceKernels", linkerSettings: [.linkedLibrary("m")]),
-        .systemLibrary(
-            name: "CMillraceCodecs",
-            providers: [.apt(["liblz4-dev", "libzstd-dev", "zlib1g-dev", "libsnappy-dev"])]),
-        .systemLibrary(
-            name: "CMillraceTLS", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(
-            name: "CMillraceHTTP", pkgConfig: "libevent_openssl",
-            providers: [.apt(["libevent-dev"])]),
-        .systemLibrary(name: "CMillraceRocksDB", providers: [.apt(["librocksdb-dev"])]),
-        .systemLibrary(name: "CMillracePostgres", providers: [.apt(["libpq-dev"])]),
-        .systemLibrary(name: "CMillraceSQLite", providers: [.apt(["libsqlite3-dev"])]),
-        .systemLibrary(name: "CMillraceCurl", providers: [.apt(["libcurl4-openssl-dev"])]),
-        library("MillraceBase", ["CMillrace"]),
-        library("MillraceConfig", ["MillraceBase"]),
-        // Wire
-        .executableTarget(name: "SchemaCompiler", swiftSettings: swiftSettings),
-        .plugin(
-            name: "SchemaPlugin", capability: .buildTool(), dependencies: ["SchemaCompiler"],
-            path: "Sources/SchemaPlugin"),
-        library(
-            "MillraceProtocol", ["MillraceBase"], plugins: ["SchemaPlugin"], exclude: ["Schemas"]),
-        library(
-            "BrokerProtocol", ["MillraceBase", "MillraceProtocol"], plugins: ["SchemaPlugin"],
-            exclude: ["Schemas"]),
-        library("MillraceRecords", ["MillraceBase", "CMillrace", "CMillraceCodecs"]),
-        library("MillraceAuth", ["MillraceBase", "MillraceProtocol", "CMillraceTLS"]),
-        // Cores
-        library("MillraceClientCore", ["MillraceBase", "MillraceProtocol", "MillraceRecords"]),
-        library("MillraceStreams", ["CMillrace", "MillraceBase"]),
-        library(
-            "MillraceStreamCore",
-            [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
-                "MillraceStreams",
-            ]),
-        library(
-            "Storage",
-            ["MillraceBase", "CMillrace", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"]),
-        library("Raft", ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"]),
-        library(
-            "Metadata", ["MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol"]),
-        library(
-            "Replication",
-            ["MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage", "Metadata"]),
-        library(
-            "Coordinators",
-            ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Metadata"]),
-        // Node
-        library(
-            "Settings",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords", "Storage",
-                "Metadata",
-                "MillraceConfig",
-            ]),
-        library(
-            "Broker",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
-                "MillraceRecords",
-                "MillraceClientCore",
-                "Storage", "Raft", "Metadata", "Replication", "Coordinators", "Settings",
-            ]),
-        library(
-            "Simulator",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
-                "MillraceRecords",
-                "MillraceClientCore",
-                "Storage", "Raft", "Metadata", "Replication", "Coordinators", "Settings", "Broker",
-                "MillraceStreams", "MillraceStreamCore",
-            ]),
-        library("MillraceNet", ["MillraceBase", "CMillrace", "CMillraceTLS"]),
-        library("MillraceHTTP", ["CMillraceTLS", "CMillraceHTTP", "MillraceNet"]),
-        library(
-            "Server",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords", "CMillrace",
-                "Settings",
-                "Broker", "MillraceNet", "MillraceHTTP", "Storage", "Raft", "Metadata",
-                "Replication", "Coordinators",
-                "MillraceConfig",
-            ]),
-        // Users
-        library(
-            "MillraceClient",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore",
-                "MillraceNet",
-                "MillraceConfig",
-            ]),
-        library(
-            "MillraceRuntime",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore",
-                "MillraceNet", "MillraceClient", "MillraceStreams", "MillraceStreamCore",
-            ]),
-        library(
-            "MillraceConnectors",
-            ["CMillrace", "CMillraceCodecs", "MillraceBase", "MillraceRecords", "MillraceStreams"]),
-        library("MillracePostgres", ["CMillracePostgres", "MillraceBase", "MillraceStreams"]),
-        library("MillraceSQLite", ["CMillraceSQLite", "MillraceBase", "MillraceStreams"]),
-        library(
-            "MillraceAWS",
-            [
-                "CMillraceCurl", "CMillraceTLS", "MillraceBase", "MillraceStreams",
-                "MillraceConnectors",
-            ]),
-        library(
-            "Millrace",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceClientCore", "MillraceNet",
-                "MillraceClient",
-                "MillraceStreams", "MillraceConnectors", "MillraceRuntime",
-            ]),
-        library("MillraceML", ["CMillraceKernels", "MillraceBase", "MillraceStreams"]),
-        library("MillraceGraph", ["CMillraceKernels", "MillraceBase", "MillraceStreams"]),
-        library("MillraceRocksDB", ["CMillraceRocksDB", "MillraceBase", "MillraceStreams"]),
-        library(
-            "MillraceTestKit",
-            [
-                "MillraceBase", "MillraceClientCore", "MillraceStreams", "MillraceStreamCore",
-                "Millrace",
-            ]),
-        library(
-            "Workers",
-            [
-                "CMillrace", "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore", "Settings", "MillraceNet", "MillraceHTTP", "MillraceClient",
-                "MillraceStreams", "MillraceStreamCore", "MillraceRuntime",
-            ]),
-        library(
-            "Operations",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore",
-                "Metadata", "Settings", "MillraceNet", "MillraceClient", "MillraceStreams",
-                "MillraceStreamCore", "MillraceRuntime", "Workers",
-            ]),
-        .plugin(name: "AssetPlugin", capability: .buildTool(), path: "Sources/AssetPlugin"),
-        // SQL
-        .target(name: "CMillraceRegex", linkerSettings: [.linkedLibrary("re2")]),
-        .systemLibrary(name: "CMillraceEdit", providers: [.apt(["libedit-dev"])]),
-        library("SQLLanguage", ["CMillraceRegex"]),
-        .target(
-            name: "SQLEngine",
-            dependencies: ["CMillraceRegex", "MillraceBase", "MillraceStreams", "SQLLanguage"],
-            // Operators are small classes whose fields are accessed for every row. Debug builds
-            // keep the run-time checks for overlapping access.
-            swiftSettings: swiftSettings + [
-                .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))
-            ]),
-        library(
-            "SQLPython", ["CMillrace", "MillraceBase", "MillraceStreams", "SQLLanguage", "SQLEngine"],
-            plugins: ["AssetPlugin"], exclude: ["Assets"]),
-        library(
-            "SQLConnectors",
-            [
-                "MillraceBase", "MillraceStreams", "MillraceConnectors", "MillracePostgres",
-                "MillraceAWS", "SQLLanguage", "SQLEngine",
-            ]),
-        .executableTarget(
-            name: "millrace-sql",
-            dependencies: [
-                "CMillrace", "CMillraceEdit", "MillraceBase", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore", "MillraceNet", "MillraceClient", "MillraceStreams",
-                "MillraceStreamCore", "MillraceRuntime", "Millrace", "MillraceRocksDB",
-                "SQLLanguage", "SQLEngine", "SQLPython", "SQLConnectors",
-            ],
-            path: "Sources/SQLShell",
-            swiftSettings: swiftSettings + [.unsafeFlags(["-static-stdlib"])],
-            linkerSettings: [.unsafeFlags(["-static-stdlib"])]),
-        library(
-            "Console",
-            [
-                "CMillrace", "CMillraceTLS", "MillraceBase", "MillraceAuth", "MillraceProtocol",
-                "MillraceClientCore", "Settings", "MillraceNet", "MillraceHTTP", "MillraceClient",
-                "MillraceStreams", "Workers", "Operations",
-            ], plugins: ["AssetPlugin"], exclude: ["Assets"]),
-        // Tools
-        .plugin(name: "VersionPlugin", capability: .buildTool(), path: "Sources/VersionPlugin"),
-        .executableTarget(
-            name: "millrace",
-            dependencies: [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
-                "MillraceAuth", "MillraceClient", "Storage", "Raft",
-                "Metadata", "Settings", "Broker", "Simulator", "MillraceNet", "Server", "Workers",
-                "MillraceStreamCore", "MillraceRuntime", "MillraceStreams", "Operations", "Console",
-            ],
-            path: "Sources/CLI",
-            swiftSettings: swiftSettings + [.unsafeFlags(["-static-stdlib"])],
-            linkerSettings: [.unsafeFlags(["-static-stdlib"])],
-            plugins: ["VersionPlugin"]),
-        // Examples
-        .executableTarget(
-            name: "WordCount", dependencies: ["Millrace", "MillraceStreams", "MillraceBase"],
-            path: "Examples/WordCount",
-            swiftSettings: swiftSettings),
-        .executableTarget(
-            name: "RoutesByWeek", dependencies: ["Millrace", "MillraceStreams", "MillraceBase"],
-            path: "Examples/RoutesByWeek", swiftSettings: swiftSettings),
-        .executableTarget(
-            name: "EventWindows", dependencies: ["Millrace", "MillraceStreams", "MillraceBase"],
-            path: "Benchmarks/EventWindows", swiftSettings: swiftSettings),
-        .executableTarget(
-            name: "OperatorCosts",
-            dependencies: [
-                "MillraceBase", "MillraceRecords", "MillraceClientCore", "MillraceStreams",
-                "MillraceStreamCore",
-            ],
-            path: "Benchmarks/OperatorCosts", swiftSettings: swiftSettings),
-        // Tests
-        .target(
-            name: "TestSupport", dependencies: ["MillraceBase"], path: "Tests/TestSupport",
-            swiftSettings: swiftSettings),
-        tests("MillraceBaseTests", ["MillraceBase"]),
-        tests(
-            "MillraceProtocolTests",
-            ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords"],
-            exclude: ["Vectors", "clients"]),
-        tests("MillraceRecordsTests", ["MillraceBase", "MillraceRecords", "CMillrace"]),
-        tests("MillraceAuthTests", ["MillraceBase", "MillraceProtocol", "MillraceAuth"]),
-        tests(
-            "MillraceClientCoreTests",
-            ["MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore"]),
-        tests(
-            "MillraceStreamsTests",
-            [
-                "MillraceBase", "MillraceProtocol", "MillraceClientCore", "MillraceStreams",
-                "MillraceStreamCore", "Millrace", "MillraceTestKit", "MillraceRocksDB",
-                "MillraceRecords", "CMillrace",
-            ]),
-        tests(
-            "MillraceRocksDBTests",
-            [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "MillraceClientCore",
-                "MillraceStreams", "MillraceStreamCore", "MillraceRocksDB",
-            ]),
-        tests(
-            "MillraceConnectorsTests",
-            [
-                "MillraceBase", "MillraceStreams", "MillraceConnectors", "MillracePostgres",
-                "MillraceSQLite", "MillraceAWS", "Millrace", "MillraceTestKit",
-            ]),
-        tests(
-            "MillraceMLTests",
-            [
-                "MillraceBase", "MillraceClientCore", "MillraceStreams", "MillraceStreamCore",
-                "Millrace", "MillraceTestKit", "CMillraceKernels", "MillraceML", "MillraceRecords",
-            ]),
-        tests(
-            "MillraceGraphTests",
-            [
-                "MillraceBase", "MillraceClientCore", "MillraceStreams", "MillraceStreamCore",
-                "Millrace", "MillraceRecords", "MillraceTestKit", "MillraceGraph",
-            ]),
-        tests("SQLTests", ["MillraceBase", "MillraceStreams", "SQLLanguage", "SQLEngine"]),
-        tests("StorageTests", ["MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage"]),
-        tests(
-            "RaftTests",
-            ["MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Raft"]),
-        tests(
-            "MetadataTests",
-            ["MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol", "Metadata"]),
-        tests(
-            "ReplicationTests",
-            [
-                "MillraceBase", "MillraceProtocol", "MillraceRecords", "Storage", "Metadata",
-                "Replication",
-            ]),
-        tests(
-            "CoordinatorsTests",
-            [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords", "Metadata",
-                "Coordinators",
-            ]),
-        tests(
-            "SettingsTests",
-            ["MillraceBase", "MillraceAuth", "MillraceProtocol", "Metadata", "Settings"]),
-        tests(
-            "BrokerTests",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
-                "MillraceRecords", "Storage",
-                "Raft",
-                "Metadata", "Replication", "Coordinators", "Settings", "Broker",
-            ]),
-        tests("SimulatorTests", ["MillraceBase", "Broker", "Simulator"]),
-        tests(
-            "MillraceNetTests",
-            ["MillraceBase", "CMillrace", "CMillraceTLS", "MillraceNet", "MillraceHTTP"]),
-        tests(
-            "ServerTests",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "BrokerProtocol",
-                "MillraceRecords", "Storage",
-                "Settings",
-                "Broker", "MillraceNet", "MillraceHTTP", "Server", "MillraceClient",
-            ]),
-        tests(
-            "MillraceClientTests",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceRecords",
-                "MillraceClientCore",
-                "MillraceNet", "MillraceClient",
-            ]),
-        tests(
-            "WorkersTests",
-            ["MillraceBase", "MillraceAuth", "Settings", "MillraceNet", "Server", "Workers"]),
-        tests(
-            "ConsoleTests",
-            [
-                "MillraceBase", "MillraceAuth", "MillraceProtocol", "MillraceClientCore",
-                "MillraceNet",
-                "MillraceHTTP", "MillraceClient", "MillraceStreams", "MillraceStreamCore",
-                "Operations", "Console",
-            ]),
-        tests("ConformanceTests", ["MillraceBase", "MillraceProtocol"], exclude: ["clients"]),
-        tests(
-            "EndToEndTests",
-            [
-                "MillraceBase", "MillraceProtocol", "BrokerProtocol", "MillraceRecords",
-                "MillraceClientCore",
-                "MillraceClient", "MillraceNet",
-            ], exclude: ["clients"]),
-        tests("TidyTests", []),
-    ],
-    cxxLanguageStandard: .cxx17
-)
-
-// Jobs that can keep their state in memory or in RocksDB.
-for path in [
-    "Examples/AdAttribution", "Examples/EnrichOrders", "Examples/UserSessions",
-    "Examples/PaymentTimeouts", "Benchmarks/StateBench", "Tests/PoolTestJob",
-] {
-    package.targets.append(
-        .executableTarget(
-            name: URL(fileURLWithPath: path).lastPathComponent,
-            dependencies: ["Millrace", "MillraceStreams", "MillraceBase", "MillraceRocksDB"],
-            path: path,
-            swiftSettings: swiftSettings))
+/// How a target differs from the default. The last three use unsafe flags, which SwiftPM refuses in any target that a
+/// library product depends on.
+enum Option {
+    /// Generates Swift from the files in `Schemas`.
+    case schemas
+    /// Embeds the files in `Assets`.
+    case assets
+    /// Generates the commit id for `--version`.
+    case version
+    /// Skips the optimizer in release builds, for code that never handles records.
+    case unoptimized
+    /// Omits the checks for overlapping access in release builds, for small classes that are accessed for every row.
+    case uncheckedExclusivity
+    /// Links the Swift runtime statically.
+    case staticRuntime
 }
 
-// Other jobs, and the optional products that each of them links.
-for (path, products) in [
-    ("Examples/NetworkWordCount", []),
-    ("Examples/FilesToDatabase", ["MillracePostgres", "MillraceSQLite"]),
-    ("Examples/KinesisToFiles", ["MillraceAWS"]),
-    ("Tests/ConnectorTestJob", ["MillracePostgres", "MillraceSQLite", "MillraceAWS"]),
-    ("Benchmarks/ConnectorBench", ["MillracePostgres"]),
-    ("Examples/ClusterPoints", ["MillraceML"]),
-    ("Examples/TrainClassifier", ["MillraceML"]),
-    ("Examples/GraphRanks", ["MillraceGraph"]),
-    ("Benchmarks/LearningBench", ["MillraceML", "MillraceClientCore", "MillraceStreamCore"]),
-    ("Benchmarks/GraphBench", ["MillraceGraph", "MillraceClientCore", "MillraceStreamCore"]),
-] {
-    let modules = ["Millrace", "MillraceStreams", "MillraceConnectors", "MillraceBase"] + products
-    package.targets.append(
-        .executableTarget(
-            name: URL(fileURLWithPath: path).lastPathComponent,
-            dependencies: modules.map { .byName(name: $0) }, path: path,
-            swiftSettings: swiftSettings))
+/// Complete concurrency checking and no warnings for every Swift target, plus the flags of `options`.
+func settings(_ options: [Option]) -> [SwiftSetting] {
+    let release = BuildSettingCondition.when(configuration: .release)
+    return [
+        .swiftLanguageMode(.v6),
+        .enableUpcomingFeature("ExistentialAny"),
+        .enableUpcomingFeature("InternalImportsByDefault"),
+        .enableUpcomingFeature("MemberImportVisibility"),
+        .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
+        .enableExperimentalFeature("Lifetimes"),
+        .treatAllWarnings(as: .error),
+    ]
+        + options.compactMap { option in
+            switch option {
+            case .unoptimized: .unsafeFlags(["-Onone", "-Xfrontend", "-gline-tables-only"], release)
+            case .uncheckedExclusivity: .unsafeFlags(["-enforce-exclusivity=unchecked"], release)
+            case .staticRuntime: .unsafeFlags(["-static-stdlib"])
+            case .schemas, .assets, .version: nil
+            }
+        }
 }
 
-// Installed beside the program lies only what jobs are compiled against (deploy/package).
-package.targets.removeAll { target in
-    let folder = target.path ?? (target.isTest ? "Tests/" : "Sources/") + target.name
-    return !FileManager.default.fileExists(atPath: "\(Context.packageDirectory)/\(folder)")
+func plugins(_ options: [Option]) -> [Target.PluginUsage] {
+    let names: [Option: String] = [.schemas: "SchemaPlugin", .assets: "AssetPlugin", .version: "VersionPlugin"]
+    return options.compactMap { names[$0] }.map { .plugin(name: $0) }
+}
+
+func name(_ path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
+
+func dependencies(_ list: String) -> [Target.Dependency] { expand(list).map { .byName(name: $0) } }
+
+func c(_ path: String, links library: String? = nil) -> Target {
+    .target(name: name(path), path: "Sources/\(path)", linkerSettings: library.map { [.linkedLibrary($0)] })
+}
+
+func system(_ path: String, apt: String, pkgConfig: String? = nil) -> Target {
+    .systemLibrary(name: name(path), path: "Sources/\(path)", pkgConfig: pkgConfig, providers: [.apt(expand(apt))])
+}
+
+func plugin(_ path: String, _ tools: String = "") -> Target {
+    .plugin(name: name(path), capability: .buildTool(), dependencies: dependencies(tools), path: "Sources/\(path)")
+}
+
+func library(_ path: String, _ imports: String = "", _ options: Option...) -> Target {
+    let inputs: [Option: String] = [.schemas: "Schemas", .assets: "Assets"]
+    return .target(
+        name: name(path), dependencies: dependencies(name(path) == "MillraceBase" ? imports : "MillraceBase \(imports)"),
+        path: "Sources/\(path)", exclude: options.compactMap { inputs[$0] }, swiftSettings: settings(options),
+        plugins: plugins(options))
+}
+
+func program(_ path: String, named name: String, _ imports: String, _ options: Option...) -> Target {
+    .executableTarget(
+        name: name, dependencies: dependencies("MillraceBase \(imports)"), path: "Sources/\(path)",
+        swiftSettings: settings(options + [.staticRuntime]), linkerSettings: [.unsafeFlags(["-static-stdlib"])],
+        plugins: plugins(options))
+}
+
+func job(_ path: String, _ imports: String = "") -> Target {
+    .executableTarget(name: name(path), dependencies: dependencies("@job \(imports)"), path: path, swiftSettings: settings([]))
+}
+
+/// Optimizing a test target takes longer than it saves, unless the target contains a simulator.
+func tests(_ name: String, _ imports: String = "", exclude: [String] = [], optimized: Bool = false) -> Target {
+    .testTarget(
+        name: name, dependencies: dependencies("MillraceBase TestSupport \(imports)"), path: "Tests/\(name)", exclude: exclude,
+        swiftSettings: settings(optimized ? [] : [.unoptimized]))
 }

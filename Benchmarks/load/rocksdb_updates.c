@@ -5,7 +5,7 @@
 //   rocksdb_updates update KEYS UPDATES                print the keys to update
 //
 // The first form prints the CPU seconds of both phases and the peak RSS in MiB. Its options equal
-// those in Sources/MillraceRocksDB/Database.swift for one lane. It has no decoded entries, so that
+// those in Sources/Streams/MillraceRocksDB/Database.swift for one lane. It has no decoded entries, so that
 // share of the memory goes to the block cache.
 #include <rocksdb/c.h>
 #include <stdint.h>

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct AssetTests {
     private let directory = URL(filePath: #filePath).deletingLastPathComponent()
-        .appending(path: "../../Sources/Console/Assets").standardized
+        .appending(path: "../../Sources/Tools/Console/Assets").standardized
 
     private func get(_ path: String, from directory: URL? = nil) throws -> HTTPResponse {
         try Assets(directory: directory?.path)

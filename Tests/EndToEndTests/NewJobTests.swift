@@ -111,7 +111,7 @@ struct NewJobTests {
 
         // Another version of the library has records of another size: code of the job that was
         // compiled for the old ones would read nonsense.
-        let file = library.appending(path: "Sources/MillraceStreams/Kernel/Records.swift")
+        let file = library.appending(path: "Sources/Streams/MillraceStreams/Kernel/Records.swift")
         let head = "public struct RawRecord {\n"
         let text = try String(contentsOf: file, encoding: .utf8)
         try #require(text.contains(head))

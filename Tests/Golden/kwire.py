@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Kafka wire codec, driven by the schema files of the project, Sources/*Protocol/Schemas. Python 3.11, standard library.
+"""Kafka wire codec, driven by the schema files of the project, Sources/Protocol/*Protocol/Schemas. Python 3.11, standard library.
 
     w = Wire()                                        # or Wire("path/to/schemas")
     frame = w.request("Metadata", 12, {"Topics": None}, correlation=7, client_id="me")   # with the 4-byte size
@@ -201,7 +201,7 @@ INTS = {"int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "uint32": ">
 
 class Wire:
     def __init__(self, directory=None):
-        directory = directory or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources", "*Protocol", "Schemas")
+        directory = directory or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "Sources", "Protocol", "*Protocol", "Schemas")
         self.requests, self.responses, self.records, self.keys, self.metadata = {}, {}, {}, {}, {}
         files = sorted(glob.glob(os.path.join(directory, "*.schema")))
         if not files:

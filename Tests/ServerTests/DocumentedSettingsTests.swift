@@ -62,8 +62,10 @@ struct DocumentedSettingsTests {
     private let storage: SourceText
 
     init() throws {
-        node = try SourceText(modules: ["Broker", "Server", "Metadata", "MillraceAuth"])
-        storage = try SourceText(modules: ["Storage", "Replication"])
+        node = try SourceText(modules: [
+            "Broker/Broker", "Broker/Server", "Broker/Metadata", "Base/MillraceAuth",
+        ])
+        storage = try SourceText(modules: ["Broker/Storage", "Broker/Replication"])
     }
 
     /// Values by the expression that reads them, such as `quorum.fetchTimeout`.

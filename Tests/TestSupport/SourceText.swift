@@ -5,7 +5,7 @@ package struct SourceText {
     private let files: [String]
 
     /// - Parameters:
-    ///   - modules: directories below `Sources`.
+    ///   - modules: directories below `Sources`, such as `Broker/Storage`.
     ///   - excluded: the name of a file to leave out.
     package init(modules: [String], excluding excluded: String? = nil) throws {
         var files: [String] = []

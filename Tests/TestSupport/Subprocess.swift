@@ -17,16 +17,12 @@ package enum Program {
     /// The node's executable.
     package static let millrace = beside("millrace")
 
-    /// An executable of the same build as the running tests.
+    /// An executable in the directory that `MILLRACE_BIN` names, or else beside the running tests.
     package static func beside(_ name: String) -> URL {
-        // The link names the test bundle: the executable lies beside it.
-        let own =
-            (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
-        let beside = URL(fileURLWithPath: own).deletingLastPathComponent().appending(path: name)
-        guard !FileManager.default.isExecutableFile(atPath: beside.path) else { return beside }
-        let release = root.appending(path: ".build/release/\(name)")
-        return FileManager.default.isExecutableFile(atPath: release.path)
-            ? release : root.appending(path: ".build/debug/\(name)")
+        let own = URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath()
+        let given = ProcessInfo.processInfo.environment["MILLRACE_BIN"]
+        let directory = given.map { URL(fileURLWithPath: $0) } ?? own.deletingLastPathComponent()
+        return directory.appending(path: name)
     }
 
     /// A file of an installed Python environment, such as `clients/bin/python`.

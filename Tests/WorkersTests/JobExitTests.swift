@@ -19,6 +19,7 @@ struct ExitCauseTests {
             Thread 3 "lane-2" crashed:
               0 [inlined] 0x1 Swift runtime failure in S at //<compiler-generated>
               1 0x1 add(_:) + 9 in S at /m/Sources/MillraceStreams/Kernel/KeyedTable.swift:8:1
+              1 0x1 run() + 9 in S at /m/Sources/Streams/MillraceStreams/Kernel/Node.swift:8:1
               2 0x1 closure #1 in Sum.build(_:) + 9 in S at /sum/Sources/Sum/Sum.swift:12:56
             Backtrace took 0.00s
             """

@@ -55,7 +55,8 @@ struct WorkerSettingsFileTests {
 
     /// A change of each setting must change a field that the worker's source reads.
     @Test func everyDocumentedSettingIsRead() throws {
-        let source = try SourceText(modules: ["Workers", "CLI"], excluding: "WorkerSettings.swift")
+        let source = try SourceText(
+            modules: ["Streams/Workers", "Tools"], excluding: "WorkerSettings.swift")
         func fields(_ line: String) -> [String: String] {
             let base = ["ssl", "worker.job"].map {
                 "millrace.\($0).certificate.file=/c\nmillrace.\($0).key.file=/k\n"

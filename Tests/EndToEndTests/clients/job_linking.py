@@ -42,7 +42,7 @@ def check_package(millrace, directory):
     assert re.search(r"^drwx------ root/root .* \./etc/millrace/secrets/$", contents, re.MULTILINE)
     for module in ("MillraceConnectors", "MillracePostgres", "MillraceSQLite", "MillraceAWS",
                    "CMillracePostgres", "CMillraceSQLite", "CMillraceCurl"):
-        assert f"./usr/share/millrace/Sources/{module}/\n" in contents, f"{module} is not in the package"
+        assert re.search(rf"\./usr/share/millrace/Sources/\w+/{module}/\n", contents), f"{module} is not in the package"
 
 
 def main():

@@ -50,7 +50,7 @@ package struct SchemaMessage: Sendable {
     package static let all = messages(of: "MillraceProtocol") + messages(of: "BrokerProtocol")
 
     private static func messages(of module: String) -> [SchemaMessage] {
-        let root = Program.root.appending(path: "Sources/\(module)/Schemas")
+        let root = Program.root.appending(path: "Sources/Protocol/\(module)/Schemas")
         let paths = FileManager.default.enumerator(atPath: root.path)?.compactMap { $0 as? String }
         return (paths ?? []).filter { $0.hasSuffix(".schema") }.sorted().flatMap { path in
             // A file that cannot be read shows as missing messages.

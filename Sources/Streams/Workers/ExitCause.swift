@@ -73,9 +73,13 @@ package struct ExitCause: Sendable {
             let file = line[path.upperBound...].split(separator: "/").last, file.contains(".swift:")
         else { return }
         anyFrame = anyFrame ?? String(file)
-        if !line.contains("/Sources/Millrace"), !line.contains("/stdlib/") {
-            jobFrame = String(file)
+        // The library's modules are in `Sources/AREA`, or in `Sources` for a job built with 0.2.0.
+        let directories = line[path.upperBound...].split(separator: "/").dropLast()
+        let isLibrary = directories.indices.contains { index in
+            directories[index] == "Sources"
+                && directories[index...].prefix(3).contains { $0.hasPrefix("Millrace") }
         }
+        if !isLibrary, !line.contains("/stdlib/") { jobFrame = String(file) }
     }
 
     /// Describes the exit in one line.

@@ -13,7 +13,7 @@ enum ReferencePages {
         var text = """
             # Commands
 
-            `make docs` generates this page from the command definitions in `Sources/CLI`.
+            `make docs` generates this page from the command definitions in `Sources/Tools/CLI`.
 
             | Exit code | Meaning |
             | --- | --- |
