@@ -2,49 +2,52 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build unit test soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs package clean help
+.PHONY: deps build unit e2e test test-slow soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs package clean help
 
 MINUTES ?= 60
 SEED ?= 1
 # Simulated seconds.
 LENGTH ?= 60
-# Product and tests are compiled once, in release: codec properties and fuzzing run 10 to 50 times slower in debug.
-SWIFT_BUILD := swift build -c release --build-tests
-SWIFT_TEST := swift test -c release --skip-build --no-parallel
-# What failed is told again at the end: it is far up else.
-TELL_FAILURES = 2>&1 | tee .build/tests.log || { grep -A 3 'recorded an issue' .build/tests.log | cut -c 1-300; exit 1; }
+PART ?= 1/1
+BIN ?= $(MILLRACE_BIN)
+# $(call release,TARGET...) builds these targets of Package.swift and their dependencies, and nothing else.
+release = MILLRACE_ONLY=$$(tr ' ' , <<<'$(1)') swift build -c release
+TEST_OPTIONS = $(if $(SERIAL),--serial) $(if $(RECORD),--record) $(if $(F),--filter '$(value F)')
 
 help: ## List the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 14
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 14
 
 deps: ## Install the Debian and Python packages for all targets
 	@.ci/deps
 
-build: ## Build .build/release/millrace, millrace-sql and the tests
+build: ## Build millrace, millrace-sql and the example jobs in .build/release
 	@.ci/deps build
-	$(SWIFT_BUILD)
+	$(call release,millrace millrace-sql Examples/)
 
-unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter]
+unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter] [BIN=directory]
 	@.ci/deps build
-	@.ci/unit '$(T)' '$(value F)'
+	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') .ci/unit '$(T)' '$(value F)'
 
-test: deps ## Run the static checks, then build and run the tests; SERIAL=1 runs one test at a time
-	@.ci/lint
-	$(SWIFT_BUILD)
-	.ci/test $(if $(SERIAL),--serial) $(TELL_FAILURES)
+e2e: deps ## Run end-to-end tests against built executables: make e2e F=name [BIN=.build/debug]
+	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') .venv/clients/bin/pytest -v --tb=short $(if $(F),-k '$(value F)')
 
-soak: deps ## Run the long fault and fuzz tests: make soak MINUTES=60
-	$(SWIFT_BUILD)
-	MILLRACE_SOAK_MINUTES=$(MINUTES) $(SWIFT_TEST) --filter soak $(TELL_FAILURES)
+test: ## Run the static checks, build, and run the tests: make test [F=name] [SERIAL=1]
+	@.ci/test $(TEST_OPTIONS)
+
+test-slow: ## Run the fixed cases that do not fit into make test: make test-slow [PART=1/4]
+	@.ci/test --slow '$(PART)' $(TEST_OPTIONS)
+
+soak: ## Run the seeded fault and fuzz loops: make soak MINUTES=60
+	@.ci/test --soak '$(MINUTES)' $(TEST_OPTIONS)
 
 sim: ## Simulate a cluster in virtual time: make sim SEED=7 LENGTH=60
 	@.ci/deps build
-	swift build -c release --product millrace
+	$(call release,millrace)
 	.build/release/millrace simulate --seed $(SEED) --seconds $(LENGTH)
 
 demo: ## Watch a job's live dashboard on a local cluster while a node and a worker are killed
-	@.ci/deps demo
-	for product in millrace millrace-sql RoutesByWeek; do swift build -c release --product $$product; done
+	@.ci/deps build
+	.ci/deps demo & $(call release,millrace RoutesByWeek); wait $$!
 	@deploy/demo/run
 
 bench: deps ## Benchmark the broker against a minimal C server: make bench [ONLY=tiny,...] [BASELINE=binary]
@@ -86,22 +89,22 @@ bench-analytics: deps ## Benchmark learning and graphs: make bench-analytics [ON
 	@Benchmarks/analytics $(if $(ONLY),--only $(ONLY))
 
 screenshot: deps ## Regenerate the README's screenshot, docs/images/dashboard.png
-	for product in millrace RoutesByWeek; do swift build -c release --product $$product; done
+	$(call release,millrace RoutesByWeek)
 	@.venv/browser/bin/python deploy/demo/screenshot
 
-lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt
+lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt, and the code rules
 	@.ci/deps lint
 	@.ci/lint
 	@.venv/lint/bin/pytest -q Tests/Tidy
 
 docs: ## Regenerate the generated pages in docs/reference/
 	@.ci/deps build
-	swift build -c release --product millrace
+	$(call release,millrace)
 	.build/release/millrace docs --dir docs/reference
 
 package: ## Build a Debian package and a tar archive in .build/package/
 	@.ci/deps build
-	for product in millrace millrace-sql; do swift build -c release --product $$product; done
+	$(call release,millrace millrace-sql)
 	@deploy/package
 
 clean: ## Remove .build; keep the Python environments in .venv

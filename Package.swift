@@ -129,8 +129,7 @@ let targets: [Target] = [
     tests("SQLTests", "MillraceStreams SQLLanguage SQLEngine"),
     tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers"),
     tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
-    tests("ConformanceTests", "MillraceProtocol", exclude: ["clients"]),
-    tests("EndToEndTests", "@client BrokerProtocol", exclude: ["clients"]),
+    tests("ExecutableTests", "@client BrokerProtocol"),
 ]
 
 // The executables have no declared product. SwiftPM creates one only where this package is the root, so a package that

@@ -36,9 +36,9 @@ import Testing
         #expect(try walk(seed) > 0, "somebody was assigned something")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakWalks() async throws {
-        try await Soak.rounds("walks of a group", share: 0.03, from: 1_000_000) { try walk($0) }
+        try await Soak.rounds("walks of a group", from: 1_000_000) { try walk($0) }
     }
 
     /// - Returns: how many members were told their assignment.

@@ -93,9 +93,9 @@ import Testing
         #expect(try walk(seed) > 0, "something was committed")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakWalks() async throws {
-        try await Soak.rounds("walks of transactions", share: 0.03, from: 1_000_000) {
+        try await Soak.rounds("walks of transactions", from: 1_000_000) {
             try walk($0)
         }
     }

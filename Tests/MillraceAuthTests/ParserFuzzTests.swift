@@ -21,8 +21,8 @@ import Testing
         for seed in 0..<8 { try fuzz(seed) }
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak")) func soakMutatedInput() async throws {
-        try await Soak.rounds("authentication parsers", share: 0.02, from: 1_000) { try fuzz($0) }
+    @Test(.soak) func soakMutatedInput() async throws {
+        try await Soak.rounds("authentication parsers", from: 1_000) { try fuzz($0) }
     }
 
     private func fuzz(_ seed: Int) throws {

@@ -21,7 +21,7 @@ import Testing
     private func withServers(_ body: (Servers) async throws -> Void) async throws {
         let directory = try Program.temporaryFolder("aws")
         defer { try? FileManager.default.removeItem(at: directory) }
-        let script = Program.root.appending(path: "Tests/EndToEndTests/clients/aws_signatures.py")
+        let script = Program.root.appending(path: "Tests/EndToEnd/connectors/aws_signatures.py")
         let server = try RunningProgram.start(
             Program.venv("connectors/bin/python"),
             [script.path, directory.path, "DUMMYKEYID", "dummy/secret+key"],

@@ -70,9 +70,9 @@ private var isDebug: Bool {
         #expect(isFound, "\(mutation) goes unnoticed")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakQuorum() async throws {
-        try await Soak.rounds("quorum", share: 0.05, from: 1_000_000) { seed in
+        try await Soak.rounds("quorum", from: 1_000_000) { seed in
             try Self.run(seed, seconds: 60, isWired: seed % 10 == 0, isStatic: seed % 4 == 1)
         }
     }

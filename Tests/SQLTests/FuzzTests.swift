@@ -8,9 +8,9 @@ struct SQLFuzzTests {
 
     @Test func generatedScriptsGiveAPlanOrAnError() async { await Self.run(round: 0) }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakMoreGeneratedScripts() async throws {
-        try await Soak.rounds("SQL scripts", share: 0.02, from: 1) { await Self.run(round: $0) }
+        try await Soak.rounds("SQL scripts", from: 1) { await Self.run(round: $0) }
     }
 
     private static func run(round: Int) async {

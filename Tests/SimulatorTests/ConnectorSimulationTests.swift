@@ -33,9 +33,9 @@ import Testing
         Issue.record("\(bug) was not detected")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakConnectorSeeds() async throws {
-        try await Soak.rounds("connectors in virtual time", share: 0.05, from: 1_000) { seed in
+        try await Soak.rounds("connectors in virtual time", from: 1_000) { seed in
             let summary = try Simulation(seed: UInt64(seed), hasConnectors: true).run(seconds: 60)
             #expect(summary.violation == nil, "\(summary)")
         }

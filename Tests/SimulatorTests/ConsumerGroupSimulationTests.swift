@@ -29,9 +29,9 @@ import Testing
         #expect(hashes[0] == hashes[1])
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakConsumerGroups() async throws {
-        try await Soak.rounds("consumer groups in virtual time", share: 0.05, from: 1_000) { seed in
+        try await Soak.rounds("consumer groups in virtual time", from: 1_000) { seed in
             let summary = try Simulation(
                 seed: UInt64(seed), reassigns: seed % 7 == 0, hasConsumerGroup: true
             ).run(seconds: 60)

@@ -26,9 +26,9 @@ import Testing
     }
 
     @Test(
-        .enabled(if: Soak.minutes != nil, "make soak"),
+        .slow,
         arguments: [7, 9, 10, 12, 13, 15] as [UInt64])
-    func soakMoreTransactionSeeds(seed: UInt64) throws {
+    func slowCaseMoreTransactionSeeds(seed: UInt64) throws {
         try keepTransactions(seed: seed, seconds: 30)
     }
 
@@ -40,9 +40,9 @@ import Testing
     /// copy; an operator who takes out a voter while another is still leaving; and a broker whose
     /// many lives ended before they served.
     @Test(
-        .enabled(if: Soak.minutes != nil, "make soak"),
+        .slow,
         arguments: [69, 116, 141, 1089, 1109, 20261, 20404, 50233, 520001, 640369] as [UInt64])
-    func soakClusterRegressionSeeds(seed: UInt64) throws {
+    func slowCaseClusterRegressionSeeds(seed: UInt64) throws {
         let summary = try Simulation(seed: seed).run(seconds: 60)
         #expect(summary.violation == nil, "\(summary)")
     }
@@ -78,8 +78,8 @@ import Testing
     /// cluster, whose fetchers forget what they asked (`RandomHistoryTests`), an end that comes
     /// again takes hundreds of seeds (`TransactionParticipantTests`), and the quorum's rules have a
     /// simulator of their own.
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
-    func soakBrokenRules() throws {
+    @Test(.slow)
+    func slowCaseBrokenRules() throws {
         let unnoticed = ["replicas.appendStaleAnswers", "transactions.endNextOffsets"]
         for rule in BrokenRules.names
         where !rule.hasPrefix("quorum.") && !unnoticed.contains(rule) {
@@ -99,9 +99,9 @@ import Testing
     /// delivered late ended the next transaction, a coordinator waited for a fenced leader, and
     /// what was written behind a batch that a full disk cut short was taken for damage.
     @Test(
-        .enabled(if: Soak.minutes != nil, "make soak"),
+        .slow,
         arguments: [22, 1003, 1031, 1064, 1072, 720393] as [UInt64])
-    func soakTransactionRegressionSeeds(seed: UInt64) throws {
+    func slowCaseTransactionRegressionSeeds(seed: UInt64) throws {
         try keepTransactions(seed: seed, seconds: 60)
     }
 
@@ -139,9 +139,9 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakStorageFaults() async throws {
-        try await Soak.rounds("storage faults in virtual time", share: 0.05, from: 1_000) { seed in
+        try await Soak.rounds("storage faults in virtual time", from: 1_000) { seed in
             let summary = try Simulation(
                 seed: UInt64(seed), hasTransactions: seed % 4 >= 2,
                 storageFaults: StorageFaults.allCases[seed % 2]
@@ -159,9 +159,9 @@ import Testing
         #expect(summary.moves > 0 && summary.abandonedMoves > 0 && summary.read > 10, "\(summary)")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakReassignments() async throws {
-        try await Soak.rounds("reassignments in virtual time", share: 0.05, from: 1_000) { seed in
+        try await Soak.rounds("reassignments in virtual time", from: 1_000) { seed in
             let summary = try Simulation(
                 seed: UInt64(seed), hasTransactions: seed % 4 >= 2, reassigns: true
             ).run(seconds: 60)
@@ -187,17 +187,17 @@ import Testing
         Issue.record("\(rule) goes unnoticed")
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakTransactions() async throws {
-        try await Soak.rounds("transactions in virtual time", share: 0.1, from: 1_000) { seed in
+        try await Soak.rounds("transactions in virtual time", from: 1_000) { seed in
             let summary = try Simulation(seed: UInt64(seed), hasTransactions: true).run(seconds: 60)
             #expect(summary.violation == nil, "\(summary)")
         }
     }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakSeeds() async throws {
-        try await Soak.rounds("clusters in virtual time", share: 0.1, from: 1_000) { seed in
+        try await Soak.rounds("clusters in virtual time", from: 1_000) { seed in
             let summary = try Simulation(seed: UInt64(seed)).run(seconds: 60)
             #expect(summary.violation == nil, "\(summary)")
         }

@@ -72,9 +72,9 @@ struct CleaningTests {
         ])
     func theLastOfEachKeyStays(seed: Int) throws { try walk(seed) }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakCleanings() async throws {
-        try await Soak.rounds("cleanings", share: 0.02, from: 1_000_000) { try walk($0) }
+        try await Soak.rounds("cleanings", from: 1_000_000) { try walk($0) }
     }
 
     private func walk(_ seed: Int) throws {

@@ -26,9 +26,9 @@ struct CrashTests {
     @Test(arguments: 0..<150)
     func aLogThatOthersHaveKeepsNoHole(seed: Int) throws { try crashes(seed, isAlone: false) }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakCrashes() async throws {
-        try await Soak.rounds("crashes", share: 0.04, from: 1_000_000) {
+        try await Soak.rounds("crashes", from: 1_000_000) {
             try crashes($0)
             try crashes($0, isAlone: false)
         }
@@ -94,9 +94,9 @@ struct CrashTests {
     @Test(arguments: 0..<60)
     func aLogOfAnyBytesOpensOrSaysWhatIsWrong(seed: Int) throws { try damages(seed) }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakDamagedLogs() async throws {
-        try await Soak.rounds("damaged logs", share: 0.03, from: 1_000_000) { try damages($0) }
+        try await Soak.rounds("damaged logs", from: 1_000_000) { try damages($0) }
     }
 
     private func damages(_ seed: Int) throws {

@@ -68,9 +68,9 @@ struct LogWalkTests {
     @Test(arguments: [1_000_017, 1_000_614, 1_000_678])
     func aLogIsWhatItsModelSaysStill(seed: Int) throws { try Self.walk(seed) }
 
-    @Test(.enabled(if: Soak.minutes != nil, "make soak"))
+    @Test(.soak)
     func soakLogs() async throws {
-        try await Soak.rounds("histories of logs", share: 0.02, from: 1_000_000) {
+        try await Soak.rounds("histories of logs", from: 1_000_000) {
             try Self.walk($0)
         }
     }

@@ -1,41 +1,38 @@
 import Foundation
-import Testing
+package import Testing
 
-/// Long runs happen only under `make soak MINUTES=n`.
-package enum Soak {
-    /// How long they may take in all; nil outside of soak.
-    package static let minutes: Int? = ProcessInfo.processInfo
-        .environment["MILLRACE_SOAK_MINUTES"].flatMap { Int($0) }
+extension Trait where Self == ConditionTrait {
+    /// A seeded loop that only `make soak` runs. The test's name must start with `soak`.
+    package static var soak: Self { .enabled(if: Soak.length > .zero, "make soak") }
 
-    /// How long a test with this share of soak's whole time runs.
-    package static func length(share: Double) -> Duration {
-        .seconds(Double(minutes ?? 0) * 60 * share)
+    /// A fixed case that only `make test-slow` runs. The test's name must start with `slowCase`.
+    package static var slow: Self {
+        .enabled(if: ProcessInfo.processInfo.environment["SLOW_TESTS"] != nil, "make test-slow")
     }
+}
 
-    /// Calls `round` with seed after seed until this share of soak's whole time is over, once at
-    /// least.
-    /// - Parameters:
-    ///   - first: the first seed; a failure names its own, to be kept as a test.
-    ///   - name: what the line after each minute calls the rounds.
+/// Seeded loops for `make soak`.
+package enum Soak {
+    /// How long one test may run. It is zero outside `make soak`.
+    package static let length = Duration.seconds(
+        ProcessInfo.processInfo.environment["SOAK_SECONDS"].flatMap { Int($0) } ?? 0)
+
+    /// Calls `round` with one seed, then with further ones while another round fits into `length`.
+    /// A failure names its seed, which can then be kept as a test.
     package static func rounds(
-        _ name: String, share: Double, from first: Int, _ round: (Int) async throws -> Void
+        _ name: String, from first: Int, _ round: (Int) async throws -> Void
     ) async throws {
-        let length = length(share: share)
         let start = ContinuousClock.now
-        var (seed, reported) = (first, start)
+        var count = 0
         repeat {
             do {
-                try await round(seed)
+                try await round(first + count)
             } catch {
-                Issue.record("\(name): seed \(seed): \(error)")
+                Issue.record("\(name): seed \(first + count): \(error)")
                 throw error
             }
-            seed += 1
-            guard ContinuousClock.now - reported > .seconds(60) else { continue }
-            reported = .now
-            let seconds = (reported - start).components.seconds
-            print("soak: \(name): \(seed - first) rounds in \(seconds) s")
-        } while ContinuousClock.now - start < length
-        print("soak: \(name): \(seed - first) rounds, seeds \(first)..<\(seed)")
+            count += 1
+        } while (ContinuousClock.now - start) / count * (count + 1) < length
+        print("soak: \(name): \(count) rounds, seeds \(first)..<\(first + count)")
     }
 }

@@ -1,0 +1,1 @@
+"""The test runner behind `make test`, `make test-slow` and `make soak`."""

@@ -1,0 +1,73 @@
+"""Lists the pytest and Swift tests of one tier: "test", "slow" or "soak"."""
+import json
+import re
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+from .tasks import LOGS, ROOT, Cost, Lane, Task
+
+PYTEST = str(ROOT / ".venv/clients/bin/pytest")
+# Swift tests get their tier from the start of their name. Another test starts each `childWith` test in a new process.
+SWIFT_PREFIXES = {"slow": "slowCase", "soak": "soak"}
+SWIFT_SKIPPED = r"[./](soak|slowCase|childWith)"
+SWIFT_ALONE = "PaceTests"
+
+
+@dataclass
+class Catalog:
+    tier: str
+    executables: Path
+    costs: dict[str, Cost]
+
+    def task(self, name: str, command: list[str], lane: Lane, needs: str) -> Task:
+        environment = {"MILLRACE_BIN": str(self.executables), **({"SLOW_TESTS": "1"} if self.tier == "slow" else {})}
+        return Task(name, command, lane, (needs,), environment, is_test=True, expected=self.costs.get(name, Cost()))
+
+    def pytest_tasks(self, needs: str) -> list[Task]:
+        listing = LOGS / "tests.json"
+        subprocess.run([PYTEST, "--collect-only", "-qq", f"--list-tests={listing}"], check=True, stdout=subprocess.PIPE)
+        tasks = []
+        for test, markers in json.loads(listing.read_text()).items():
+            if next((tier for tier in SWIFT_PREFIXES if tier in markers), "test") != self.tier:
+                continue
+            lane = Lane.ALONE if "alone" in markers else Lane.BACKGROUND if "compiles" in markers else Lane.SHARED
+            task = self.task(test.removeprefix("Tests/EndToEnd/"), [PYTEST, "-q", "--tb=short", test], lane, needs)
+            task.command.append(f"--junitxml={task.report}")
+            tasks.append(task)
+        return tasks
+
+    def swift_tasks(self, bundle: Path, needs: str) -> list[Task]:
+        """In `make test`, a task is a target, or one suite of the tests that start nodes. Otherwise it is one test."""
+        program = [str(bundle), "--testing-library", "swift-testing"]
+        tests = subprocess.run([*program, "--list-tests"], check=True, stdout=subprocess.PIPE, text=True).stdout.split()
+        selections: dict[str, list[str]] = {}
+        for test in tests:
+            target, suite = re.split(r"[./]", test)[:2]
+            if self.tier != "test":
+                if re.search(rf"[./]{SWIFT_PREFIXES[self.tier]}", test):
+                    name = test.partition("(")[0]
+                    selections[name] = ["--filter", rf"^{re.escape(name)}\("]
+            elif re.search(SWIFT_SKIPPED, test):
+                continue
+            elif target == "ExecutableTests" or suite.endswith(SWIFT_ALONE):
+                selections[f"{target}.{suite}"] = ["--filter", rf"^{target}\.{suite}/", "--skip", SWIFT_SKIPPED]
+            else:
+                selections[target] = ["--filter", rf"^{target}\.", "--skip", SWIFT_SKIPPED, "--skip", f"{SWIFT_ALONE}/"]
+        tasks = []
+        for name, selection in selections.items():
+            lane = Lane.ALONE if name.endswith(SWIFT_ALONE) else Lane.SHARED
+            if self.tier == "soak" and not name.startswith("ExecutableTests"):
+                lane = Lane.BACKGROUND  # a loop in one process, which would use a whole core
+            task = self.task(name, [*program, "--no-parallel", *selection], lane, needs)
+            task.command += ["--xunit-output", str(task.report)]
+            tasks.append(task)
+        return tasks
+
+
+def part(tasks: list[Task], index: int, count: int) -> list[Task]:
+    """Divide the tasks into `count` parts of about equal recorded time, and return part `index`, counted from 1."""
+    parts: list[list[Task]] = [[] for _ in range(count)]
+    for task in sorted(tasks, key=lambda task: (-task.expected.wall, task.name)):
+        min(parts, key=lambda tasks: sum(each.expected.wall + 1 for each in tasks)).append(task)
+    return parts[index - 1]

@@ -1,0 +1,64 @@
+"""A task is one process: a preparation step, one pytest test, or a group of Swift tests."""
+import re
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from enum import Enum
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+LOGS = ROOT / ".build/test-logs"
+TIMES = ROOT / "Tests/times.tsv"
+
+
+class Lane(Enum):
+    STEP = "starts as soon as the tasks that it needs have passed"
+    SHARED = "takes one of the slots"
+    BACKGROUND = "uses the CPU time that the others leave, one task at a time"
+    ALONE = "runs when no other task does"
+
+
+@dataclass(frozen=True)
+class Cost:
+    """Seconds of wall time and of CPU time. The default applies to a test that has no recorded cost."""
+
+    wall: float = 40
+    cpu: float = 20
+
+
+@dataclass(eq=False)
+class Task:
+    name: str
+    command: list[str]
+    lane: Lane
+    needs: tuple[str, ...] = ()
+    environment: dict[str, str] = field(default_factory=dict)
+    # A test writes `report`, and its failure does not stop the run.
+    is_test: bool = False
+    # Returns the tasks that become known when this one has passed.
+    then: Callable[[], list["Task"]] = list
+    expected: Cost = Cost()
+
+    @property
+    def log(self) -> Path:
+        return LOGS / (re.sub(r"[^\w.-]+", "_", self.name) + ".txt")
+
+    @property
+    def report(self) -> Path:
+        return self.log.with_suffix(".xml")
+
+    def supervised_command(self) -> list[str]:
+        options = ["--low-priority"] if self.lane is Lane.BACKGROUND else []
+        options += ["--own-network", "--timeout", str(3600 + int(self.environment.get("SOAK_SECONDS", 0)))] * self.is_test
+        return [sys.executable, "-I", str(ROOT / "Tests/EndToEnd/harness/supervise.py"), *options, *self.command]
+
+
+def read_costs() -> dict[str, Cost]:
+    rows = [line.split("\t") for line in TIMES.read_text().splitlines() if not line.startswith("#")]
+    return {name: Cost(float(wall), float(cpu)) for wall, cpu, name in rows}
+
+
+def write_costs(path: Path, costs: dict[str, Cost]) -> None:
+    rows = [f"{cost.wall:.0f}\t{cost.cpu:.0f}\t{name}\n" for name, cost in sorted(costs.items())]
+    path.write_text("# Wall seconds, CPU seconds and name of each test. The runner schedules by them; RECORD=1 updates them.\n"
+                    + "".join(rows))

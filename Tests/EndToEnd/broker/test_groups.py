@@ -1,0 +1,32 @@
+"""Consumer groups with the consumer protocol (KIP-848), and groups larger than `max.message.bytes`."""
+import pytest
+from harness import soak
+
+
+def test_clients_use_the_consumer_protocol(script):
+    script("consumer_groups.py")
+
+
+def test_committed_offsets_survive_rebalances_and_a_coordinator_kill(script):
+    script("consumer_group_faults.py")
+
+
+@pytest.mark.soak
+def test_repeated_coordinator_kills(script):
+    for seed in soak.seeds(1):
+        script("consumer_group_faults.py", "--kills", "8", "--seed", seed, timeout=600)
+
+
+@pytest.mark.slow
+def test_raising_max_message_bytes_admits_a_large_group(script):
+    script("large_groups.py", timeout=300)
+
+
+@pytest.mark.slow
+def test_large_group_survives_failover(script):
+    script("large_groups.py", "--nodes", "3", timeout=300)
+
+
+@pytest.mark.slow
+def test_many_consumers_of_many_topics(script):
+    script("large_groups.py", "--many-topics", timeout=300)

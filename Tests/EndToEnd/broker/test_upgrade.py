@@ -1,0 +1,32 @@
+"""The current build opens and continues the data that released builds wrote (Tests/Fixtures)."""
+import os
+import subprocess
+
+import pytest
+from harness import ROOT
+
+
+@pytest.mark.needs("namespaces")
+@pytest.mark.parametrize("archive", ["177a90d-one-node", "1a4c4b5-one-node", "1a4c4b5-three-nodes", "1a4c4b5-job"])
+def test_data_of_a_release_opens_and_continues(script, archive):
+    script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=240, private_host=True)
+
+
+@pytest.fixture
+def old_executable(run):
+    """Release 1a4c4b5, built from the Git history unless MILLRACE_OLD names an executable."""
+    if given := os.environ.get("MILLRACE_OLD"):
+        return given
+    archive = subprocess.run(["git", "-C", ROOT, "archive", "1a4c4b5"], capture_output=True)
+    if archive.returncode:
+        pytest.skip("requires commit 1a4c4b5: run git fetch --unshallow, or set MILLRACE_OLD")
+    source = ROOT / ".build/release-1a4c4b5"
+    source.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
+    run("nice", "swift", "build", "--package-path", source, "--product", "millrace", timeout=1800)
+    return source / ".build/debug/millrace"
+
+
+@pytest.mark.slow
+def test_rolling_upgrade_under_load(script, old_executable):
+    script("roll.py", "--old", old_executable, timeout=600)

@@ -1,0 +1,36 @@
+"""Jobs that read and write Kinesis and S3, against servers on loopback."""
+import pytest
+from harness import soak
+
+
+def test_rows_arrive_once_through_a_worker_kill_and_bad_settings(script):
+    script("aws_jobs.py", "--direct", "--steps", "worker", environment="connectors", timeout=300)
+
+
+@pytest.mark.soak
+def test_kinesis_to_files_through_shuffled_faults(script):
+    for seed in soak.seeds(2):
+        script("aws_jobs.py", "--copy", "--seed", seed, "--steps",
+               *soak.shuffled(["worker", "freeze", "broker", "outage", "slowdown"], seed), environment="connectors",
+               timeout=900)
+
+
+def test_job_copies_a_stream_of_moto(script):
+    script("kinesis_connectors.py", environment="connectors")
+
+
+def test_kinesis_is_exact_through_reshards_throttling_and_a_worker_kill(script):
+    script("kinesis_connectors.py", "--steps", "worker", environment="connectors", timeout=300)
+
+
+@pytest.mark.slow
+def test_kinesis_survives_an_outage_of_five_minutes(script):
+    script("kinesis_connectors.py", "--workers", "2", "--outage", "300", "--steps", "outage", environment="connectors",
+           timeout=900)
+
+
+@pytest.mark.soak
+def test_kinesis_through_shuffled_faults(script):
+    for seed in soak.seeds(2):
+        script("kinesis_connectors.py", "--workers", "2", "--seed", seed, "--outage", "20", "--steps",
+               *soak.shuffled(["worker", "freeze", "freeze", "broker", "outage"], seed), environment="connectors", timeout=900)

@@ -1,0 +1,33 @@
+"""The web console's API and pages, dashboards and the monitoring files."""
+
+
+def test_routes_return_the_documents_of_the_cli(script):
+    script("console_admin.py")
+
+
+def test_job_api_equals_the_cli_and_dashboard_streams_survive_faults(script):
+    script("console_jobs.py", timeout=300)
+
+
+def test_records_and_groups_match_kafka_python(script):
+    script("console_records.py")
+
+
+def test_server_guards_limits_login_and_recovery(script):
+    script("console_server.py")
+
+
+def test_pages_show_and_change_the_cluster(script):
+    script("console_pages.py", environment="browser", timeout=300)
+
+
+def test_dashboard_page_matches_results_through_broker_kill_and_console_restart(script):
+    script("live_pages.py", environment="browser", timeout=300)
+
+
+def test_dashboard_topic_is_exact_through_worker_kills(script):
+    script("dashboard_sink.py", timeout=300)
+
+
+def test_every_grafana_and_alert_query_returns_data(script):
+    script("monitoring.py")

@@ -1,0 +1,117 @@
+"""Hosts of deploy/lab, and the cluster on them, for the scripts of this folder."""
+import os
+import pathlib
+import signal
+import subprocess
+import time
+
+from kafka.admin import KafkaAdminClient
+from kafka.errors import KafkaError
+
+from harness.cluster import Clients
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+LAB = ROOT / "deploy/lab"
+
+
+class Hosts:
+    """The lab in a network of its own: the script was started by `unshare --net`.
+
+    `addresses` has the nodes, `workers` the hosts that run jobs.
+    """
+
+    def __init__(self, program, folder, addresses, workers=None, timeout=120):
+        self.timeout = timeout
+        self.folder, self.addresses, self.workers = folder, addresses, workers or {}
+        # The test runner blocks signals, and the shell's `wait` hangs while SIGCHLD is blocked.
+        signal.pthread_sigmask(signal.SIG_SETMASK, [])
+        os.makedirs(f"{folder}/admin/bin")
+        os.symlink(program, f"{folder}/admin/bin/millrace")
+        self.environment = {**os.environ, "LAB": f"{folder}/lab", "XDG_STATE_HOME": f"{folder}/state",
+                            "PATH": f"{folder}/admin/bin:{LAB}:{os.environ['PATH']}"}
+        subprocess.run([ROOT / "deploy/package", program, f"{folder}/admin"], check=True, stdout=subprocess.DEVNULL)
+        self.lab("up", *(f"{name}={address}" for name, address in {**addresses, **self.workers}.items()))
+
+    def run(self, *command, **more):
+        """On the administrator's machine, in the folder with the package."""
+        result = subprocess.run(command, cwd=f"{self.folder}/admin", env=self.environment, stdout=subprocess.PIPE,
+                                stderr=subprocess.STDOUT, text=True, timeout=self.timeout, check=False, **more)
+        if result.returncode:
+            raise SystemExit(f"{command}: {result.returncode}: {result.stdout}\n{self.logs()}")
+        return result.stdout
+
+    def lab(self, *words):
+        return self.run("lab", *words)
+
+    def install(self, name, *flags):
+        """A host's folder of `cluster init`, and the package."""
+        self.run("sh", "-ec", f"scp -r cluster/{name} {name}:millrace-init && scp millrace_*.deb {name}:")
+        self.run("ssh", name, "dpkg -i millrace_*.deb && sh millrace-init/install.sh", *flags)
+
+    def found(self):
+        """A new cluster on all hosts; the first begins it."""
+        self.run("millrace", "cluster", "init", "--out", "cluster",
+                 *(word for host in self.addresses.items() for word in ("--host", "=".join(host))))
+        for number, name in enumerate(self.addresses):
+            self.install(name, *([] if number else ["--new-cluster"]))
+
+    def log(self, name):
+        unit = "millrace-worker" if name in self.workers else "millrace"
+        return pathlib.Path(f"{self.folder}/lab/{name}/files/var/log/{unit}.log")
+
+    def wait_for_line(self, name, *words, timeout=30):
+        """Until that host's node or worker has said it."""
+        end = time.monotonic() + timeout
+        while not any(all(word in line for word in words) for line in self.log(name).read_text().splitlines()):
+            if time.monotonic() > end:
+                raise SystemExit(f"no line of {name} says {words}\n{self.logs()}")
+            time.sleep(0.1)
+
+    def logs(self, lines=25):
+        text = ""
+        for name in [*self.addresses, *self.workers]:
+            log = self.log(name)
+            if log.exists():
+                text += f"--- {name}\n" + "\n".join(log.read_text(errors="replace").splitlines()[-lines:]) + "\n"
+        return text
+
+
+class HostedCluster(Clients):
+    """The nodes that `cluster init` made for them, numbered in their order."""
+
+    def __init__(self, hosts, login=None):
+        """Connects with `login`, a user and a password, or else as the administrator if the cluster has one."""
+        self.hosts, self.logs = hosts, hosts.logs
+        self.names = dict(enumerate(hosts.addresses, start=1))
+        files = f"{hosts.folder}/admin/cluster"
+        is_admin = not login and os.path.exists(f"{files}/admin.crt")
+        super().__init__(",".join(f"{address}:{9095 if login else 9092}" for address in hosts.addresses.values()),
+                         f"{files}/ca/ca.crt", (f"{files}/admin.crt", f"{files}/admin.key") if is_admin else None, login)
+
+    def leader(self, topic):
+        """The name of the host that leads partition 0."""
+        return self.names[self.partitions(topic)[0].leader]
+
+    def controller(self):
+        """The name of the active controller's host."""
+        return self.names[self.quorum()[0]]
+
+    def quorum(self):
+        """The leader's id, and those of the voters that know all that is decided; none while nobody answers."""
+        try:
+            admin = KafkaAdminClient(**self.kafka_python(request_timeout_ms=5000))
+            try:
+                found = admin.describe_metadata_quorum()["topics"][0]["partitions"][0]
+            finally:
+                admin.close()
+        except KafkaError:  # asked while there is no controller
+            return None, []
+        return found["leader_id"], sorted(
+            voter["replica_id"] for voter in found["current_voters"] if voter["log_end_offset"] >= found["high_watermark"])
+
+    def wait_for_voters(self, ids, timeout=60):
+        end = time.monotonic() + timeout
+        while (found := self.quorum()[1]) != ids:
+            if time.monotonic() > end:
+                raise SystemExit(f"the voters are {found} after {timeout} s, not {ids}\n{self.logs()}")
+            time.sleep(0.1)

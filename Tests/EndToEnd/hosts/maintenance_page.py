@@ -1,0 +1,74 @@
+"""Runs every section of docs/operations/maintenance.md as written, on a secure cluster in deploy/lab.
+
+    unshare --net maintenance_page.py --millrace PATH --dir DIR
+"""
+import argparse
+import gc
+import time
+
+import pages
+from hosts import HostedCluster, Hosts
+from harness.load import Load
+
+parser = argparse.ArgumentParser()
+parser.add_argument("--millrace", required=True)
+parser.add_argument("--dir", required=True)
+options = parser.parse_args()
+spare = {"d": "10.77.0.4", "a2": "10.77.0.21", "b2": "10.77.0.22", "c2": "10.77.0.23"}
+hosts = Hosts(options.millrace, options.dir, {**pages.NODES, **spare}, {"w2": "10.77.0.12"}, timeout=400)
+
+
+def follow(heading):
+    begin = time.monotonic()
+    pages.follow(hosts, heading)
+    hosts.run("sh", "-c", "until millrace cluster health; do sleep 0.2; done")
+    print(f"{heading}: {time.monotonic() - begin:.1f} s", flush=True)
+
+
+def brokers_with_replicas(clients):
+    topics = clients.admin.list_topics(timeout=10).topics.values()
+    return {node for topic in topics for partition in topic.partitions.values() for node in partition.replicas}
+
+
+def process_ids():
+    return [hosts.run("ssh", name, "cat /run/millrace.pid") for name in pages.NODES]
+
+
+def events():
+    return hosts.run("millrace", "consume", "events", "--offset", "earliest", "-e")
+
+
+try:
+    follow("Create a three-host cluster")
+    cluster = HostedCluster(hosts)
+    cluster.bootstrap = hosts.environment["MILLRACE_BOOTSTRAP_SERVER"]
+    cluster.wait_for_voters([1, 2, 3])
+    load = Load(cluster, "load")
+    follow("Add a host")
+    assert brokers_with_replicas(cluster) == {1, 2, 3, 4}
+    follow("Retire a host")
+    assert brokers_with_replicas(cluster) == {1, 2, 3}
+    # The broker that answers may not have applied the change yet.
+    deadline = time.monotonic() + 20
+    while spare["d"] in (nodes := hosts.run("millrace", "cluster", "describe")):
+        assert time.monotonic() < deadline, f"{nodes}\n{hosts.logs()}"
+    for heading in ("Rolling restart", "Rolling upgrade"):
+        before = process_ids()
+        follow(heading)
+        assert all(old != new for old, new in zip(before, process_ids(), strict=True)), "a node was not restarted"
+    acknowledged = load.finish()
+    del load, cluster
+    gc.collect()
+    follow("Add a worker")
+    hosts.run("ssh", "w2", "systemctl stop millrace-worker")
+
+    follow("Back up the cluster")
+    hosts.run("millrace", "produce", "events", input="after the backup\n")
+    follow("Restore a backup")
+    assert events() == "hello\n"
+    hosts.lab("kill", *pages.NODES)
+    follow("Restore at new addresses")
+    assert events() == "hello\n"
+    print(f"{acknowledged} records acknowledged during maintenance: ok")
+finally:
+    hosts.lab("down")

@@ -1,0 +1,73 @@
+"""Clusters on the hosts of deploy/lab, and the files and packages that install them."""
+import random
+
+import pytest
+from harness import soak
+
+
+@pytest.mark.needs("lab")
+def test_operations_pages_lead_to_a_cluster_that_survives(script):
+    script("operations_page.py", timeout=300, private_host=True)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("lab")
+def test_host_faults_are_survived_as_documented(script):
+    script("hosts_faults.py", timeout=300, private_host=True)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("lab")
+def test_maintenance_page_works_as_written(script):
+    script("maintenance_page.py", timeout=600, private_host=True)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("lab")
+def test_google_cloud_script_installs_a_cluster(script):
+    script("google_cloud.py", timeout=600, private_host=True)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("lab")
+def test_open_cluster_is_secured_under_load(script):
+    script("secure_migration.py", timeout=400, private_host=True)
+
+
+@pytest.mark.slow
+@pytest.mark.needs("lab")
+def test_words_are_counted_once_while_worker_hosts_fail(script):
+    script("hosts_workers.py", timeout=300, private_host=True)
+
+
+@pytest.mark.soak
+@pytest.mark.needs("lab")
+def test_random_host_faults(script):
+    script("hosts_soak.py", "--seed", random.randint(1, 1_000_000), "--seconds", soak.seconds(), timeout=soak.seconds() + 600,
+           private_host=True)
+
+
+def test_cluster_add_and_google_cloud_script_write_correct_files(script):
+    script("host_files.py")
+
+
+def test_added_host_joins_and_backup_is_restored_at_new_addresses(script):
+    script("restore.py")
+
+
+def test_node_reports_readiness_to_systemd(script):
+    script("systemd_notify.py")
+
+
+@pytest.mark.slow
+def test_node_without_quorum_does_not_block_systemd(script):
+    script("systemd_notify.py", "--without-quorum")
+
+
+def test_tar_archive_replaces_no_system_symlink_or_settings(script):
+    script("tar_archive.py")
+
+
+@pytest.mark.needs("lab")
+def test_package_removal_stops_the_node_and_dependencies_leave_no_service(script):
+    script("hosts_packages.py", timeout=300, private_host=True)

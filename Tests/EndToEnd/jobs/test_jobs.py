@@ -1,0 +1,69 @@
+"""Swift jobs stay exact through faults and changes, or fail with the cause."""
+import pytest
+from harness import soak
+
+
+def test_examples_are_exact_through_kills_rescale_and_upgrade(script):
+    """Two of the four jobs keep their state in memory, and two in RocksDB."""
+    script("example_jobs.py", "--steps", "worker,broker,rescale,upgrade", timeout=300)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("state", ["memory", "rocksdb"])
+def test_examples_through_shuffled_steps(script, state):
+    for seed in soak.seeds(2):
+        script("example_jobs.py", "--states", state, "--steps",
+               ",".join(soak.shuffled(["worker", "broker", "rescale", "upgrade"] * 3, seed)), "--lanes", [1, 2, 5][seed % 3],
+               "--rate", "10", "--seed", seed, timeout=900)
+
+
+def test_windows_are_counted_once_through_kills(script):
+    script("windowed_job.py", "--records", "60000", "--kills", "3", timeout=300)
+
+
+@pytest.mark.soak
+def test_windows_through_random_kills(script):
+    for seed in soak.seeds(1):
+        script("windowed_job.py", "--records", "500000", "--kills", "10", "--seed", seed, timeout=900)
+
+
+def test_job_follows_changes_to_its_topics(script):
+    script("job_topics.py")
+
+
+def test_state_belongs_to_one_build_and_is_never_reset_silently(script):
+    script("job_state.py")
+
+
+def test_failed_lane_stops_alone_and_resumes_after_the_fix(script):
+    script("bad_records.py", timeout=180)
+
+
+@pytest.mark.parametrize("scenario", [
+    "policies", "deleted-topics", "truncation", "group-truncation", "small-batches", "existing-topics"])
+def test_job_never_counts_wrongly_without_an_error(script, scenario):
+    script("job_safety.py", "--scenario", scenario, timeout=180)
+
+
+def test_job_falls_back_if_the_node_refuses_its_session(script):
+    script("job_sessions.py", "--scenario", "refused", timeout=240)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scenario", ["slow", "brokers"])
+def test_only_a_frozen_process_loses_its_lanes(script, scenario):
+    script("job_sessions.py", "--scenario", scenario, timeout=400)
+
+
+@pytest.mark.parametrize("scenario", ["rescale", "windows", "builds"])
+def test_job_stays_exact_through_changes(script, scenario):
+    script("job_upgrade.py", "--scenario", scenario, timeout=240)
+
+
+def test_standby_takes_over_and_damaged_state_copy_is_rebuilt(script):
+    script("rocksdb_state.py", timeout=300)
+
+
+@pytest.mark.needs("namespaces")
+def test_full_state_disk_stops_lanes_and_loses_nothing(script):
+    script("rocksdb_state.py", "--full-disk", timeout=300, private_host=True)

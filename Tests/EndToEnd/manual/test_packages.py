@@ -1,0 +1,176 @@
+"""Swift packages outside this one: the manual's examples, `millrace job new`, and a job written for an earlier release."""
+import re
+import shutil
+
+import pytest
+from harness import ROOT
+from harness.markdown import code_blocks
+
+# The tests share one build directory and one copy of the sources, so the library is compiled once.
+SCRATCH = ROOT / ".build/guide"
+BROKER_NAMES = ["Storage", "Raft", "Server"]
+
+
+def blocks(page, label):
+    return [code for found, code in code_blocks((ROOT / "docs" / page).read_text()) if found == label]
+
+
+def write(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+
+
+@pytest.fixture
+def library(run):
+    """The sources as the Debian package installs them."""
+    path = ROOT / ".build/library/millrace"
+    run(ROOT / "deploy/sources", path, timeout=600)
+    return path
+
+
+@pytest.fixture
+def swift(run):
+    def swift(verb, package, *arguments):
+        result = run("swift", verb, "--package-path", package, "--scratch-path", SCRATCH, *arguments, timeout=2400)
+        return result.stdout
+
+    return swift
+
+
+@pytest.fixture
+def plan_build(run):
+    """Resolve a package and plan its build without compiling it."""
+    return lambda package, **options: run(
+        "swift", "build", "--package-path", package, "--print-manifest-job-graph", timeout=1200, **options).stdout
+
+
+def stream_examples():
+    """Each example is in its own function, because they use the same names."""
+    pages = [f"streams/{name}.md" for name in ("operators", "from-spark", "records", "windows", "state", "dashboards")]
+    shown = [code for page in pages for code in blocks(page, "swift")] + blocks("streams/README.md", "swift parameters")
+    assert len(shown) > 8
+    functions = [f"func example{number}(_ job: Job) throws {{\n{code}}}\n" for number, code in enumerate(shown)]
+    return "\n".join(["import Millrace", *(code for page in pages for code in blocks(page, "swift types")), *functions])
+
+
+def analytics_examples():
+    """Each page is in its own namespace. The tutorials only quote the example jobs."""
+    pages = [f"analytics/{path.name}" for path in sorted((ROOT / "docs/analytics").glob("*.md")) if "-tutorial" not in path.name]
+    text = "import Millrace\nimport MillraceGraph\nimport MillraceML\n"
+    for number, page in enumerate([*pages, "streams/sketches.md"]):
+        text += f"enum Page{number} {{\n" + "\n".join(blocks(page, "swift types"))
+        for index, code in enumerate(blocks(page, "swift")):
+            code = re.sub(r"(?m)^import .*\n", "", code.replace("@main ", ""))
+            text += f"\nstatic func example{index}(_ job: Job) throws {{\n{code}}}"
+        text += "\n}\n"
+    return text
+
+
+def add_products(manifest, names):
+    """Add products to the job's target, as the comment in its manifest suggests."""
+    text = manifest.read_text()
+    product = re.search(r'\[(\.product\(name: "Millrace", .*)\]\),', text)[1]
+    for name in names:
+        assert f"//   {name} " in text
+    manifest.write_text(text.replace(product, ", ".join([product, *(product.replace('"Millrace"', f'"{n}"') for n in names)])))
+
+
+@pytest.fixture
+def new_job(millrace, directory, library, run):
+    run(millrace, "job", "new", "top-words", "--source", library, cwd=directory)
+    return directory / "top-words"
+
+
+@pytest.mark.compiles
+def test_new_job_with_the_examples_of_the_manual(new_job, swift, run):
+    write(new_job / "Sources/TopWords/Examples.swift", stream_examples())
+    write(new_job / "Sources/TopWords/AnalyticsExamples.swift", analytics_examples())
+    write(new_job / "Sources/TopWords/TopRoutes.swift", "".join(blocks("streams/README.md", "swift job")))
+    write(new_job / "Tests/TopWordsTests/GuideTests.swift",
+          "import Millrace\nimport MillraceTestKit\nimport Testing\n@testable import TopWords\n"
+          + "".join(blocks("streams/README.md", "swift test")))
+    add_products(new_job / "Package.swift", ["MillraceML", "MillraceGraph"])
+    assert "2 tests" in swift("test", new_job)
+    assert "countByValue" in run(SCRATCH / "debug/TopWords", "plan").stdout
+    linked = run("ldd", SCRATCH / "debug/TopWords").stdout
+    assert "libc.so" in linked and not re.search(r"libpq\.|libsqlite3\.|libcurl", linked)
+
+
+@pytest.mark.slow
+@pytest.mark.compiles
+def test_job_is_recompiled_when_a_record_of_the_library_grows(new_job, library, swift):
+    """Code that was compiled for the old size would read wrong values."""
+    assert "1 test" in swift("test", new_job)
+    head = "public struct RawRecord {\n"
+    file, = (path for path in library.rglob("*.swift") if head in path.read_text())
+    file.write_text(file.read_text().replace(head, f"{head}    @usableFromInline package var added: (Int64, Int64) = (0, 0)\n"))
+    assert "1 test" in swift("test", new_job)
+
+
+@pytest.mark.compiles
+def test_swift_client_guide(cluster, directory, library, swift):
+    """The package's targets have the names of the broker's."""
+    shop = directory / "shop"
+    (directory / "millrace").symlink_to(library)
+    write(shop / "Package.swift", blocks("swift-client.md", "swift manifest")[0])
+    for name in BROKER_NAMES:
+        write(shop / f"Sources/{name}/Room.swift", f"public struct {name}Room {{}}\n")
+    program = "".join(f"import {name}\n" for name in BROKER_NAMES) + "".join(blocks("swift-client.md", "swift"))
+    node = cluster(tls=True)
+    write(shop / "Sources/Shop/main.swift", program.replace("localhost:9093", node.bootstrap).replace("ca.pem", node.ca))
+    assert swift("run", shop, "Shop").endswith("order 0 of orders\nparcel: two apples\n")
+
+
+@pytest.mark.compiles
+def test_package_that_depends_on_the_repository_may_use_the_names_of_the_broker(directory, plan_build):
+    for name in BROKER_NAMES:
+        write(directory / f"Sources/{name}/Room.swift", f"public struct {name}Room {{}}\n")
+    client = f'.product(name: "MillraceClient", package: "{ROOT.name}")'
+    targets = ", ".join(f'.target(name: "{name}", dependencies: [{client}])' for name in BROKER_NAMES)
+    write(directory / "Package.swift", "// swift-tools-version: 6.2\nimport PackageDescription\n"
+          f'let package = Package(name: "shop", dependencies: [.package(path: "{ROOT}")], targets: [{targets}])\n')
+    assert "Room.swift" in plan_build(directory)
+
+
+@pytest.fixture
+def repository(directory, run):
+    """A Git repository with the manifest and all sources, tagged as a release."""
+    path = directory / "millrace.git"
+    shutil.copytree(ROOT / "Sources", path / "Sources")
+    shutil.copy(ROOT / "Package.swift", path)
+    run("sh", "-ec", "git init -q -b main; git add .; git -c user.name=test -c user.email=test@example.com commit -qm test;"
+        "git tag 0.3.0", cwd=path)
+    return path
+
+
+@pytest.mark.compiles
+def test_new_job_resolves_millrace_from_a_git_url_or_a_moved_directory(millrace, directory, repository, run, plan_build):
+    run(millrace, "job", "new", "from-git", "--source", f"file://{repository}", cwd=directory)
+    assert "StreamJob.swift" in plan_build(directory / "from-git")
+    run(millrace, "job", "new", "from-directory", "--source", repository.name, cwd=directory)
+    moved = repository.rename(directory / "moved")
+    assert "StreamJob.swift" in plan_build(directory / "from-directory", env={"MILLRACE_SOURCE": str(moved)})
+
+
+@pytest.mark.slow
+@pytest.mark.compiles
+@pytest.mark.parametrize("origin", ["git", "debian"])
+def test_job_package_of_82ed6a4_builds(request, millrace, directory, run, origin):
+    """The package has the template and every example job of that release."""
+    run("tar", "-xf", ROOT / "Tests/Fixtures/82ed6a4-job-package.tgz", "-C", directory)
+    package = directory / "old-job"
+    if origin == "git":
+        dependency = f'.package(url: "file://{request.getfixturevalue("repository")}", from: "0.3.0")'
+    else:
+        run(ROOT / "deploy/package", millrace, directory / "deb", timeout=600)
+        run("dpkg-deb", "--extract", next((directory / "deb").glob("*.deb")), directory / "installed")
+        dependency = f'.package(name: "millrace", path: "{directory}/installed/usr/share/millrace")'
+    manifest = package / "Package.swift"
+    manifest.write_text(manifest.read_text().replace("@DEPENDENCY@", dependency))
+    assert "1 test" in run("swift", "test", "--package-path", package, timeout=2400).stdout
+    assert "countByValue" in run(package / ".build/debug/OldJob", "plan").stdout
+
+
+@pytest.mark.parametrize("name", ["1st", "a b", "../a", "job", ""])
+def test_invalid_job_name_is_refused(millrace, directory, run, name):
+    assert run(millrace, "job", "new", name, status=None, cwd=directory).returncode in (2, 64)

@@ -1,0 +1,53 @@
+"""The README's quick starts and the demo, run as written with the executables under test."""
+import os
+import re
+
+import pytest
+from harness import ROOT
+from harness.markdown import code_blocks
+
+
+@pytest.fixture
+def follow(millrace, directory, run):
+    """Run the blocks of a section as one shell script, with the test's directory instead of `place`."""
+
+    def follow(title, place, change=lambda commands: commands):
+        section, = (text for text in (ROOT / "README.md").read_text().split("\n## ") if text.startswith(title))
+        forms = {"sh": "{}", "python": "python - <<'END'\n{}END\n"}
+        commands = "".join(forms[label].format(code) for label, code in code_blocks(section) if label in forms)
+        commands = change(re.sub(r"(?m)^make build.*\n", "", commands)).replace(place, str(directory))
+        return run("bash", "-c", commands, env={"PATH": f"{millrace.parent}:{ROOT}/.venv/clients/bin:{os.environ['PATH']}"})
+
+    return follow
+
+
+def test_cluster_quick_start(follow):
+    result = follow("Quick start: a cluster", "/tmp/try")
+    assert "- node 2 is down: " in result.stdout
+    assert "\n1000\n" in result.stdout
+    assert result.stderr.endswith("Stopped and removed.\n")
+
+
+def test_sql_quick_start(follow):
+    result = follow("Quick start: streaming SQL", "/tmp/sql")
+    assert "JFK           2\n" in result.stdout
+    assert '{"origin":"JFK","delay":75}' in result.stdout
+
+
+def test_swift_job_quick_start(follow, millrace):
+    """test_packages.py builds the template. The WordCount example is the same job."""
+
+    def use_word_count(commands):
+        commands = re.sub(r"(?m)^(millrace job new|swift build).*\n", "", commands)
+        return commands.replace(".build/release/MyJob", str(millrace.with_name("WordCount"))).replace("MyJob", "WordCount")
+
+    result = follow("Quick start: a streaming job", "/tmp/jobs", use_word_count)
+    assert "to 2\n" in result.stdout
+    assert result.stderr.endswith("Stopped and removed.\n")
+
+
+@pytest.mark.slow
+def test_demo(millrace, directory, run):
+    """The demo compares each of its counts with the data that it sent, and fails on a difference."""
+    run(ROOT / "deploy/demo/run", timeout=300,
+        env={"DEMO_DIR": str(directory / "demo"), "DEMO_STOP": "1", "MILLRACE": str(millrace)})
