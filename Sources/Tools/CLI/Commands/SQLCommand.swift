@@ -46,7 +46,7 @@ enum SQLCommand {
         execv(program, words.map { strdup($0) } + [nil])
         throw CLIError(
             "cannot start \(program): \(String(cString: strerror(errno))); install millrace-sql "
-                + "in the same directory as millrace")
+                + "in the same directory as millrace, or run make build in a source checkout")
     }
 
     private static func programPath() throws(CLIError) -> String {
