@@ -50,43 +50,17 @@ demo: ## Watch a job's live dashboard on a local cluster while a node and a work
 	.ci/deps demo & $(call release,millrace RoutesByWeek); wait $$!
 	@deploy/demo/run
 
-bench: deps ## Benchmark the broker against a minimal C server: make bench [ONLY=tiny,...] [BASELINE=binary]
-	swift build -c release --product millrace
-	@Benchmarks/run $(if $(ONLY),--cells $(ONLY)) $(if $(BASELINE),--beside $(BASELINE))
+BENCH_ALIASES := bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql
+# MINUTES is passed on only if the user sets it; its default belongs to the soak.
+BENCH_OPTIONS = $(if $(ONLY),--only $(ONLY)) $(if $(BASELINE),--baseline $(BASELINE)) $(if $(SPARK),--spark $(SPARK)) \
+    $(if $(FLINK),--flink $(FLINK)) $(if $(INPUT),--input $(INPUT)) $(if $(EVENTS),--events $(EVENTS)) \
+    $(if $(filter-out file undefined,$(origin MINUTES)),--minutes $(MINUTES)) $(ARGS)
 
-bench-stream: deps ## Benchmark streaming jobs: make bench-stream [ONLY=words,...] [INPUT=file] [SPARK=python] [FLINK=python]
-	for product in millrace WordCount EventWindows OperatorCosts AdAttribution UserSessions; do \
-	    swift build -c release --product $$product; \
-	done
-	@Benchmarks/stream $(if $(ONLY),--only $(ONLY)) $(if $(INPUT),--input $(INPUT)) $(if $(SPARK),--spark $(SPARK)) $(if $(FLINK),--flink $(FLINK))
+bench: ## Run a benchmark suite: make bench [SUITE=broker] [ONLY=workload,...] [ARGS=--help]; SUITE=list lists them
+	@Benchmarks/run $(or $(SUITE),broker) $(BENCH_OPTIONS)
 
-bench-connectors: deps ## Benchmark sources and sinks: make bench-connectors [SPARK=python] [ONLY=parquet,...]
-	for product in millrace ConnectorBench; do swift build -c release --product $$product; done
-	@Benchmarks/connectors $(if $(SPARK),--spark $(SPARK)) $(if $(ONLY),--only $(ONLY))
-
-bench-console: deps ## Benchmark the web console: make bench-console [ONLY=latency,...] [MINUTES=5]
-	swift build -c release --product millrace
-	@Benchmarks/console $(if $(filter-out file,$(origin MINUTES)),--minutes $(MINUTES)) $(if $(ONLY),--only $(ONLY))
-
-bench-security: ## Benchmark authentication, ACLs and quotas: make bench-security [BASELINE=binary] [ONLY=cpu,...]
-	swift build -c release --product millrace
-	@Benchmarks/security $(if $(BASELINE),--baseline $(BASELINE)) $(if $(ONLY),--only $(ONLY))
-
-bench-connections: ## Benchmark 1,000 and 10,000 client connections: make bench-connections [ONLY=plaintext|tls]
-	swift build -c release --product millrace
-	@Benchmarks/connections $(if $(ONLY),--only $(ONLY))
-
-bench-changes: ## Benchmark moves, rolling restarts and rebalance plans: make bench-changes [ONLY=move,...]
-	swift build -c release --product millrace
-	@Benchmarks/changes $(if $(ONLY),--only $(ONLY))
-
-bench-sql: deps ## Benchmark SQL: make bench-sql [FLINK=python] [EVENTS=2000000] [ONLY=queries,...]
-	for product in millrace millrace-sql; do swift build -c release --product $$product; done
-	@Benchmarks/sql $(if $(FLINK),--flink $(FLINK)) $(if $(EVENTS),--events $(EVENTS)) $(if $(ONLY),--only $(ONLY))
-
-bench-analytics: deps ## Benchmark learning and graphs: make bench-analytics [ONLY=kmeans,pagerank,...]
-	for product in LearningBench GraphBench; do swift build -c release --product $$product; done
-	@Benchmarks/analytics $(if $(ONLY),--only $(ONLY))
+$(BENCH_ALIASES):
+	@Benchmarks/run $(@:bench-%=%) $(BENCH_OPTIONS)
 
 screenshot: deps ## Regenerate the README's screenshot, docs/images/dashboard.png
 	$(call release,millrace RoutesByWeek)

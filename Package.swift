@@ -96,12 +96,12 @@ let targets: [Target] = [
     job("Examples/GraphRanks", "MillraceGraph"),
     job("Tests/PoolTestJob", "MillraceRocksDB"),
     job("Tests/ConnectorTestJob", "MillracePostgres MillraceSQLite MillraceAWS"),
-    job("Benchmarks/EventWindows"),
-    job("Benchmarks/OperatorCosts", "MillraceRecords MillraceClientCore MillraceStreamCore"),
-    job("Benchmarks/StateBench", "MillraceRocksDB"),
-    job("Benchmarks/ConnectorBench", "MillracePostgres"),
-    job("Benchmarks/LearningBench", "MillraceML MillraceClientCore MillraceStreamCore"),
-    job("Benchmarks/GraphBench", "MillraceGraph MillraceClientCore MillraceStreamCore"),
+    job("Benchmarks/stream/EventWindows"),
+    job("Benchmarks/stream/OperatorCosts", "MillraceRecords MillraceClientCore MillraceStreamCore"),
+    job("Benchmarks/state/StateBench", "MillraceRocksDB"),
+    job("Benchmarks/connectors/ConnectorBench", "MillracePostgres"),
+    job("Benchmarks/analytics/LearningBench", "MillraceML MillraceClientCore MillraceStreamCore"),
+    job("Benchmarks/analytics/GraphBench", "MillraceGraph MillraceClientCore MillraceStreamCore"),
 
     // Tests
     .target(name: "TestSupport", dependencies: ["MillraceBase"], path: "Tests/TestSupport", swiftSettings: settings([.unoptimized])),

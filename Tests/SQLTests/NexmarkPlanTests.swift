@@ -2,10 +2,10 @@ import Foundation
 import SQLLanguage
 import Testing
 
-/// The queries in Benchmarks/nexmark as streaming queries. `sql_nexmark.py` runs them bounded.
+/// The queries in Benchmarks/sql/nexmark as streaming queries. `sql_nexmark.py` runs them bounded.
 struct NexmarkPlanTests {
     private static let directory = URL(fileURLWithPath: #filePath)
-        .appendingPathComponent("../../../Benchmarks/nexmark").standardized
+        .appendingPathComponent("../../../Benchmarks/sql/nexmark").standardized
     /// The queries that change their earlier results.
     private static let updating = [4, 9, 15, 16, 17, 18, 19]
 

@@ -31,7 +31,7 @@ final class Database {
         rocksdb_writeoptions_destroy(writeOptions)
     }
 
-    /// `Benchmarks/load/rocksdb_updates.c` uses the same options.
+    /// `Benchmarks/state/rocksdb_updates.c` uses the same options.
     private static func options(
         _ budget: MemoryBudget, _ blockCache: OpaquePointer?
     ) -> OpaquePointer? {

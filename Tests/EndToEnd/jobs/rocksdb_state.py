@@ -2,7 +2,7 @@
 
     rocksdb_state.py --millrace PATH --dir DIR [--full-disk]
 
-The job is Benchmarks/StateBench on two lanes. --full-disk mounts a tmpfs, so it needs its own mount and network namespaces.
+The job is Benchmarks/state/StateBench on two lanes. --full-disk mounts a tmpfs, so it needs its own mount and network namespaces.
 """
 import argparse
 import atexit

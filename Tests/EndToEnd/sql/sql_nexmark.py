@@ -1,4 +1,4 @@
-"""The queries in Benchmarks/nexmark give DuckDB's rows."""
+"""The queries in Benchmarks/sql/nexmark give DuckDB's rows."""
 import csv
 import json
 import re
@@ -16,7 +16,7 @@ from harness.faulty import arguments
 from harness.postgres_server import PostgresServer
 from sql_support import SQL, difference
 
-NEXMARK = Path(__file__).resolve().parents[3] / "Benchmarks/nexmark"
+NEXMARK = Path(__file__).resolve().parents[3] / "Benchmarks/sql/nexmark"
 TABLES = (NEXMARK / "tables.sql").read_text()
 LABELS = "SELECT n AS id, 'label ' || n AS label FROM generate_series(0, 9999) AS numbers (n) WHERE n % 7 <> 0"
 

@@ -1,0 +1,1 @@
+"""The benchmark suites. Benchmarks/run lists and starts them."""

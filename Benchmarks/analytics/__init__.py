@@ -1,0 +1,1 @@
+"""The analytics suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The broker suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The changes suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The connections suite. Its entry point is __main__.py."""

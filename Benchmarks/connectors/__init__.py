@@ -1,0 +1,1 @@
+"""The connectors suite. Its entry point is __main__.py."""

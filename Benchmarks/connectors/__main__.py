@@ -1,0 +1,62 @@
+"""Benchmark sources and sinks against Spark and psql, on the same input.
+
+parquet     CSV files to Parquet, in rows per CPU-second of the job.
+postgres    A CSV file appended to a PostgreSQL table, in rows per second: end to end, and from a filled outbox.
+socket      Short lines from a TCP server, in lines per CPU-second of the job.
+large-file  Peak memory while one large CSV file is converted to Parquet.
+many-files  Peak memory while a directory with many small CSV files is converted to Parquet.
+
+Each section uses one node and one process of ConnectorBench. docs/performance.md describes the method.
+"""
+import argparse
+import shutil
+import tempfile
+from pathlib import Path
+
+from Benchmarks.common.arguments import interpreter, names, positive, suite_parser
+from Benchmarks.connectors import connector_runs, postgres_append
+
+SECTIONS = ["parquet", "postgres", "socket", "large-file", "many-files"]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = suite_parser(__doc__)
+    add = parser.add_argument
+    add("--only", type=names("section", SECTIONS), default=SECTIONS, metavar="NAME,...", help="run only these sections")
+    add("--reps", type=positive, default=3, help="report the median of this many runs (default: 3)")
+    add("--spark", type=interpreter, metavar="PYTHON", help="parquet: also run Spark, from an interpreter with pyspark")
+    add("--rows", type=positive, help="parquet, postgres, socket: generate this many rows (default: 10, 3 and 20 million)")
+    add("--mb", type=positive, default=10240, help="large-file: generate about this many MiB (default: 10240)")
+    add("--files", type=positive, default=100_000, help="many-files: generate this many files (default: 100000)")
+    options = parser.parse_args()
+    if options.rows and options.rows < 1000:
+        parser.error(f"--rows is {options.rows}; use at least 1000")
+    if "large-file" in options.only:
+        # The input, the output, and the parts of the journal and the outbox that are not deleted yet.
+        needed = min(8 * options.mb, 2 * options.mb + 8192)
+        free = shutil.disk_usage(tempfile.gettempdir()).free >> 20
+        if free < needed:
+            parser.error(f"large-file needs {needed} MiB in {tempfile.gettempdir()}, which has {free} MiB free; "
+                         "lower --mb or set TMPDIR")
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    # After a failure, the directory is kept for its logs.
+    work = Path(tempfile.mkdtemp(prefix="millrace-connectors-"))
+    if "parquet" in options.only:
+        connector_runs.parquet(options.rows or 10_000_000, options.reps, options.spark, work)
+    if "postgres" in options.only:
+        postgres_append.compare(options.rows or 3_000_000, options.reps, work)
+    if "socket" in options.only:
+        connector_runs.socket_lines(options.rows or 20_000_000, options.reps, work)
+    if "large-file" in options.only:
+        connector_runs.large_file(options.mb, work)
+    if "many-files" in options.only:
+        connector_runs.many_files(options.files, work)
+    shutil.rmtree(work)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,161 @@
+"""Measure the CPU time and the memory of jobs with file and socket connectors."""
+import os
+import shutil
+import socket
+import statistics
+import sys
+import threading
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+import duckdb
+
+from Benchmarks.common.peers import FIXED_COST_RECORDS, WARM_UP_SHARE, Peer
+from Benchmarks.common.processes import BUILT, JobProcess, Node, run, running_node, tree_cpu
+from Benchmarks.connectors.sales import Sales, generate, rows_in
+
+ROWS_PER_FILE = 500_000
+ROWS_PER_SMALL_FILE = 10
+# Long enough for the large file.
+RUN_TIMEOUT_SECONDS = 3600
+
+
+@dataclass(frozen=True)
+class Cost:
+    """What one run of a job has used."""
+
+    cpu: float
+    broker_cpu: float
+    seconds: float
+    peak_mib: float
+
+
+def start(node: Node, name: str, parameters: dict[str, object], *flags: str) -> JobProcess:
+    arguments = [word for key, value in parameters.items() for word in ("--param", f"{key}={value}")]
+    return JobProcess(BUILT / "ConnectorBench", name, node, ["--lanes", "1", *arguments, *flags])
+
+
+def run_to_end(node: Node, name: str, parameters: dict[str, object]) -> Cost:
+    broker_before, peak = tree_cpu(node.pid), 0.0
+    with start(node, name, parameters, "--until-end") as job:
+        # The job is not reaped, so that its CPU time can be read after it has exited.
+        while not os.waitid(os.P_PID, job.process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            if job.seconds() > RUN_TIMEOUT_SECONDS:
+                sys.exit(f"connectors: {name} did not finish within {RUN_TIMEOUT_SECONDS} s; see {job.log}")
+            with suppress(IndexError, OSError):  # An exiting process has no VmHWM.
+                peak = job.peak_mib()
+            time.sleep(0.02)
+        cost = Cost(job.cpu(), tree_cpu(node.pid) - broker_before, job.seconds(), peak)
+        if job.process.wait():
+            sys.exit(f"connectors: {name} exited with code {job.process.returncode}; see {job.log}")
+    return cost
+
+
+def report(count: int, unit: str, costs: list[Cost]) -> tuple[float, float]:
+    """Print and return the median rate per CPU-second of the job alone, and of the job and the broker."""
+    times = [cost.cpu for cost in costs]
+    cpu, broker = statistics.median(times), statistics.median(cost.broker_cpu for cost in costs)
+    seconds, peak = statistics.median(cost.seconds for cost in costs), max(cost.peak_mib for cost in costs)
+    alone, total = count / cpu, count / (cpu + broker)
+    print(f"  Millrace: {alone:,.0f} {unit} per CPU-s ({cpu:.2f} CPU-s, from {min(times):.2f} to {max(times):.2f}, "
+          f"in {seconds:.1f} s; {peak:.0f} MiB)\n"
+          f"  Millrace with its broker: {total:,.0f} {unit} per CPU-s ({broker:.2f} CPU-s more)", flush=True)
+    return alone, total
+
+
+def check_parquet(system: str, sales: Sales, directory: Path) -> None:
+    files = [str(path) for path in directory.glob("part-*.parquet")]
+    if not files:
+        sys.exit(f"connectors: {system} wrote no Parquet file to {directory}")
+    [(count, id_sum)] = duckdb.execute("SELECT count(*), sum(id) FROM read_parquet(?)", [files]).fetchall()
+    sales.check(system, count, id_sum)
+
+
+def convert(sales: Sales, work: Path) -> Cost:
+    """Convert CSV files to Parquet on a new node, and check the result."""
+    target = work / "parquet"
+    with running_node(work) as node:
+        cost = run_to_end(node, "parquet", {"case": "parquet", "input": sales.directory, "output": target})
+    check_parquet("Millrace", sales, target)
+    shutil.rmtree(target)
+    return cost
+
+
+def measure_spark(python: str, sales: Sales, work: Path) -> float:
+    """Return the rows per CPU-second of a warm JVM, without the fixed cost of a query."""
+    warm_up = generate(sales.rows // WARM_UP_SHARE, ROWS_PER_FILE, work / "input/warm-up")
+    tiny = generate(FIXED_COST_RECORDS, ROWS_PER_FILE, work / "input/tiny")
+    target, costs = work / "spark", []
+    with Peer("Spark", python, "parquet", 1, work) as peer:
+        version = peer.expect("ready")
+        for dataset in (warm_up, tiny, sales):
+            costs.append(peer.run(dataset.directory, target))
+            check_parquet("Spark", dataset, target / "results")
+            shutil.rmtree(target)
+    _, (fixed, _), (cpu, seconds) = costs
+    details = f"{cpu:.1f} CPU-s in {seconds:.1f} s, less {fixed:.1f} fixed"
+    if cpu <= fixed:
+        sys.exit(f"connectors: the input is too small to measure Spark ({details}); raise --rows")
+    rate = (sales.rows - tiny.rows) / (cpu - fixed)
+    print(f"  Spark {version}: {rate:,.0f} rows per CPU-s ({details})", flush=True)
+    return rate
+
+
+def parquet(rows: int, repetitions: int, spark: str | None, work: Path) -> None:
+    print(f"parquet: {rows:,} rows", flush=True)
+    sales = generate(rows, ROWS_PER_FILE, work / "input/full")
+    alone, total = report(rows, "rows", [convert(sales, work) for _ in range(repetitions)])
+    if spark:
+        rate = measure_spark(spark, sales, work)
+        print(f"  Millrace relative to Spark: {alone / rate:.1f}; with its broker: {total / rate:.1f}", flush=True)
+    shutil.rmtree(work / "input")
+
+
+def measure_memory(sales: Sales, work: Path) -> None:
+    cost = convert(sales, work)
+    print(f"  Millrace: {cost.peak_mib:.0f} MiB at most ({cost.cpu:.1f} CPU-s in {cost.seconds:.1f} s)", flush=True)
+    shutil.rmtree(sales.directory)
+
+
+def large_file(mib: int, work: Path) -> None:
+    rows = rows_in(mib)
+    print(f"large-file: {mib:,} MiB, {rows:,} rows", flush=True)
+    measure_memory(generate(rows, rows, work / "input"), work)
+
+
+def many_files(files: int, work: Path) -> None:
+    print(f"many-files: {files:,} files of {ROWS_PER_SMALL_FILE} rows", flush=True)
+    measure_memory(generate(files * ROWS_PER_SMALL_FILE, ROWS_PER_SMALL_FILE, work / "input"), work)
+
+
+def serve_lines(listener: socket.socket, count: int) -> None:
+    """Send lines of 16 bytes to the first client, and wait until it disconnects."""
+    lines = [b"line %010d\n" % number for number in range(min(count, 100_000))]
+    chunk = b"".join(lines)
+    with suppress(OSError), listener.accept()[0] as connection:
+        for _ in range(count // len(lines)):
+            connection.sendall(chunk)
+        connection.sendall(b"".join(lines[:count % len(lines)]))
+        connection.recv(1)
+
+
+def count_lines(count: int, work: Path) -> Cost:
+    with running_node(work) as node, socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=serve_lines, args=(listener, count), daemon=True).start()
+        run(*node.command("topic", "create", "lines", "--partitions", "1"))
+        broker_before, counted = tree_cpu(node.pid), 0
+        with start(node, "socket", {"case": "socket", "port": listener.getsockname()[1]}) as job:
+            while counted < count:
+                job.pause(0.25)
+                counted = max(map(int, run(*node.command("consume", "lines", "--committed", "-e")).split()), default=0)
+            cost = Cost(job.cpu(), tree_cpu(node.pid) - broker_before, job.seconds(), job.peak_mib())
+    if counted != count:
+        sys.exit(f"connectors: the job counted {counted} lines; expected {count}")
+    return cost
+
+
+def socket_lines(count: int, repetitions: int, work: Path) -> None:
+    print(f"socket: {count:,} lines", flush=True)
+    report(count, "lines", [count_lines(count, work) for _ in range(repetitions)])

@@ -1,0 +1,1 @@
+"""The console suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The failover suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The flush suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The jobs suite. Its entry point is __main__.py."""

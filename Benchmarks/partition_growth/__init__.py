@@ -1,0 +1,1 @@
+"""The partition-growth suite. Its entry point is __main__.py."""

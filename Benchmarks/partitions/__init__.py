@@ -1,0 +1,1 @@
+"""The partitions suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The rebalance suite. Its entry point is __main__.py."""

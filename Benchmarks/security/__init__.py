@@ -1,0 +1,1 @@
+"""The security suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The sql suite. Its entry point is __main__.py."""

@@ -1,0 +1,46 @@
+"""Benchmark streaming SQL against DuckDB and Flink, on the same generated events.
+
+queries    Five queries, from a topic into `blackhole` with --bounded, compared with one DuckDB thread.
+job        The same queries as exactly-once jobs, and the time from `job submit` to the first commit.
+first-row  The time from starting `millrace sql` on an undeclared topic to its first row.
+python     The CPU time of a simple Python call, per row.
+nexmark    Events per CPU-second for each query in Benchmarks/sql/nexmark.
+
+CPU times exclude the broker. The run fails if a result differs from DuckDB's, but not if a goal is missed.
+"""
+import argparse
+import shutil
+import tempfile
+from pathlib import Path
+
+from Benchmarks.common.arguments import interpreter, names, positive, suite_parser
+from Benchmarks.sql import sql_runs
+
+SECTIONS = ["queries", "job", "first-row", "python", "nexmark"]
+
+
+def parse_options() -> argparse.Namespace:
+    parser = suite_parser(__doc__)
+    add = parser.add_argument
+    add("--only", type=names("section", SECTIONS), default=SECTIONS, metavar="NAME,...", help="run only these sections")
+    add("--events", type=positive, default=2_000_000, help="generate this many events (default: 2000000)")
+    add("--reps", type=positive, default=3, help="report the best of this many runs (default: 3)")
+    add("--flink", type=interpreter, metavar="PYTHON", help="queries, job: also run Flink, from an interpreter with apache-flink")
+    options = parser.parse_args()
+    if options.events < 1000:
+        parser.error(f"--events is {options.events}; use at least 1000")
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    # After a failure, the directory is kept for its logs.
+    work = Path(tempfile.mkdtemp(prefix="millrace-sql-"))
+    # Under root, the worker runs jobs as another user.
+    work.chmod(0o755)
+    sql_runs.measure(options.only, options.events, options.reps, options.flink, work)
+    shutil.rmtree(work)
+
+
+if __name__ == "__main__":
+    main()

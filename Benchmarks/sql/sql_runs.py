@@ -1,0 +1,251 @@
+"""The measurements of Benchmarks/sql."""
+import itertools
+import json
+import re
+import resource
+import shutil
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from decimal import Decimal
+from pathlib import Path
+
+import duckdb
+from harness.postgres_server import PostgresServer
+from harness.waiting import wait_until
+from sql.sql_support import difference
+
+from Benchmarks.common.peers import Peer, fastest
+from Benchmarks.common.processes import BENCHMARKS, MILLRACE, TIMEOUT_SECONDS, Node, run, tree_cpu
+from Benchmarks.sql.sql_workloads import COLUMNS, QUERIES, Query, declaration, discarding, write_events
+
+NEXMARK = BENCHMARKS / "sql/nexmark"
+# Results are compared, and Flink is warmed up, on this many events.
+SAMPLE_EVENTS = 100_000
+
+
+def topic_table(topic: str) -> str:
+    return declaration(f"'connector' = 'kafka', 'topic' = '{topic}'")
+
+
+def verdict(value: float, goal: float) -> str:
+    return f"goal {goal:g}: {'met' if value <= goal else 'MISSED'}"
+
+
+def children_cpu() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+@dataclass(frozen=True)
+class Bench:
+    """A one-node cluster with one worker."""
+
+    node: Node
+    worker_pid: int
+    events: int
+    repetitions: int
+
+    def script(self, text: str) -> Path:
+        path = self.node.work / "query.sql"
+        path.write_text(text, encoding="utf-8")
+        return path
+
+    def bounded(self, text: str) -> str:
+        return run(*self.node.command("sql", "--bounded", "-o", "json", "-f", self.script(text)))
+
+    def cpu(self, text: str, prepare: Callable[[], object] = lambda: None) -> float:
+        """Return the CPU seconds of the fastest bounded run, including its Python process."""
+        times = []
+        for _ in range(self.repetitions):
+            prepare()
+            before = children_cpu()
+            self.bounded(text)
+            times.append(children_cpu() - before)
+        return min(times)
+
+
+def open_duckdb(events: Path) -> duckdb.DuckDBPyConnection:
+    connection = duckdb.connect()
+    types = {name: kind.removesuffix("(3)") for name, kind in COLUMNS.items()}
+    path = str(events).replace("'", "''")
+    connection.execute("SET threads = 1; SET enable_progress_bar = false")
+    connection.execute(f"CREATE VIEW events AS FROM read_json('{path}', format = 'newline_delimited', columns = {types})")
+    return connection
+
+
+def check_results(bench: Bench, sample: Path) -> None:
+    bench.node.fill("sample", [sample])
+    oracle = open_duckdb(sample)
+    for query in QUERIES:
+        lines = bench.bounded(topic_table("sample") + query.text).splitlines()
+        found = [tuple(json.loads(line, parse_float=Decimal).values()) for line in lines]
+        if problem := difference(found, oracle.execute(query.for_duckdb).fetchall()):
+            sys.exit(f"sql: the result of {query.name} differs from DuckDB's: {problem}")
+
+
+def measure_flink(bench: Bench, python: str, events: Path, sample: Path) -> dict[str, float]:
+    """Return the CPU seconds of each query in one warm JVM."""
+    def cpu(query: Query, source: Path) -> float:
+        table = declaration(f"'connector' = 'filesystem', 'path' = 'file://{source}'")
+        return peer.run(bench.script(table + discarding(query.text)), bench.node.work)[0]
+
+    with Peer("Flink_SQL", python, "queries", 1, bench.node.work) as peer:
+        print(f"Running Flink {peer.expect('ready')}", flush=True)
+        for query in QUERIES:
+            cpu(query, sample)
+        return {query.name: min(cpu(query, events) for _ in range(bench.repetitions)) for query in QUERIES}
+
+
+def compare_queries(bench: Bench, events: Path, flink: dict[str, float]) -> None:
+    print(f"queries: CPU seconds, compared with DuckDB {duckdb.__version__}", flush=True)
+    connection = open_duckdb(events)
+
+    def duckdb_cpu(query: Query) -> float:
+        hashed = f"SELECT bit_xor(hash(COLUMNS(*))) FROM ({query.for_duckdb})"
+        return fastest(bench.repetitions, lambda: connection.execute(hashed).fetchall())[0]
+
+    for query in QUERIES:
+        own, peer = bench.cpu(topic_table("events") + discarding(query.text)), duckdb_cpu(query)
+        other = f"  Flink {flink[query.name]:6.2f}" if flink else ""
+        print(f"  {query.name:<12} Millrace {own:6.2f}  DuckDB {peer:6.2f}{other}  {own / peer:5.2f} x DuckDB, "
+              f"{verdict(own / peer, query.goal)}", flush=True)
+
+
+def committed_offset(node: Node, job: str) -> int:
+    result = subprocess.run(node.command("group", "describe", job, "-o", "json"), capture_output=True, text=True, check=False)
+    described = [] if result.returncode else json.loads(result.stdout)
+    groups = described if isinstance(described, list) else [described]
+    return sum(partition["committed_offset"] or 0 for group in groups for partition in group["partitions"]
+               if partition["topic"] == "events")
+
+
+def run_job(bench: Bench, query: Query, name: str) -> tuple[float, float]:
+    """Return the CPU seconds of the worker and its job, and the seconds from submission to the first commit."""
+    node, script = bench.node, bench.script(topic_table("events") + discarding(query.text))
+    before, started = tree_cpu(bench.worker_pid), time.monotonic()
+
+    def wait_for(goal: str, is_done: Callable[[], bool], interval: float) -> None:
+        wait_until(f"{name} {goal}", is_done, TIMEOUT_SECONDS, interval=interval,
+                   details=lambda: run(*node.command("job", "logs", name)))
+
+    def is_idle() -> bool:
+        cpu = tree_cpu(bench.worker_pid)
+        time.sleep(0.5)
+        return tree_cpu(bench.worker_pid) - cpu < 0.05
+
+    run(*node.command("job", "submit", script, "--name", name, "--no-wait"), "--", "--lanes", "1")
+    wait_for("commits", lambda: committed_offset(node, name) > 0, 0.02)
+    first_commit = time.monotonic() - started
+    wait_for("reads its input", lambda: committed_offset(node, name) >= bench.events, 0.2)
+    # Rows may still be in a shuffle when the last input offset is committed.
+    wait_for("is idle", is_idle, 0)
+    cpu = tree_cpu(bench.worker_pid) - before
+    run(*node.command("job", "cancel", name))
+    return cpu, first_commit
+
+
+def compare_jobs(bench: Bench, flink: dict[str, float]) -> None:
+    print("job: CPU seconds of an exactly-once job with one lane, including its worker", flush=True)
+    first_commits = []
+    for query in QUERIES:
+        runs = [run_job(bench, query, f"{query.name}-{number}") for number in range(bench.repetitions)]
+        cpu = min(runs)[0]
+        first_commits += [seconds for _, seconds in runs]
+        line = f"  {query.name:<12} Millrace {cpu:6.2f}"
+        if peer := flink.get(query.name):
+            line += f"  Flink {peer:6.2f}  {cpu / peer:5.2f} x Flink, {verdict(cpu / peer, 0.5)}"
+        print(line, flush=True)
+    median = sorted(first_commits)[len(first_commits) // 2]
+    print(f"  submission to first commit: median {median:.2f} s, {verdict(median, 2)}", flush=True)
+
+
+def first_row(bench: Bench) -> None:
+    times = []
+    for _ in range(bench.repetitions):
+        started = time.monotonic()
+        command = bench.node.command("sql", "-o", "json", "SELECT auction, price FROM events WHERE kind = 2")
+        with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            assert process.stdout
+            timer = threading.Timer(TIMEOUT_SECONDS, process.kill)
+            timer.start()
+            line = process.stdout.readline()
+            times.append(time.monotonic() - started)
+            timer.cancel()
+            process.kill()
+            if not line:
+                sys.exit(f"sql: the query printed no row: {process.communicate()[1].decode(errors='replace')}")
+    print(f"first-row: {min(times):.3f} s with schema inference, {verdict(min(times), 0.3)}", flush=True)
+
+
+def python_call(bench: Bench) -> None:
+    (bench.node.work / "simple.py").write_text("def add_one(value: int) -> int:\n    return value + 1\n", encoding="utf-8")
+    table = topic_table("events") + "CREATE FUNCTION add_one AS 'simple.add_one' LANGUAGE PYTHON;\n"
+    called, plain = (bench.cpu(table + discarding(f"SELECT {value} AS result FROM events"))
+                     for value in ("add_one(kind)", "kind + 1"))
+    cost = (called - plain) / bench.events * 1e6
+    print(f"python: {cost:.2f} µs of CPU per call ({called:.2f} s, less {plain:.2f} s without), {verdict(cost, 1)}", flush=True)
+
+
+def nexmark(bench: Bench) -> None:
+    work = bench.node.work
+    events, log = work / "nexmark.json", work / "bids"
+    with events.open("wb") as file:
+        subprocess.run([sys.executable, NEXMARK / "events.py", "--events", str(bench.events)], stdout=file, check=True)
+    bench.node.fill("nexmark", [events])
+    events.unlink()
+    shutil.copy(NEXMARK / "nexmark_functions.py", work)
+    tables = (NEXMARK / "tables.sql").read_text(encoding="utf-8")
+    print("nexmark: events per CPU-second (q13 without PostgreSQL's CPU)", flush=True)
+    with PostgresServer() as server:
+        server.execute("CREATE TABLE labels (id bigint PRIMARY KEY, label text); "
+                       "INSERT INTO labels SELECT n, 'label ' || n FROM generate_series(0, 9999) AS numbers (n)")
+        for path in sorted(NEXMARK.glob("q*.sql"), key=lambda path: int(path.stem[1:])):
+            script = path.read_text(encoding="utf-8").replace(":5432/", f":{server.port}/")
+            script = script.replace("/tmp/nexmark/bids", str(log))
+            if "jdbc" in script and f"127.0.0.1:{server.port}/" not in script:
+                sys.exit(f"sql: cannot redirect {path.name} to the benchmark's PostgreSQL; use the address 127.0.0.1:5432")
+            if "INSERT INTO" not in script:
+                script = re.sub(r"^(?=SELECT|WITH)", discarding(""), script, count=1, flags=re.MULTILINE)
+            cpu = bench.cpu(tables + script, prepare=lambda: shutil.rmtree(log, ignore_errors=True))
+            print(f"  {path.stem:<4}{bench.events / cpu:>12,.0f}  ({cpu:.2f} CPU-s)", flush=True)
+
+
+def measure_flat_events(bench: Bench, sections: list[str], flink_python: str | None) -> None:
+    events, sample = bench.node.work / "events.json", bench.node.work / "sample.json"
+    write_events(events, bench.events)
+    print(f"{bench.events:,} events, {events.stat().st_size / 1e6:.0f} MB, best of {bench.repetitions}", flush=True)
+    bench.node.fill("events", [events])
+    flink: dict[str, float] = {}
+    if "queries" in sections or "job" in sections:
+        with events.open("rb") as file:
+            sample.write_bytes(b"".join(itertools.islice(file, SAMPLE_EVENTS)))
+        check_results(bench, sample)
+        if flink_python:
+            flink = measure_flink(bench, flink_python, events, sample)
+    if "queries" in sections:
+        compare_queries(bench, events, flink)
+    if "job" in sections:
+        compare_jobs(bench, flink)
+    if "first-row" in sections:
+        first_row(bench)
+    if "python" in sections:
+        python_call(bench)
+    events.unlink()
+
+
+def measure(sections: list[str], events: int, repetitions: int, flink_python: str | None, work: Path) -> None:
+    directory = work / "node"
+    try:
+        description = json.loads(run(MILLRACE, "local", "up", "--dir", directory, "--workers", "1", "-o", "json"))
+        node = Node(description["bootstrap"]["plaintext"], description["nodes"][0]["pid"], work)
+        bench = Bench(node, description["workers"][0]["pid"], events, repetitions)
+        if set(sections) - {"nexmark"}:
+            measure_flat_events(bench, sections, flink_python)
+        if "nexmark" in sections:
+            nexmark(bench)
+    finally:
+        run(MILLRACE, "local", "down", "--dir", directory)

@@ -1,0 +1,1 @@
+"""The state suite. Its entry point is __main__.py."""

@@ -1,0 +1,1 @@
+"""The stream suite. Its entry point is __main__.py."""

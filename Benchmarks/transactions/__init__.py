@@ -1,0 +1,1 @@
+"""The transactions suite. Its entry point is __main__.py."""
