@@ -11,6 +11,9 @@ import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+from harness.waiting import wait_until
+
+from write_features import FIRST_TIMESTAMP, PARTS
 
 # Nothing may expire, however old the fixture gets. The other settings keep the archive small and force a metadata snapshot.
 NODE_SETTINGS = [
@@ -19,32 +22,30 @@ NODE_SETTINGS = [
     "metadata.log.max.record.bytes.between.snapshots=1024",
 ]
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
-FIRST_TIMESTAMP = 1_700_000_000_000
-
-
-def wait_until(description, condition):
-    deadline = time.monotonic() + 120
-    while not condition():
-        if time.monotonic() > deadline:
-            raise SystemExit(f"timed out waiting until {description}")
-        time.sleep(0.2)
+# Clients of the plaintext listener are anonymous, so ACLs restrict only those that log in.
+SECURITY_SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                     "super.users=User:ANONYMOUS"]
 
 
 class Writer:
-    def __init__(self, bootstrap, replicas):
+    def __init__(self, millrace, root, bootstrap, replicas):
+        self.programs, self.root, self.bootstrap = millrace.parent, root, bootstrap
         self.client, self.replicas = {"bootstrap.servers": bootstrap}, replicas
         self.admin = AdminClient(self.client)
         self.expected = {"replicas": replicas, "topics": {}}
+
+    def command(self, *words):
+        return subprocess.check_output([self.programs / "millrace", *words, "-b", self.bootstrap], text=True)
 
     def create_topic(self, name, partitions, settings):
         self.admin.create_topics([NewTopic(name, partitions, self.replicas, config=settings)])[name].result(60)
         self.expected["topics"][name] = {"partitions": partitions, "settings": settings}
 
-    def send(self, topic, records, producer=None):
-        """Send (key, value) pairs to partition 0."""
+    def send(self, topic, records, producer=None, partition=0):
+        """Send (key, value) pairs."""
         producer, errors = producer or Producer({**self.client, "enable.idempotence": True}), []
         for key, value in records:
-            producer.produce(topic, value, key, partition=0, on_delivery=lambda error, _: errors.append(error))
+            producer.produce(topic, value, key, partition=partition, on_delivery=lambda error, _: errors.append(error))
         assert producer.flush(60) == 0 and not any(errors), errors
 
     def read(self, topic):
@@ -134,18 +135,22 @@ class Writer:
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("archive", help="the .tar.gz file to write")
-    parser.add_argument("--millrace", required=True, help="the released executable")
+    parser.add_argument("--millrace", required=True, type=lambda path: pathlib.Path(path).absolute(),
+                        help="the released executable")
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--basic", action="store_true", help="omit transactions and compaction")
     parser.add_argument("--job", help="the release's WordCount executable")
+    parser.add_argument("--parts", nargs="+", default=[], choices=PARTS,
+                        help="add these parts, using the executables next to --millrace")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as scratch:
         root = pathlib.Path(scratch).resolve() / "cluster"
-        arguments = [word for setting in NODE_SETTINGS for word in ("--config", setting)]
+        node_settings = NODE_SETTINGS + SECURITY_SETTINGS * ("security" in options.parts)
+        arguments = [word for setting in node_settings for word in ("--config", setting)]
         arguments += ["--nodes", str(options.nodes)] if options.nodes > 1 else []
         try:
             started = subprocess.check_output([options.millrace, "local", "up", "--dir", root, "-o", "json", *arguments])
-            writer = Writer(json.loads(started)["bootstrap"]["plaintext"], options.nodes)
+            writer = Writer(options.millrace, root, json.loads(started)["bootstrap"]["plaintext"], options.nodes)
             writer.records()
             writer.group()
             if not options.basic:
@@ -153,13 +158,15 @@ def main():
                 writer.transactions()
             if options.job:
                 writer.job(options.job)
+            for part in options.parts:
+                PARTS[part](writer)
         finally:
             subprocess.run([options.millrace, "local", "down", "--dir", root], check=True)
         for settings in root.glob("node-*/server.properties"):
             settings.write_text(settings.read_text().replace(str(root), "@DIRECTORY@"))
         (root / "expected.json").write_text(json.dumps(writer.expected))
         subprocess.run(["tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--exclude=node.log",
-                        "-C", root, "-czf", options.archive, "."], check=True)
+                        "--exclude=LOG", "-C", root, "-czf", options.archive, "."], check=True)
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@ from harness import ROOT
 
 
 @pytest.mark.needs("namespaces")
-@pytest.mark.parametrize("archive", ["177a90d-one-node", "1a4c4b5-one-node", "1a4c4b5-three-nodes", "1a4c4b5-job"])
+@pytest.mark.parametrize("archive", ["177a90d-one-node", "1a4c4b5-one-node", "1a4c4b5-three-nodes", "1a4c4b5-job",
+                                     "82ed6a4-broker", "82ed6a4-sql", "82ed6a4-connectors", "82ed6a4-dashboard"])
 def test_data_of_a_release_opens_and_continues(script, archive):
     script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=240, private_host=True)
 

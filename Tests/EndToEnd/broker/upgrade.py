@@ -5,63 +5,16 @@
 import argparse
 import collections
 import contextlib
-import json
 import pathlib
 import struct
 import subprocess
 
-from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import ConfigResource, NewTopic
 
-from harness.cluster import Clients, Cluster
-from harness.waiting import wait_for_value
 from login_wire import Wire
-
-TIMEOUT = 60
-
-
-class RestoredCluster(Cluster):
-    """The unpacked cluster of a fixture."""
-
-    def __init__(self, program, directory, archive):
-        self.program, self.folder = program, directory
-        subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xzf", archive], check=True)
-        for settings in pathlib.Path(directory).glob("node-*/server.properties"):
-            settings.write_text(settings.read_text().replace("@DIRECTORY@", directory))
-        self.expected = json.loads(pathlib.Path(directory, "expected.json").read_text())
-        self.local("start")
-        self.description = json.loads(self.local("status", "-o", "json"))
-        Clients.__init__(self, self.description["bootstrap"]["plaintext"], None)
-
-    def consumer(self, group="checker", **settings):
-        return Consumer(self.librdkafka(group_id=group, enable_auto_commit=False, check_crcs=True, fetch_wait_max_ms=20,
-                                        auto_offset_reset="error", **settings))
-
-    def read(self, topic, partition=0, isolation="read_committed"):
-        consumer = self.consumer(enable_partition_eof=True, isolation_level=isolation)
-        consumer.assign([TopicPartition(topic, partition, 0)])
-        messages = []
-        while (message := consumer.poll(TIMEOUT)) is not None and not message.error():
-            messages.append(message)
-        consumer.close()
-        assert message is not None, f"timed out reading {topic}-{partition}\n{self.logs()}"
-        assert message.error().code() == KafkaError._PARTITION_EOF, message.error()
-        return messages
-
-    def send(self, topic, records, partition=0, producer=None, **fields):
-        producer, errors = producer or Producer(self.librdkafka(enable_idempotence=True)), []
-        for key, value in records:
-            producer.produce(topic, value, key, partition, on_delivery=lambda error, _: errors.append(error), **fields)
-        assert producer.flush(TIMEOUT) == 0 and not any(errors), f"{topic}: {errors}\n{self.logs()}"
-
-
-def same(subject, found, expected):
-    assert found == expected, f"{subject}: found {found}, expected {expected}"
-
-
-def eventually(subject, read, expected):
-    """For results that follow an asynchronous step: a transaction marker or a job's checkpoint."""
-    wait_for_value(f"{subject} to be {expected}", read, lambda found: found == expected, TIMEOUT, interval=0.1)
+from upgrade_cluster import TIMEOUT, RestoredCluster, eventually, same
+from upgrade_features import PARTS
 
 
 def check_topics(cluster):
@@ -114,6 +67,8 @@ def check(cluster):
         check_transactions(cluster)
     if "table" in cluster.expected:
         check_table(cluster)
+    for key in PARTS.keys() & cluster.expected:
+        PARTS[key][0](cluster)
 
 
 def continue_records(cluster):
@@ -127,17 +82,7 @@ def continue_records(cluster):
 
 def continue_group(cluster):
     """A new member resumes at the committed offsets and commits the end."""
-    consumer, first = cluster.consumer("readers"), {}
-    consumer.subscribe(["events"])
-    while len(first) < 2:
-        message = consumer.poll(TIMEOUT)
-        assert message is not None and not message.error(), f"the group does not resume\n{cluster.logs()}"
-        first.setdefault(message.partition(), message.offset())
-    same("first offsets of the group", [first[0], first[1]], cluster.expected["group"])
-    cluster.expected["group"] = [len(records) for records in cluster.expected["events"]]
-    consumer.commit(offsets=[TopicPartition("events", *pair) for pair in enumerate(cluster.expected["group"])],
-                    asynchronous=False)
-    consumer.close()
+    cluster.expected["group"] = cluster.resume_group("readers", cluster.expected["group"])
 
 
 def continue_transactions(cluster):
@@ -212,6 +157,8 @@ def main():
         for key, step in (("transactions", continue_transactions), ("table", continue_table), ("lines", continue_job)):
             if key in cluster.expected:
                 step(cluster)
+        for key in sorted(PARTS.keys() & cluster.expected):
+            PARTS[key][1](cluster)
         cluster.local("kill", 1)
         cluster.local("start", 1)
         check(cluster)

@@ -1,0 +1,83 @@
+"""The unpacked cluster of a fixture, and the assertions of the upgrade test."""
+import json
+import pathlib
+import re
+import subprocess
+
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+
+from harness.cluster import Clients, Cluster
+from harness.waiting import wait_for_value
+
+TIMEOUT = 60
+# The test has its own network namespace, and `millrace local` chooses higher ports.
+SASL_ADDRESS = "127.0.0.1:9094"
+
+
+class RestoredCluster(Cluster):
+    """The unpacked cluster of a fixture."""
+
+    def __init__(self, program, directory, archive):
+        self.program, self.folder = program, directory
+        subprocess.run(["tar", "--no-same-owner", "-C", directory, "-xzf", archive], check=True)
+        for settings in pathlib.Path(directory).glob("node-*/server.properties"):
+            settings.write_text(settings.read_text().replace("@DIRECTORY@", directory))
+        self.expected = json.loads(pathlib.Path(directory, "expected.json").read_text())
+        if "security" in self.expected:
+            self.add_sasl_listener(pathlib.Path(directory, "node-1/server.properties"))
+        self.local("start")
+        self.description = json.loads(self.local("status", "-o", "json"))
+        Clients.__init__(self, self.description["bootstrap"]["plaintext"], None)
+
+    @staticmethod
+    def add_sasl_listener(settings):
+        text = re.sub(r"(?m)^listeners=.*", rf"\g<0>,SASL_PLAINTEXT://{SASL_ADDRESS}", settings.read_text())
+        settings.write_text(f"{text}\nsasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512\n")
+
+    def command(self, *words):
+        """Run a millrace command and return its JSON output."""
+        return json.loads(subprocess.check_output([self.program, *words, "-b", self.bootstrap, "-o", "json"], timeout=TIMEOUT))
+
+    def consumer(self, group="checker", **settings):
+        return Consumer(self.librdkafka(group_id=group, enable_auto_commit=False, check_crcs=True, fetch_wait_max_ms=20,
+                                        auto_offset_reset="error", **settings))
+
+    def read(self, topic, partition=0, isolation="read_committed"):
+        consumer = self.consumer(enable_partition_eof=True, isolation_level=isolation)
+        consumer.assign([TopicPartition(topic, partition, 0)])
+        messages = []
+        while (message := consumer.poll(TIMEOUT)) is not None and not message.error():
+            messages.append(message)
+        consumer.close()
+        assert message is not None, f"timed out reading {topic}-{partition}\n{self.logs()}"
+        assert message.error().code() == KafkaError._PARTITION_EOF, message.error()
+        return messages
+
+    def send(self, topic, records, partition=0, producer=None, **fields):
+        producer, errors = producer or Producer(self.librdkafka(enable_idempotence=True)), []
+        for key, value in records:
+            producer.produce(topic, value, key, partition, on_delivery=lambda error, _: errors.append(error), **fields)
+        assert producer.flush(TIMEOUT) == 0 and not any(errors), f"{topic}: {errors}\n{self.logs()}"
+
+    def resume_group(self, group, offsets, **settings):
+        """Require that a member resumes `events` at the offsets. Commit the end offsets and return them."""
+        consumer, first = self.consumer(group, **settings), {}
+        consumer.subscribe(["events"])
+        while len(first) < 2:
+            message = consumer.poll(TIMEOUT)
+            assert message is not None and not message.error(), f"the group {group} does not resume\n{self.logs()}"
+            first.setdefault(message.partition(), message.offset())
+        same(f"first offsets of the group {group}", [first[0], first[1]], offsets)
+        ends = [len(records) for records in self.expected["events"]]
+        consumer.commit(offsets=[TopicPartition("events", *pair) for pair in enumerate(ends)], asynchronous=False)
+        consumer.close()
+        return ends
+
+
+def same(subject, found, expected):
+    assert found == expected, f"{subject}: found {found}, expected {expected}"
+
+
+def eventually(subject, read, expected):
+    """For results that follow an asynchronous step: a transaction marker or a job's checkpoint."""
+    wait_for_value(f"{subject} to be {expected}", read, lambda found: found == expected, TIMEOUT, interval=0.1)
