@@ -106,27 +106,14 @@ package enum LogFormat: Sendable {
 extension Timestamp {
     /// RFC 3339 in UTC with milliseconds: `2026-01-31T23:59:59.123Z`.
     package var rfc3339: String {
-        // Rounded down; the product of the two would not fit the first moment that there is.
-        let (whole, rest) = rawValue.quotientAndRemainder(dividingBy: 86_400_000)
-        let (days, inDay) = rest < 0 ? (whole - 1, rest + 86_400_000) : (whole, rest)
-        // Days to a date of the Gregorian calendar, by H. Hinnant's `civil_from_days`.
-        let shifted = days + 719_468
-        let era = (shifted >= 0 ? shifted : shifted - 146_096) / 146_097
-        let dayOfEra = shifted - era * 146_097
-        let yearOfEra =
-            (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let shiftedMonth = (5 * dayOfYear + 2) / 153
-        let day = dayOfYear - (153 * shiftedMonth + 2) / 5 + 1
-        let month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
+        let (date, inDay) = CivilDate.split(milliseconds: rawValue)
         func padded(_ value: Int64, _ width: Int) -> String {
             let digits = String(value)
             return String(repeating: "0", count: max(0, width - digits.utf8.count)) + digits
         }
         let time = [inDay / 3_600_000, inDay / 60_000 % 60, inDay / 1000 % 60]
             .map { padded($0, 2) }.joined(separator: ":")
-        return "\(padded(year, 4))-\(padded(month, 2))-\(padded(day, 2))T\(time)"
+        return "\(padded(date.year, 4))-\(padded(date.month, 2))-\(padded(date.day, 2))T\(time)"
             + ".\(padded(inDay % 1000, 3))Z"
     }
 }
