@@ -17,7 +17,12 @@ package struct EventLoopSettings: Sendable {
 
 /// A timer of a loop, to cancel it by.
 package struct LoopTimerID: Hashable, Sendable {
-    var rawValue: UInt64
+    var id: TimerID
+}
+
+/// A timer's action. A closure that is a generic argument by itself needs an allocated thunk.
+private struct TimerAction {
+    let run: () -> Void
 }
 
 /// One thread's epoll loop (edge-triggered) with its connections, listeners, timers and mailboxes.
@@ -52,7 +57,7 @@ package final class EventLoop {
     private var starvedTimer: LoopTimerID?
     private var starvedTurn = 0
 
-    private var timers = TimerHeap()
+    private var timers = TimerQueue<TimerAction>()
     private var ports: [MailboxPort] = []
     private let events: UnsafeMutableBufferPointer<epoll_event>
     private var sweepTimer: LoopTimerID?
@@ -126,11 +131,11 @@ package final class EventLoop {
     /// Calls `body` once at `deadline`, or soon after (epoll counts in milliseconds).
     @discardableResult
     package func schedule(at deadline: Instant, _ body: @escaping () -> Void) -> LoopTimerID {
-        timers.add(deadline, body)
+        LoopTimerID(id: timers.schedule(TimerAction(run: body), at: deadline))
     }
 
     /// Forgets a timer; one that has fired already is no error.
-    package func cancel(_ timer: LoopTimerID) { timers.cancel(timer) }
+    package func cancel(_ timer: LoopTimerID) { timers.cancel(timer.id) }
 
     /// Accepts from a listening socket, which several loops may share.
     package func listen(
@@ -187,7 +192,7 @@ package final class EventLoop {
         for index in 0..<count { handle(events[index]) }
         continueReady()
         for port in ports { port.drain() }
-        while let body = timers.popDue(at: now) { body() }
+        while let action = timers.popDue(at: now) { action.run() }
         delegate?.turnEnded(self)
         writeAll()
     }
@@ -195,7 +200,7 @@ package final class EventLoop {
     private func waitForEvents() -> Int {
         var timeout: Int64 = 0
         if ready.isEmpty, dirty.isEmpty, postponed.isEmpty, finished.isEmpty {
-            timeout = nanoseconds(until: timers.nextDeadline())
+            timeout = nanoseconds(until: timers.nextDeadline)
         }
         if timeout != 0 {
             waker.willSleep()
