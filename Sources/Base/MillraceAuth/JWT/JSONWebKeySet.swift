@@ -31,7 +31,7 @@ package struct JSONWebKeySet: Sendable {
             throw JWTError("the key set has \(json.count) bytes; the limit is \(Self.bytesMax)")
         }
         let text = json.dropFirst(json.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0)
-        guard let keys = JOSEValue(object: text)?["keys"]?.elements else {
+        guard let keys = JSONTree(joseObject: text)?["keys"]?.elements else {
             throw JWTError(#"the key set is not a JSON object with an array "keys""#)
         }
         entries = keys.compactMap(Self.entry)
@@ -45,7 +45,7 @@ package struct JSONWebKeySet: Sendable {
     /// The number of usable keys.
     package var count: Int { entries.count }
 
-    private static func entry(_ json: JOSEValue) -> Entry? {
+    private static func entry(_ json: JSONTree) -> Entry? {
         func bytes(_ name: String) -> [UInt8]? {
             // Some providers pad these fields.
             json[name]?.text.flatMap {
@@ -86,6 +86,14 @@ package struct JSONWebKeySet: Sendable {
             throw JWTError("the key \(id.quotedForLog) is not for \(algorithm.name)")
         }
         return entry.key
+    }
+}
+
+extension JSONTree {
+    /// Returns nil unless the bytes are one JSON object without duplicate names.
+    init?(joseObject bytes: ArraySlice<UInt8>) {
+        guard let value = JSONTree(bytes, depthMax: 32), case .object = value else { return nil }
+        self = value
     }
 }
 

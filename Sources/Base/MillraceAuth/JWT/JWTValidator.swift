@@ -39,15 +39,15 @@ package struct JWTValidator: Sendable {
         }
     }
 
-    private func verifiedClaims(_ token: [UInt8]) throws(JWTError) -> JOSEValue {
+    private func verifiedClaims(_ token: [UInt8]) throws(JWTError) -> JSONTree {
         guard token.count <= Self.tokenBytesMax else {
             throw JWTError("the token has \(token.count) bytes; the limit is \(Self.tokenBytesMax)")
         }
         let parts = token.split(
             separator: UInt8(ascii: "."), maxSplits: 3, omittingEmptySubsequences: false)
         let decoded = parts.compactMap { Base64.decode($0, url: true) }
-        guard parts.count == 3, decoded.count == 3, let header = JOSEValue(object: decoded[0][...]),
-            let name = header["alg"]?.text
+        guard parts.count == 3, decoded.count == 3,
+            let header = JSONTree(joseObject: decoded[0][...]), let name = header["alg"]?.text
         else { throw JWTError("the token is not a JWT") }
         guard let algorithm = JWTAlgorithm(name) else {
             throw JWTError(
@@ -61,15 +61,15 @@ package struct JWTValidator: Sendable {
         guard key.verify(decoded[2], of: Array(token[..<parts[1].endIndex]), with: algorithm) else {
             throw JWTError("the token's signature is invalid")
         }
-        guard let claims = JOSEValue(object: decoded[1][...]) else {
+        guard let claims = JSONTree(joseObject: decoded[1][...]) else {
             throw JWTError("the token's claims are not a JSON object with unique names")
         }
         return claims
     }
 
     /// Returns when the session ends. A token that only the clock skew admits lasts for the skew.
-    private func checkTimes(_ claims: JOSEValue, now: Int64) throws(JWTError) -> Int64 {
-        guard case .number(let seconds) = claims["exp"] else {
+    private func checkTimes(_ claims: JSONTree, now: Int64) throws(JWTError) -> Int64 {
+        guard let seconds = claims["exp"]?.double else {
             throw JWTError("the token has no numeric expiry (exp)")
         }
         let expiry = Self.milliseconds(seconds)
@@ -77,14 +77,14 @@ package struct JWTValidator: Sendable {
             throw JWTError("the token expired \((now - expiry) / 1000) seconds ago")
         }
         if let claim = claims["nbf"] {
-            guard case .number(let start) = claim, Self.milliseconds(start) - skewMs <= now else {
+            guard let start = claim.double, Self.milliseconds(start) - skewMs <= now else {
                 throw JWTError("the token is not valid yet (nbf)")
             }
         }
         return now < expiry ? expiry : expiry + skewMs
     }
 
-    private func checkParties(_ claims: JOSEValue) throws(JWTError) {
+    private func checkParties(_ claims: JSONTree) throws(JWTError) {
         if let issuer, claims["iss"]?.text?.utf8.elementsEqual(issuer.utf8) != true {
             throw JWTError(
                 "the token's issuer \((claims["iss"]?.text ?? "").quotedForLog) differs from "

@@ -36,8 +36,8 @@ package struct QuorumState: Hashable, Sendable {
 
     /// Reads the file's content.
     package init(_ text: String) throws(RaftError) {
-        var reader = JSONReader(text)
-        guard let value = reader.value(), reader.isAtEnd, case .object(let fields) = value else {
+        guard let fields = JSONTree(ArraySlice(text.utf8), depthMax: 8), case .object = fields
+        else {
             throw .invalidQuorumState("the file is not a JSON object")
         }
         guard let version = fields["data_version"]?.integer, version == 0 || version == 1 else {
@@ -50,13 +50,12 @@ package struct QuorumState: Hashable, Sendable {
         self.init(
             leader: NodeID(leader), epoch: LeaderEpoch(epoch), voted: NodeID(voted), voters: [],
             dataVersion: Int16(version))
-        if case .text(let directory)? = fields["votedDirectoryId"], let id = Uuid(directory) {
+        if let directory = fields["votedDirectoryId"]?.text, let id = Uuid(directory) {
             votedDirectory = id
         }
-        if case .array(let elements)? = fields["currentVoters"] {
+        if let elements = fields["currentVoters"]?.elements {
             for element in elements {
-                guard case .object(let voter) = element, let id = voter["voterId"]?.integer,
-                    let id = Int32(exactly: id)
+                guard let id = element["voterId"]?.integer, let id = Int32(exactly: id)
                 else { throw .invalidQuorumState("a voter has no voterId") }
                 voters.append(NodeID(id))
             }

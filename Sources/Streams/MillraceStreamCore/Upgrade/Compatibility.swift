@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import MillraceStreams
 
 /// Why a build cannot continue from a job's state.
@@ -265,7 +266,7 @@ package struct Compatibility {
             return
         }
         let comparison = ShapeComparison(
-            value: old, .of(type), initial: initial.flatMap { StoredJSON($0) })
+            value: old, .of(type), initial: initial.flatMap { JSONTree(stored: $0) })
         for text in comparison.problems {
             add("in state '\(state)', \(text); \(Self.howToMigrate)")
         }

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceStreams
 
 /// The differences between a stored type and the type of another build.
@@ -17,8 +18,7 @@ struct ShapeComparison {
         compare(old, new, at: "", initial: nil)
     }
 
-    init(value old: TypeShape, _ new: TypeShape, initial: StoredJSON?, mayDropFields: Bool = false)
-    {
+    init(value old: TypeShape, _ new: TypeShape, initial: JSONTree?, mayDropFields: Bool = false) {
         (isKey, self.mayDropFields) = (false, mayDropFields)
         compare(old, new, at: "", initial: initial)
     }
@@ -28,7 +28,7 @@ struct ShapeComparison {
     }
 
     private mutating func compare(
-        _ old: TypeShape, _ new: TypeShape, at path: String, initial: StoredJSON?
+        _ old: TypeShape, _ new: TypeShape, at path: String, initial: JSONTree?
     ) {
         guard old != new, old.kind != .unknown, new.kind != .unknown else { return }
         let change = "\(subject(path)) changed from \(old) to \(new)"
@@ -57,7 +57,7 @@ struct ShapeComparison {
     }
 
     private mutating func compareFields(
-        _ old: TypeShape, _ new: TypeShape, at path: String, initial: StoredJSON?
+        _ old: TypeShape, _ new: TypeShape, at path: String, initial: JSONTree?
     ) {
         let (before, after) = (old.members ?? [], new.members ?? [])
         let prefix = path.isEmpty ? "" : path + "."

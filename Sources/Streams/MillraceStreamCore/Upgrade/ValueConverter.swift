@@ -20,12 +20,12 @@ struct ValueConverter {
     private let migrations: [(version: Int, convert: (Bytes) throws -> [UInt8])]
     private let reencode: (Bytes) throws -> Bytes
     private let shape: TypeShape
-    private let initial: StoredJSON?
+    private let initial: JSONTree?
 
     init(to type: StoredType, initial: [UInt8]?, migrations: [StateMigration]) {
         self.migrations = migrations.map { ($0.version, $0.converter()) }
         (reencode, shape) = (reencoder(for: type), .of(type))
-        self.initial = initial.flatMap { StoredJSON($0) }
+        self.initial = initial.flatMap { JSONTree(stored: $0) }
     }
 
     /// - Returns: the new bytes; nil if the build reads the value as it is.
@@ -50,7 +50,7 @@ struct ValueConverter {
 
     private func fill(_ stored: Bytes, after error: any Error) throws(DataProblem) -> [UInt8] {
         guard let initial,
-            let filled = StoredJSON(Array(stored))?.filled(from: initial, as: shape).bytes,
+            let filled = JSONTree(stored: Array(stored))?.filled(from: initial, as: shape).bytes,
             let again = try? filled.withUnsafeBufferPointer(reencode)
         else {
             throw DataProblem(description: "a stored value cannot be read as \(shape): \(error)")
@@ -60,7 +60,8 @@ struct ValueConverter {
     }
 
     private func requireFields(of stored: Bytes, in again: Bytes) throws(DataProblem) {
-        guard let before = StoredJSON(Array(stored)), let after = StoredJSON(Array(again)),
+        guard let before = JSONTree(stored: Array(stored)),
+            let after = JSONTree(stored: Array(again)),
             let lost = before.fieldPaths().subtracting(after.fieldPaths()).min()
         else { return }
         throw DataProblem(
