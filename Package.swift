@@ -39,8 +39,9 @@ let targets: [Target] = [
     library("Client/MillraceClientCore", "@wire"),
     library("Client/MillraceClient", "@wire MillraceAuth MillraceConfig MillraceNet MillraceClientCore"),
 
-    // Streams and connectors
-    library("Streams/MillraceStreams", "CMillrace"),
+    // Formats, streams and connectors
+    library("Formats/MillraceFormats", "CMillrace"),
+    library("Streams/MillraceStreams", "CMillrace MillraceFormats"),
     library("Streams/MillraceStreamCore", "@wire MillraceClientCore MillraceStreams"),
     library("Streams/MillraceRuntime", "@client MillraceStreams MillraceStreamCore"),
     library("Connectors/MillraceConnectors", "CMillrace CMillraceCodecs MillraceRecords MillraceStreams"),
@@ -112,6 +113,7 @@ let targets: [Target] = [
     tests("MillraceAuthTests", "MillraceProtocol MillraceAuth"),
     tests("MillraceClientCoreTests", "@wire MillraceClientCore"),
     tests("MillraceClientTests", "@client"),
+    tests("MillraceFormatsTests", "MillraceFormats"),
     tests("MillraceStreamsTests", "CMillrace @testKit MillraceProtocol MillraceRocksDB"),
     tests("MillraceRocksDBTests", "@wire MillraceClientCore MillraceStreams MillraceStreamCore MillraceRocksDB"),
     tests("MillraceConnectorsTests", "@testKit MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS"),
@@ -169,7 +171,7 @@ func expand(_ list: String) -> [String] {
         "@client": "@wire MillraceAuth MillraceNet MillraceClientCore MillraceClient",
         "@cores": "@wire MillraceAuth Storage Raft Metadata Replication Coordinators Settings",
         "@lanes": "MillraceStreams MillraceStreamCore MillraceRuntime",
-        "@job": "Millrace MillraceStreams MillraceConnectors MillraceBase",
+        "@job": "Millrace MillraceStreams MillraceConnectors MillraceFormats MillraceBase",
         "@testKit": "MillraceRecords MillraceClientCore MillraceStreams MillraceStreamCore Millrace MillraceTestKit",
     ]
     return list.split(separator: " ").map(String.init).flatMap { groups[$0].map(expand) ?? [$0] }
@@ -221,7 +223,12 @@ func plugins(_ options: [Option]) -> [Target.PluginUsage] {
 
 func name(_ path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
 
-func dependencies(_ list: String) -> [Target.Dependency] { expand(list).map { .byName(name: $0) } }
+/// MillraceStreams re-exports MillraceFormats, so a row that names the first also depends on the second.
+func dependencies(_ list: String) -> [Target.Dependency] {
+    var names = expand(list)
+    if names.contains("MillraceStreams"), !names.contains("MillraceFormats") { names.append("MillraceFormats") }
+    return names.map { .byName(name: $0) }
+}
 
 func c(_ path: String, links library: String? = nil) -> Target {
     .target(name: name(path), path: "Sources/\(path)", linkerSettings: library.map { [.linkedLibrary($0)] })

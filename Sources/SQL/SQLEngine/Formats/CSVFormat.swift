@@ -84,53 +84,31 @@ final class CSVRowDecoder: RowDecoder {
 
     /// Sets the texts of the needed fields.
     private func split(_ line: Bytes) throws(DataError) {
-        let delimiter = format.delimiter ?? UInt8(ascii: ",")
-        var (position, count) = (0, 0)
+        let reader = CSVReader(
+            separator: format.delimiter ?? UInt8(ascii: ","), quote: format.quote, framing: .row)
+        var (position, count, lines) = (0, 0, 0)
         while position <= line.count {
-            var text: Bytes?
-            if position < line.count, line[position] == format.quote {
-                text = try unquote(line, &position)
-                guard position == line.count || line[position] == delimiter else {
-                    throw DataError("CSV field \(count + 1) has text after its closing quote")
-                }
-            } else {
-                let end = line[position...].firstIndex(of: delimiter) ?? line.count
-                let plain = Bytes(rebasing: line[position..<end])
-                if !plain.isEmpty, !plain.elementsEqual(format.nullLiteral.utf8) { text = plain }
-                position = end
+            let field: CSVField
+            do { field = try reader.field(in: line, at: &position, lines: &lines) } catch {
+                throw DataError(
+                    error == .unclosedQuote
+                        ? "a quoted CSV field is not closed"
+                        : "CSV field \(count + 1) has text after its closing quote")
             }
             if count < sources.count, let source = sources[count] {
-                (source.nulls[0], source.strings[0]) = (text == nil, text ?? .empty)
+                var text = Bytes(rebasing: line[field.start..<field.end])
+                let isNull =
+                    !field.isQuoted && (text.isEmpty || text.elementsEqual(format.nullLiteral.utf8))
+                if field.hasDoubledQuotes {
+                    text = reader.unescape(text, into: scratch.allocate(text.count))
+                }
+                (source.nulls[0], source.strings[0]) = (isNull, isNull ? .empty : text)
             }
             (position, count) = (position + 1, count + 1)
         }
         guard count == fields.count else {
             throw DataError("expected \(fields.count) CSV fields, found \(count)")
         }
-    }
-
-    /// Reads the quoted field at `position`, and moves past its closing quote.
-    private func unquote(_ line: Bytes, _ position: inout Int) throws(DataError) -> Bytes {
-        let (quote, start) = (line[position], position + 1)
-        var (end, pairs) = (start, 0)
-        while true {
-            guard let next = line[end...].firstIndex(of: quote) else {
-                throw DataError("a quoted CSV field is not closed")
-            }
-            end = next
-            guard end + 1 < line.count, line[end + 1] == quote else { break }
-            (end, pairs) = (end + 2, pairs + 1)
-        }
-        position = end + 1
-        guard pairs > 0 else { return Bytes(rebasing: line[start..<end]) }
-        let count = end - start - pairs
-        let target = scratch.allocate(count)
-        var index = start
-        for offset in 0..<count {
-            target[offset] = line[index]
-            index += line[index] == quote ? 2 : 1
-        }
-        return Bytes(start: target, count: count)
     }
 }
 
@@ -150,19 +128,15 @@ final class CSVRowEncoder: RowEncoder {
             if index > 0 { out.append(byte: delimiter) }
             texts[index].append(columns[index], at: row, to: field.reset())
             let text = field.bytes
-            guard let quote, !columns[index].nulls[row],
-                texts[index].isNullLiteral(text) || index == 0 && text[0] == UInt8(ascii: "#")
-                    || text.contains(where: { $0 == delimiter || $0 == quote || $0 < 0x20 })
-            else {
+            guard let quote, !columns[index].nulls[row] else {
                 out.append(raw: text)
                 continue
             }
-            out.append(byte: quote)
-            for byte in text {
-                if byte == quote { out.append(byte: byte) }
-                out.append(byte: byte)
-            }
-            out.append(byte: quote)
+            let isAmbiguous =
+                texts[index].isNullLiteral(text) || index == 0 && text[0] == UInt8(ascii: "#")
+            CSVWriter(separator: delimiter, quote: quote).write(
+                text, quoting: isAmbiguous ? .always : .controlCharacters
+            ) { out.append(raw: $0) }
         }
     }
 }

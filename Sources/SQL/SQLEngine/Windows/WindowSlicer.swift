@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceStreams
 internal import SQLLanguage
 

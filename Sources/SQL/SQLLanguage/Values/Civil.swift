@@ -1,4 +1,6 @@
-/// The proleptic Gregorian calendar.
+internal import MillraceBase
+
+/// SQL's dates and times, in the calendar of `CivilDate`.
 package enum Civil {
     package static var microsPerDay: Int64 { 86_400_000_000 }
     /// The years 0000 to 9999, in days since 1970.
@@ -19,35 +21,18 @@ package enum Civil {
     }
 
     package static func days(year: Int64, month: Int64, day: Int64) -> Int64 {
-        // Years start in March here, so that the leap day comes last.
-        let (year, month) = month <= 2 ? (year - 1, month + 9) : (year, month - 3)
-        let leapDays = floorDivide(year, 4) - floorDivide(year, 100) + floorDivide(year, 400)
-        return year * 365 + leapDays + (153 * month + 2) / 5 + day - 719_469
+        CivilDate(year: year, month: month, day: day).daysSince1970
     }
 
     package static func date(ofDays days: Int64) -> (year: Int64, month: Int64, day: Int64) {
-        let shifted = days &+ 719_468
-        let (era, day) = (floorDivide(shifted, 146_097), modulo(shifted, 146_097))
-        let year = (day - day / 1460 + day / 36524 - day / 146_096) / 365
-        let dayOfYear = day - (365 * year + year / 4 - year / 100)
-        let month = (5 * dayOfYear + 2) / 153
-        return (
-            era * 400 + year + (month >= 10 ? 1 : 0), month >= 10 ? month - 9 : month + 3,
-            dayOfYear - (153 * month + 2) / 5 + 1
-        )
-    }
-
-    package static func length(year: Int64, month: Int64) -> Int64 {
-        guard month == 2 else { return 30 + (month + month / 8) % 2 }
-        return year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 29 : 28
+        let date = CivilDate(daysSince1970: days)
+        return (date.year, date.month, date.day)
     }
 
     /// Nil if there is no such date.
     package static func validDays(year: Int64, month: Int64, day: Int64) -> Int64? {
-        guard year >= 0, year <= 9999, month >= 1, month <= 12, day >= 1,
-            day <= length(year: year, month: month)
-        else { return nil }
-        return days(year: year, month: month, day: day)
+        let date = CivilDate(year: year, month: month, day: day)
+        return year >= 0 && year <= 9999 && date.isValid ? date.daysSince1970 : nil
     }
 
     /// From 0 for Monday to 6 for Sunday.
@@ -59,7 +44,7 @@ package enum Civil {
         let old = date(ofDays: floorDivide(micros, microsPerDay))
         let total = old.year * 12 + old.month - 1 + months
         let (year, month) = (floorDivide(total, 12), modulo(total, 12) + 1)
-        let day = min(old.day, length(year: year, month: month))
+        let day = min(old.day, CivilDate.length(year: year, month: month))
         return days(year: year, month: month, day: day) * microsPerDay
             + modulo(micros, microsPerDay)
     }

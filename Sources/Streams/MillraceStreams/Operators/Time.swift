@@ -17,9 +17,6 @@ extension Duration {
 }
 
 extension Timestamp {
-    /// 2,200 years. Windows of times within it can be computed without overflow.
-    @inlinable package static var farthest: Int64 { 1 << 46 }
-
     /// Whether the time can be an event time.
     @inlinable package var isSupported: Bool { rawValue.magnitude < Timestamp.farthest }
 

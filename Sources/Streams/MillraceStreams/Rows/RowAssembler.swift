@@ -65,21 +65,19 @@ final class RowAssembler {
             throw RowError(column: nil, cause: "the type decodes an object but did not encode one")
         }
         if isObject, addedFields.isEmpty { return value }
-        let output = Self.begin(row)
-        for field in addedFields { Self.add(keys.labels[field], keys.fields[field], to: output) }
+        row.beginObject()
+        for field in addedFields { row.addMember(keys.labels[field], keys.fields[field]) }
         if layout.value.isScalar {
-            Self.add(values.labels[0], value, to: output)
+            row.addMember(values.labels[0], value)
         } else if isObject, value.count > 2 {
-            output.comma()
-            output.append(Bytes(rebasing: value[1..<value.count - 1]))
+            row.addMembers(Bytes(rebasing: value[1..<value.count - 1]))
         }
-        output.put(UInt8(ascii: "}"))
-        return output.written
+        return row.endObject()
     }
 
     private func makeKey(isTombstone: Bool) throws(RowError) -> Bytes? {
         guard !identity.isEmpty else { return nil }
-        let output = Self.begin(recordKey)
+        recordKey.beginObject()
         for (index, source) in identity.enumerated() {
             if let column = source.value, !isTombstone {
                 let text = Self.canonical(values.fields[column])
@@ -91,13 +89,12 @@ final class RowAssembler {
                         cause: "the value's field differs from the table's key, so a deletion "
                             + "would miss this row; rename the field or make them equal")
                 }
-                Self.add(values.labels[column], text, to: output)
+                recordKey.addMember(values.labels[column], text)
             } else if let field = source.key {
-                Self.add(keys.labels[field], Self.canonical(keys.fields[field]), to: output)
+                recordKey.addMember(keys.labels[field], Self.canonical(keys.fields[field]))
             }
         }
-        output.put(UInt8(ascii: "}"))
-        return output.written
+        return recordKey.endObject()
     }
 
     /// Gives equal values equal bytes: -0.0 becomes 0.0, and null becomes empty.
@@ -105,18 +102,5 @@ final class RowAssembler {
         guard json.count == 4 else { return json }
         if isNull(json) { return Bytes(start: nil, count: 0) }
         return json.elementsEqual("-0.0".utf8) ? Bytes(rebasing: json[1...]) : json
-    }
-
-    private static func begin(_ writer: JSONWriter) -> JSONOutput {
-        writer.reset()
-        writer.output.core.pointee.isEmpty = true
-        writer.output.put(UInt8(ascii: "{"))
-        return writer.output
-    }
-
-    private static func add(_ label: Bytes, _ json: Bytes, to output: JSONOutput) {
-        output.comma()
-        output.append(label)
-        if json.isEmpty { output.null() } else { output.append(json) }
     }
 }

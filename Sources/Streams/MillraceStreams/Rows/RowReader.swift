@@ -126,7 +126,7 @@ public final class RowReader {
             }
         }
         guard text.count > sign else { return nil }
-        let value = JSONTape.nearestDouble(JSONEntry(word: digits, scale: UInt8(scale)))
+        let value = nearestDouble(digits: digits, scale: scale)
         return sign == 0 ? value : -value
     }
 

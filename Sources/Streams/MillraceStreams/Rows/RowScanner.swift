@@ -25,7 +25,7 @@ final class RowScanner {
         (fields, labels) = (.allocate(capacity: count), .allocate(capacity: count))
         fields.initialize(repeating: Bytes(start: nil, count: 0), count: count)
         for (index, name) in names.enumerated() {
-            let label = Self.label(name)
+            let label = JSONWriter.label(name)
             let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: label.count)
             _ = copy.initialize(fromContentsOf: label)
             (labels + index).initialize(to: Bytes(copy))
@@ -36,12 +36,6 @@ final class RowScanner {
         for index in 0..<count { labels[index].deallocate() }
         labels.deallocate()
         fields.deallocate()
-    }
-
-    static func label(_ name: String) -> [UInt8] {
-        let writer = JSONWriter()
-        writer.output.string(name)
-        return writer.withBytes { Array($0) } + [UInt8(ascii: ":")]
     }
 
     func clear() { fields.update(repeating: Bytes(start: nil, count: 0), count: count) }

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Times as people write them: RFC 3339, where the time of day may be left out, its seconds, and
 /// its zone (which is UTC then).
 enum CivilTime {
@@ -18,18 +20,10 @@ enum CivilTime {
     private static func days(_ text: Substring) -> Int64? {
         let parts = text.split(separator: "-", omittingEmptySubsequences: false)
         guard parts.count == 3, let year = number(parts[0], digits: 4), year >= 1970,
-            let month = number(parts[1], digits: 2), (1...12).contains(month),
-            let day = number(parts[2], digits: 2), day >= 1
+            let month = number(parts[1], digits: 2), let day = number(parts[2], digits: 2)
         else { return nil }
-        let isLeap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-        let length = [31, isLeap ? 29 : 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
-        guard day <= length[Int(month) - 1] else { return nil }
-        // By the civil calendar (Howard Hinnant's days_from_civil).
-        let shifted = month <= 2 ? year - 1 : year
-        let ofEra = shifted % 400
-        let dayOfYear = (153 * ((month + 9) % 12) + 2) / 5 + day - 1
-        return shifted / 400 * 146_097 + ofEra * 365 + ofEra / 4 - ofEra / 100 + dayOfYear
-            - 719_468
+        let date = CivilDate(year: year, month: month, day: day)
+        return date.isValid ? date.daysSince1970 : nil
     }
 
     /// Milliseconds of `HH:MM[:SS[.fraction]]`, then nothing, `Z` or `±HH:MM`.

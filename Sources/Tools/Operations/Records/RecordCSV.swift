@@ -1,13 +1,12 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
+internal import MillraceFormats
 
 /// Exports records as CSV (RFC 4180) that a spreadsheet cannot evaluate as formulas.
 package enum RecordCSV {
     private static let header =
         "topic,partition,offset,timestamp,key,value,headers,key_encoding,value_encoding,truncated"
-    private static let formulaStarts = Array("=+-@\t\r".utf8)
-    private static let quote = UInt8(ascii: "\"")
 
     /// A header line and one line per record. Null is an empty field, and empty text is `""`.
     package static func encode(_ records: [BrowsedRecord]) -> [UInt8] {
@@ -39,17 +38,9 @@ package enum RecordCSV {
 
     /// Appends a quoted field and a comma.
     private static func append(_ text: String?, to output: inout [UInt8]) {
-        if let text {
-            output.append(quote)
-            // Compare bytes: a `Character` would hide "=" before a combining mark, or CR in CRLF.
-            if let first = text.utf8.first, formulaStarts.contains(first) {
-                output.append(UInt8(ascii: "'"))
-            }
-            for byte in text.utf8 {
-                if byte == quote { output.append(quote) }
-                output.append(byte)
-            }
-            output.append(quote)
+        var text = text
+        text?.withUTF8 { field in
+            CSVWriter().write(field, quoting: .always, formulas: .firstByte) { output += $0 }
         }
         output.append(UInt8(ascii: ","))
     }

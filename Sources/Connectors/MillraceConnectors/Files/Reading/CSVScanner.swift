@@ -1,12 +1,7 @@
-/// Splits a CSV record into fields, without copying them.
-struct CSVScanner: ~Copyable {
-    struct Field {
-        /// The content's range in the record, without the enclosing quotes.
-        var start: Int
-        var end: Int
-        var isQuoted: Bool
-    }
+internal import MillraceFormats
 
+/// Finds the extent of a file's next CSV record, and keeps the positions of its fields.
+struct CSVScanner: ~Copyable {
     var separator = UInt8.comma
     let quote: UInt8?
     /// A record that spans lines is abandoned beyond this many fields. That bounds the text that is
@@ -15,13 +10,13 @@ struct CSVScanner: ~Copyable {
     private(set) var count = 0
     /// Whether the record has invalid quoting. Its extent is then its first line.
     private(set) var isMalformed = false
-    private var fields = UnsafeMutablePointer<Field>.allocate(capacity: 64)
+    private var fields = UnsafeMutablePointer<CSVField>.allocate(capacity: 64)
     private var capacity = 64
 
     init(quote: UInt8?) { self.quote = quote }
     deinit { fields.deallocate() }
 
-    @inline(__always) subscript(index: Int) -> Field { fields[index] }
+    @inline(__always) subscript(index: Int) -> CSVField { fields[index] }
 
     @inline(__always) func text(_ index: Int, in record: TextBytes) -> TextBytes {
         record.part(fields[index].start, fields[index].end)
@@ -36,22 +31,11 @@ struct CSVScanner: ~Copyable {
 
     mutating func scan(_ text: TextBytes) -> RecordExtent {
         let (separator, end) = (separator, text.count)
+        let reader = CSVReader(separator: separator, quote: quote, framing: .lines)
         var (index, lines) = (0, 0)
         (count, isMalformed) = (0, false)
         while true {
-            var field = Field(start: index, end: index, isQuoted: false)
-            index = skipPadding(text, from: index)
-            if index < end, text[index] == quote {
-                guard let close = closingQuote(text, from: index + 1, &lines) else { break }
-                field = Field(start: index + 1, end: close, isQuoted: true)
-                index = skipPadding(text, from: close + 1)
-                guard index == end || text[index] == separator || text[index].endsLine else {
-                    break
-                }
-            } else {
-                while index < end, text[index] != separator, !text[index].endsLine { index &+= 1 }
-                field.end = index
-            }
+            guard let field = try? reader.field(in: text, at: &index, lines: &lines) else { break }
             if count == capacity { grow() }
             fields[count] = field
             count &+= 1
@@ -65,30 +49,8 @@ struct CSVScanner: ~Copyable {
         return RecordExtent(length: text.lineEnd())
     }
 
-    @inline(__always) private func skipPadding(_ text: TextBytes, from start: Int) -> Int {
-        var index = start
-        while index < text.count, text[index].isSpaceOrTab, text[index] != separator { index &+= 1 }
-        return index
-    }
-
-    private func closingQuote(_ text: TextBytes, from start: Int, _ lines: inout Int) -> Int? {
-        var index = start
-        while index < text.count {
-            if text[index] == quote {
-                guard index + 1 < text.count, text[index + 1] == quote else { return index }
-                index &+= 2
-            } else if text[index].endsLine {
-                lines &+= 1
-                index = text.afterLineEnding(at: index)
-            } else {
-                index &+= 1
-            }
-        }
-        return nil
-    }
-
     private mutating func grow() {
-        let larger = UnsafeMutablePointer<Field>.allocate(capacity: capacity * 2)
+        let larger = UnsafeMutablePointer<CSVField>.allocate(capacity: capacity * 2)
         larger.moveInitialize(from: fields, count: count)
         fields.deallocate()
         (fields, capacity) = (larger, capacity * 2)

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Reads a date with an optional time and offset, in the spellings of databases and spreadsheets.
 struct CSVTimeParser {
     private static let months = [
@@ -15,25 +17,16 @@ struct CSVTimeParser {
     mutating func milliseconds(order: CSVReadOptions.DateOrder?) throws(CSVValueFault) -> Int64? {
         let date = date(order)
         if needsOrder { throw .ambiguousDate }
-        guard let (year, month, day) = date, (1...12).contains(month) else { return nil }
-        let first = Self.firstDay(year, month)
-        let next = month == 12 ? Self.firstDay(year + 1, 1) : Self.firstDay(year, month + 1)
-        guard day >= 1, first + day <= next else { return nil }
-        let midnight = (first + day - 1) * 86_400_000
+        guard let (year, month, day) = date else { return nil }
+        let civil = CivilDate(year: Int64(year), month: Int64(month), day: Int64(day))
+        guard civil.isValid else { return nil }
+        let midnight = Int(civil.daysSince1970) * 86_400_000
         if index == text.count { return Int64(midnight) }
         _ = skip(",")
         guard skip("T") || skip("t") || skipSpaces(), let time = time(), let offset = offset(),
             index == text.count
         else { return nil }
         return Int64(midnight + time - offset * 60_000)
-    }
-
-    /// The days from 1970 to the first of a month. Years are counted from March, and from 400 years
-    /// before year 0.
-    private static func firstDay(_ year: Int, _ month: Int) -> Int {
-        let years = year + (month <= 2 ? 399 : 400)
-        let days = years * 365 + years / 4 - years / 100 + years / 400
-        return days + (153 * ((month + 9) % 12) + 2) / 5 - 865_565
     }
 
     private mutating func date(_ order: CSVReadOptions.DateOrder?) -> (Int, Int, Int)? {

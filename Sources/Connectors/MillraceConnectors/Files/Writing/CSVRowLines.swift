@@ -25,8 +25,6 @@ public struct CSVWriteOptions: Hashable, Sendable {
 
 /// CSV as in RFC 4180. Null is an empty field, and empty text is `""`.
 struct CSVRowLines: LineFormat {
-    private static var quote: UInt8 { UInt8(ascii: "\"") }
-
     private(set) var header: [UInt8] = []
     private let reader: RowReader
     /// Each column's index in the reader's schema.
@@ -75,40 +73,8 @@ struct CSVRowLines: LineFormat {
 
     private func write(_ field: UnsafeBufferPointer<UInt8>, isText: Bool, to out: inout ByteWriter)
     {
-        // With the protection, all text is quoted: a spreadsheet may split at another separator.
-        let isProtected = isText && escapesFormulas
-        guard isProtected || needsQuotes(field) else {
-            return out.writeBytes(UnsafeRawBufferPointer(field))
-        }
-        out.writeInteger(Self.quote)
-        if isProtected, Self.isFormula(field) { out.writeASCII("'") }
-        for byte in field {
-            if byte == Self.quote { out.writeInteger(byte) }
-            out.writeInteger(byte)
-        }
-        out.writeInteger(Self.quote)
-    }
-
-    /// Some readers trim spaces around a field that has no quotes.
-    private func needsQuotes(_ field: UnsafeBufferPointer<UInt8>) -> Bool {
-        guard let first = field.first, let last = field.last, first > 0x20, last > 0x20 else {
-            return true
-        }
-        return field.contains { $0 == separator || $0 == Self.quote || $0 == 0x0A || $0 == 0x0D }
-    }
-
-    private static func isFormula(_ field: UnsafeBufferPointer<UInt8>) -> Bool {
-        let text = field.drop { $0 == UInt8(ascii: " ") }
-        guard let first = text.first else { return false }
-        switch Unicode.Scalar(first) {
-        case "=", "+", "-", "@", "\t", "\r", "\n": return true
-        default:
-            // The full-width forms of = + - @, which East Asian spreadsheets accept.
-            guard first == 0xEF, text.count >= 3, text[text.startIndex + 1] == 0xBC else {
-                return false
-            }
-            let last = text[text.startIndex + 2]
-            return last == 0x9D || last == 0x8B || last == 0x8D || last == 0xA0
-        }
+        CSVWriter(separator: separator).write(
+            field, quoting: .whitespace, formulas: isText && escapesFormulas ? .extended : nil
+        ) { out.writeBytes(UnsafeRawBufferPointer($0)) }
     }
 }

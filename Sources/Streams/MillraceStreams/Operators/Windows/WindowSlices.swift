@@ -1,3 +1,5 @@
+public import MillraceBase
+
 /// The longest range of time whose elements all belong to the same windows. An element is added to
 /// one slice, and a window is merged from its slices when it closes.
 ///
@@ -132,12 +134,3 @@ package struct SliceFinder: Sendable {
         return (slice.id, window.time(atPosition: start), window.time(atPosition: end), expiry)
     }
 }
-
-@inlinable @inline(__always)
-package func floorDivide(_ a: Int64, _ b: Int64) -> Int64 {
-    let quotient = a / b
-    return a % b < 0 ? quotient - 1 : quotient
-}
-
-@inlinable @inline(__always)
-package func floorModulo(_ a: Int64, _ b: Int64) -> Int64 { a - floorDivide(a, b) * b }

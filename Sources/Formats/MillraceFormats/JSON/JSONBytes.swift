@@ -1,12 +1,12 @@
 // Eight bytes of text at once: the first one is the lowest.
 
-@inline(__always) func eightBytes(_ text: UnsafePointer<UInt8>) -> UInt64 {
+@inlinable @inline(__always) package func eightBytes(_ text: UnsafePointer<UInt8>) -> UInt64 {
     UInt64(littleEndian: UnsafeRawPointer(text).loadUnaligned(as: UInt64.self))
 }
 
 /// The highest bit of each byte that cannot stand in a string as it is: quotes, backslashes,
 /// control characters. Bits above the lowest one may be wrong.
-@inline(__always) func endMarks(_ word: UInt64) -> UInt64 {
+@inlinable @inline(__always) package func endMarks(_ word: UInt64) -> UInt64 {
     let ones: UInt64 = 0x0101_0101_0101_0101
     let quotes = word ^ (ones &* 2)  // a quote becomes a space: all these are below 0x21 then
     let slashes = word ^ (ones &* 0x5C)
@@ -28,8 +28,10 @@
 }
 
 /// Whether two texts are the same.
-@inline(__always)
-func equal(_ one: UnsafePointer<UInt8>, _ other: UnsafePointer<UInt8>, _ count: Int) -> Bool {
+@inlinable @inline(__always)
+package func equal(
+    _ one: UnsafePointer<UInt8>, _ other: UnsafePointer<UInt8>, _ count: Int
+) -> Bool {
     if count < 8 {
         for at in 0..<count where one[at] != other[at] { return false }
         return true
@@ -79,7 +81,7 @@ extension String {
     }
 }
 
-func isValidUTF8(_ bytes: UnsafeBufferPointer<UInt8>) -> Bool {
+@inlinable package func isValidUTF8(_ bytes: UnsafeBufferPointer<UInt8>) -> Bool {
     (try? UTF8Span(validating: bytes.span)) != nil
 }
 

@@ -69,18 +69,9 @@ struct RFC3339Time {
             guard let year = number(4, in: 0...9999), skip("-"),
                 let month = number(2, in: 1...12), skip("-")
             else { return nil }
-            let first = Self.firstDay(year, month)
-            let next = month == 12 ? Self.firstDay(year + 1, 1) : Self.firstDay(year, month + 1)
-            return number(2, in: 1...(next - first)).map { first + $0 - 1 }
-        }
-
-        /// Counts years from March, so that a leap day is the last day of its year. One 400-year
-        /// cycle is added to keep the divisions positive.
-        private static func firstDay(_ year: Int64, _ month: Int64) -> Int64 {
-            let years = year + (month <= 2 ? 399 : 400)
-            let daysSinceMarch = (153 * ((month + 9) % 12) + 2) / 5
-            let leapDays = years / 4 - years / 100 + years / 400
-            return years * 365 + leapDays + daysSinceMarch - 719_468 - 146_097
+            return number(2, in: 1...CivilDate.length(year: year, month: month)).map {
+                CivilDate(year: year, month: month, day: $0).daysSince1970
+            }
         }
 
         /// Returns nanoseconds, or nil for a decimal point without digits.

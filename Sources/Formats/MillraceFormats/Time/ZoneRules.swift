@@ -1,3 +1,10 @@
+public import MillraceBase
+
+extension Timestamp {
+    /// 2,200 years. Windows of times within it can be computed without overflow.
+    @inlinable package static var farthest: Int64 { 1 << 46 }
+}
+
 /// The UTC offsets of a time zone over the whole range of event time. All values are milliseconds.
 @usableFromInline
 package final class ZoneRules: Hashable, Sendable {

@@ -3,7 +3,7 @@
 /// The Foundation types that Foundation's JSON coders treat specially.
 ///
 /// They are looked up by name at run time, so a job that does not use Foundation does not link it.
-enum FoundationType {
+package enum FoundationType {
     case date, decimal, url, data
 
     private static let types = (
@@ -14,7 +14,7 @@ enum FoundationType {
         _typeByName("20FoundationEssentials\(mangledName)V").map { ObjectIdentifier($0) }
     }
 
-    @inline(__always) init?(_ type: Any.Type) {
+    @inline(__always) package init?(_ type: Any.Type) {
         let (id, types) = (ObjectIdentifier(type), Self.types)
         switch id {
         case types.date: self = .date
@@ -30,7 +30,7 @@ enum FoundationType {
 ///
 /// This reads type metadata and runs none of the type's code. Enum payloads are not visible.
 @usableFromInline
-func containsDate(_ type: Any.Type) -> Bool {
+package func containsDate(_ type: Any.Type) -> Bool {
     var (pending, seen) = ([type], Set<ObjectIdentifier>())
     // A generic type can nest itself without end.
     while seen.count < 1000, let next = pending.popLast() {

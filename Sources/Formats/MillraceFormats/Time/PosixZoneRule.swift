@@ -31,10 +31,7 @@ struct PosixZoneRule {
 
         /// The first day of a month from 1 to 13, in days since 1970.
         private func firstDay(_ year: Int64, _ month: Int64) -> Int64 {
-            // Years that start in March end with their leap day.
-            let (year, month) = month > 2 ? (year, month - 3) : (year - 1, month + 9)
-            let leapDays = floorDivide(year, 4) - floorDivide(year, 100) + floorDivide(year, 400)
-            return year * 365 + leapDays + (153 * month + 2) / 5 - 719_468
+            CivilDate(year: year, month: month, day: 1).daysSince1970
         }
     }
 

@@ -134,3 +134,8 @@ extension JSONTape {
         return (quotient | (rest == 0 ? 0 : 1), divisorUp - up - 63)
     }
 }
+
+/// The `Double` nearest to `digits` / 10^`scale`, where `scale` is at most 19.
+package func nearestDouble(digits: UInt64, scale: Int) -> Double {
+    JSONTape.nearestDouble(JSONEntry(word: digits, scale: UInt8(scale)))
+}
