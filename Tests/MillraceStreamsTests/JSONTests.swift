@@ -1,6 +1,7 @@
 import Foundation
 import MillraceBase
 import MillraceStreams
+import TestSupport
 import Testing
 
 /// The JSON of topics and states beside Foundation's.
@@ -178,7 +179,8 @@ struct JSONTests {
         }
     }
 
-    @Test(arguments: 1...8) func damagedTextsAreJudgedAsByFoundation(seed: UInt64) {
+    @Test(arguments: 1...(isDebug ? 1 : 8))
+    func damagedTextsAreJudgedAsByFoundation(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         let decoder = JSONDecoder()
         var accepted = 0

@@ -4,6 +4,7 @@ import MillraceProtocol
 import MillraceStreamCore
 import MillraceStreams
 import Synchronization
+import TestSupport
 import Testing
 
 /// Each operator beside a few plain lines that say the same, on random input: the results are equal
@@ -214,7 +215,7 @@ struct ReferenceTests {
         },
     ]
 
-    @Test(arguments: streams + tables + windows, 1...20)
+    @Test(arguments: streams + tables + windows, 1...(isDebug ? 3 : 20))
     func anOperatorAgreesWithPlainLines(_ tested: Operator, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let input = Input(&random)

@@ -2,6 +2,7 @@ import MillraceBase
 import MillraceClientCore
 import MillraceStreamCore
 import MillraceStreams
+import TestSupport
 import Testing
 
 /// Session and count windows, compared with plain references.
@@ -41,7 +42,7 @@ struct SessionAndCountWindowTests {
             .to(.topic(topic, as: .string))
     }
 
-    @Test(arguments: Setup.all, 1...3)
+    @Test(arguments: Setup.all, 1...(isDebug ? 1 : 3))
     func sessionsEqualTheReference(setup: Setup, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let visits = Self.visits(&random)

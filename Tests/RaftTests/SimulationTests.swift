@@ -3,15 +3,6 @@ import Raft
 import TestSupport
 import Testing
 
-/// Whether the optimiser left the simulator slow.
-private var isDebug: Bool {
-    #if DEBUG
-        true
-    #else
-        false
-    #endif
-}
-
 @Suite struct SimulationTests {
     /// Runs a whole quorum from a seed: faults, healing, and then it must serve.
     private static func run(

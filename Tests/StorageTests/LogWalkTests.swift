@@ -56,7 +56,7 @@ func committedRecords(of log: PartitionLog, maxBytes: Int) throws -> [KeyedRecor
 /// on each key.
 struct LogWalkTests {
     /// So many in each run of the tests.
-    private static let walks = 10_000
+    private static let walks = isDebug ? 1500 : 10_000
     private static let share = 500
 
     @Test(arguments: 0..<walks / share)
