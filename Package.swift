@@ -66,8 +66,9 @@ let targets: [Target] = [
     library("Broker/Server", "CMillrace @cores MillraceConfig MillraceNet MillraceHTTP Broker"),
 
     // SQL
-    library("SQL/SQLLanguage", "CMillraceRegex"),
-    library("SQL/SQLEngine", "CMillraceRegex MillraceStreams SQLLanguage", .uncheckedExclusivity),
+    library("SQL/SQLValues", "CMillraceRegex"),
+    library("SQL/SQLEngine", "CMillraceRegex MillraceStreams SQLValues", .uncheckedExclusivity),
+    library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized),
     library("SQL/SQLPython", "CMillrace MillraceStreams SQLLanguage SQLEngine", .assets),
     library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS SQLLanguage SQLEngine"),
     program(

@@ -61,11 +61,11 @@ struct TestScripts: ScriptEnvironment {
 
     /// Runs on a thread with the stack that `millrace sql` has.
     static func onLargeStack<Value: Sendable>(
-        _ body: @escaping @Sendable () -> Value
+        bytes: Int = SQLLimits.stackBytes, _ body: @escaping @Sendable () -> Value
     ) async -> Value {
         await withCheckedContinuation { continuation in
             let thread = Thread { continuation.resume(returning: body()) }
-            thread.stackSize = SQLLimits.stackBytes
+            thread.stackSize = bytes
             thread.start()
         }
     }

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// The memory of one aggregate call in one group. All zeros stand for no input.
 typealias Cell = UnsafeMutableRawPointer

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// `GROUP BY` without windows. It merges partial results, and once per commit emits the old and the
 /// new row of each group whose results have changed.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// The functions that return one of their values: MIN, MAX, FIRST_VALUE, LAST_VALUE and
 /// SINGLE_VALUE. It does not accept retractions.

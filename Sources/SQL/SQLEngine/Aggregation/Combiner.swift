@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Aggregates a lane's rows before the exchange, and sends one partial result for each group.
 ///

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// COUNT. It cannot overflow unless the group's row count does, which `GroupTable` checks.
 final class CountAccumulator: Accumulator {

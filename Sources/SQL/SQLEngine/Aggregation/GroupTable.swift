@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// A group in a `GroupTable`. The cells of its calls follow the header in memory.
 typealias Group = UnsafeMutablePointer<GroupHeader>

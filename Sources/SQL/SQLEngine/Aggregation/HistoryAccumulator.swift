@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Adds retractions and DISTINCT to a function that depends on the order of its values.
 ///

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// SUM and AVG of floating-point numbers, and the variances and standard deviations of all numbers.
 ///

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// The progress of one `OVER` partition. Its rows are numbered from 1.
 final class OverPartition {

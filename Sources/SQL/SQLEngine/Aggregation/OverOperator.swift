@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// `OVER`. It buffers rows until the watermark passes them or bounded input ends, and then passes
 /// each partition's rows in order to `OverFrames`.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Stores the counts of retained values, one entry for each value, so that a commit writes only
 /// those that have changed.

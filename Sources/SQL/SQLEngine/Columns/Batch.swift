@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// The indices of selected rows, in ascending order.
 package typealias Selection = UnsafeBufferPointer<Int>

@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// The values of one column for up to `Batch.capacity` rows, indexed by row.
 ///

@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// Reads what `ValueWriter` wrote. It never reads past the end: missing values are NULL.
 package struct ValueReader {

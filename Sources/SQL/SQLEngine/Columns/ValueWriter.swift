@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// Encodes values for state, for the exchange, and inside ROW, ARRAY and MAP values. This is a
 /// stored format. Equal values of one type have equal bytes.

@@ -1,4 +1,4 @@
-internal import SQLLanguage
+internal import SQLValues
 
 // Expressions that evaluate each operand only for the rows that are still undecided.
 extension ExpressionCompiler {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Turns expressions into evaluators. It assigns columns like registers: a column is reused once
 /// the expression that reads it is computed, so memory depends on depth and not on size.

@@ -1,4 +1,4 @@
-package import SQLLanguage
+internal import SQLValues
 
 /// Evaluates expressions over batches, in one lane.
 package final class ExpressionProgram {

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import SQLLanguage
+internal import SQLValues
 
 // Arithmetic on numbers and intervals. Floating-point operations follow IEEE 754 and never fail.
 extension FunctionFactory {

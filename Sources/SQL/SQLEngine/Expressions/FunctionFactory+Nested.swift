@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // Functions and conversions of ROW, ARRAY and MAP values.
 extension FunctionFactory {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Keeps what the most recent pattern text was compiled to.
 final class PatternCache<Compiled> {

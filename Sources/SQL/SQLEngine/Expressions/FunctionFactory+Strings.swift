@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // String functions. Positions and lengths count code points.
 extension FunctionFactory {

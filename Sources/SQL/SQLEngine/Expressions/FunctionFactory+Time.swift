@@ -1,5 +1,5 @@
 package import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // Functions of dates and timestamps.
 extension FunctionFactory {

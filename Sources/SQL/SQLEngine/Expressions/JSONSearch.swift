@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Checks a JSON document and finds the value at a path, in one pass.
 struct JSONSearch {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Creates a lane's function from input batches to output batches. Each output row has the details
 /// of its input row, and the rows keep their order.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Computes one row. The result is NULL unless it sets one.
 typealias RowFunction = (RowCall) throws -> Void

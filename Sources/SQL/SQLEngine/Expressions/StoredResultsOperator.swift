@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Applies a nondeterministic transform to updating input. Each distinct row is transformed once,
 /// and its retractions and further copies reuse the result.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Joins each row with the rows that a table function gives for it.
 final class TableFunctionOperator {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Reads records that hold one CSV row each.
 final class CSVRowDecoder: RowDecoder {

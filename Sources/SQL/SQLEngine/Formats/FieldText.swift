@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// Converts the values of one column to and from plain text, as in a CSV field.
 package final class FieldText {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// A JSON value that a scan needs. It has no counted references, so reading it costs nothing.
 struct JSONField {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Reads the needed fields of JSON objects directly into columns.
 final class JSONRowDecoder: RowDecoder {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// Writes rows as JSON objects.
 package final class JSONRowEncoder: RowEncoder {

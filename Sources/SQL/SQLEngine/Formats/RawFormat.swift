@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Reads and writes a record that is one value: text, bytes or a binary number.
 final class RawFormat: RowDecoder, RowEncoder {

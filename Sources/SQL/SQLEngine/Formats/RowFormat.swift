@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// How rows are stored in the keys or values of records.
 package struct RowFormat: Hashable, Sendable {

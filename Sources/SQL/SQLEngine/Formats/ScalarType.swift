@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// A `SQLType` without references, so that per-row code can inspect it cheaply.
 struct ScalarType {

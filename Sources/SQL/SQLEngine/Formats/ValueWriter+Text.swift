@@ -1,5 +1,5 @@
 package import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // Formats use a `ValueWriter` as a buffer for text.
 extension ValueWriter {

@@ -1,6 +1,6 @@
 internal import MillraceBase
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// A value that a query cannot process, such as an overflow.
 package struct DataError: Error, CustomStringConvertible {

@@ -1,6 +1,6 @@
 internal import MillraceBase
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // Operators that assign time to rows or merge streams.
 extension QueryBuilder {

@@ -1,5 +1,5 @@
 package import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// The rows that a node of the job emits.
 package struct RowStream: Sendable {

@@ -1,5 +1,5 @@
 package import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Implements `table.exec.state.ttl` for one operator: a key expires between 1 and 1.25 times the
 /// TTL after its last update, by the wall clock.

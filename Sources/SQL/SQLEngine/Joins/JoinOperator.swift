@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Joins each row with the stored rows of the other side: without a time limit, within an interval,
 /// or within a window.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Tests pairs of encoded rows against a join's condition, and builds the result rows.
 final class JoinOutput {

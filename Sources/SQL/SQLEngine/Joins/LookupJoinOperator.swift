@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Joins each batch with the rows that an external table has for its keys. It keeps no state.
 final class LookupJoinOperator {

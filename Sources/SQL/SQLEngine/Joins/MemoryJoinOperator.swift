@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// An inner join of append-only rows in a bounded query. Such a query has no checkpoint, so the
 /// rows are kept in hash tables, which are much faster than an ordered store.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-package import SQLLanguage
+package import SQLValues
 
 /// An external table that a lookup join queries. Each lane has its own.
 package protocol LookupTable: AnyObject {

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Joins each left row with the right rows that are valid at its time. Changes of the right side do
 /// not change earlier results.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // Top-N, deduplication and ORDER BY.
 extension QueryBuilder {

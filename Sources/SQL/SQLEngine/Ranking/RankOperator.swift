@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Keeps the first rows of each partition, and emits how they have changed once per commit.
 ///

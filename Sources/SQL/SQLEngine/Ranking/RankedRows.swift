@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Equal rows at one place of a partition's order.
 struct RankedRow: Equatable {

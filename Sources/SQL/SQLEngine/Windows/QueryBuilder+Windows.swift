@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 // The window table functions, with and without aggregation.
 extension QueryBuilder {

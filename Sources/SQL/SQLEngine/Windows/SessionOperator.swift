@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// SESSION windows. It aggregates the rows of each session, or buffers them and emits them with
 /// their window when the session closes.

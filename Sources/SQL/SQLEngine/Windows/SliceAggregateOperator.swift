@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Aggregates TUMBLE, HOP, CUMULATE and attached windows. It stores one partial result for each key
 /// and slice, and merges the slices of a window when the window closes.

@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Emits each row once for each of its aligned windows. It keeps late rows, with their watermarks:
 /// the operator that waits for a window to close drops them.

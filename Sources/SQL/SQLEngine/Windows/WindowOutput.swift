@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// Builds the rows of a window operator: leading columns, the window's three columns, and the
 /// results of the calls.

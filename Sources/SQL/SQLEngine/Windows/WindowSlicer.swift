@@ -1,6 +1,6 @@
 internal import MillraceBase
 internal import MillraceStreams
-internal import SQLLanguage
+internal import SQLValues
 
 /// The windows of a row or a slice, in milliseconds: the ends of the first and the last aligned
 /// window on the wall clock, or the start and the end of a session.

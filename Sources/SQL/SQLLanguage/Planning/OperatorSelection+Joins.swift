@@ -33,7 +33,7 @@ extension OperatorSelection {
             for right in windows[draft.right] ?? [] {
                 let times = (draft.left.fields[left.time], draft.right.fields[right.time])
                 guard times.0.clock == times.1.clock,
-                    times.0.type.hasTimeZone == times.1.type.hasTimeZone,
+                    times.0.type.isInstant == times.1.type.isInstant,
                     pairs.contains(where: { left.starts.contains($0) && right.starts.contains($1) }
                     ),
                     pairs.contains(where: { left.ends.contains($0) && right.ends.contains($1) })
@@ -113,8 +113,4 @@ extension OperatorSelection {
             return (clocks, ((windows[left] ?? []) + shifted).filter { clocks.contains($0.time) })
         }
     }
-}
-
-extension SQLType {
-    var hasTimeZone: Bool { if case .timestampLTZ = self { true } else { false } }
 }

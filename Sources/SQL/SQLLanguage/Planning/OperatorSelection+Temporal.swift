@@ -108,7 +108,7 @@ extension OperatorSelection {
                         + "declare a WATERMARK there, or join AS OF a PROCTIME() column")
             }
             let type = draft.right.fields[version].type
-            guard type.hasTimeZone == field.type.hasTimeZone else {
+            guard type.isInstant == field.type.isInstant else {
                 throw ScriptError(
                     "the event times of a temporal join are \(field.type) and \(type); "
                         + "declare both with the same type")

@@ -24,13 +24,6 @@ struct PlanGraph {
     func isShared(_ relation: Relation) -> Bool { readerCounts[relation, default: 0] > 1 }
 }
 
-extension Relation: Hashable {
-    /// Relations are compared by identity.
-    package static func == (left: Relation, right: Relation) -> Bool { left === right }
-
-    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
-}
-
 extension Relation {
     func reference(to column: Int) -> BoundExpression { .column(column, fields[column].type) }
 
@@ -79,7 +72,6 @@ extension [SQLField] {
 }
 
 extension JoinSpec.Kind {
-    var hasRightColumns: Bool { self != .semi && self != .anti && self != .mark }
     /// Whether the left columns are NULL for a right row without a match.
     var padsLeft: Bool { self == .right || self == .full }
     var padsRight: Bool { self == .left || self == .full }

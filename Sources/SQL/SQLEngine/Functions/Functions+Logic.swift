@@ -1,3 +1,5 @@
+internal import SQLValues
+
 // Comparisons, logic and conditional expressions.
 extension Functions {
     static func logic(_ call: FunctionCall) throws(ScriptError) -> BoundExpression? {

@@ -1,3 +1,5 @@
+internal import SQLValues
+
 // Arithmetic on numbers and intervals.
 extension Functions {
     static func arithmetic(_ call: FunctionCall) throws(ScriptError) -> BoundExpression? {

@@ -202,3 +202,13 @@ package struct TextCursor {
         }
     }
 }
+
+extension UnsafeBufferPointer<UInt8> {
+    /// The text without the spaces and control characters around it.
+    package var trimmed: Self {
+        var (start, end) = (0, count)
+        while start < end, self[start] <= 32 { start += 1 }
+        while start < end, self[end - 1] <= 32 { end -= 1 }
+        return Self(rebasing: self[start..<end])
+    }
+}

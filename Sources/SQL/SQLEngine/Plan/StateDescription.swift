@@ -1,3 +1,5 @@
+internal import SQLValues
+
 extension Relation {
     /// Everything that the meaning of the relation's state depends on.
     ///

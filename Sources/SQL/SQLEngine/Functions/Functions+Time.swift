@@ -1,3 +1,5 @@
+internal import SQLValues
+
 // Functions of dates and timestamps.
 extension Functions {
     static let timeFields: [String: TimeUnit] = [

@@ -1,3 +1,5 @@
+internal import SQLValues
+
 /// Writes expressions and values for `EXPLAIN` and for state descriptions.
 enum PlanText {
     private static let infixOperators: Set = [
@@ -35,7 +37,7 @@ enum PlanText {
             return "DATE " + ValueText.string { ValueText.write(date: days, to: $0) }.quotedLiteral
         case (.integer(let time), _) where type.isTimestamp:
             let text = ValueText.string { ValueText.write(timestamp: time, to: $0) }
-            return "TIMESTAMP '\(text)\(type.hasTimeZone ? "Z" : "")'"
+            return "TIMESTAMP '\(text)\(type.isInstant ? "Z" : "")'"
         case (.integer(let number), _): return "\(number)"
         case (.real(let number), _): return "\(number)"
         case (.decimal(let number), .decimal(_, let scale)):
@@ -62,7 +64,7 @@ enum PlanText {
 
 extension String {
     /// The name, in backticks if it has characters that could be mistaken for plan syntax.
-    var asPlanName: String {
+    package var asPlanName: String {
         let isPlain = allSatisfy { $0.isLetter || $0.isNumber || "_$.".contains($0) }
         return isPlain && !isEmpty ? self : quotedName
     }

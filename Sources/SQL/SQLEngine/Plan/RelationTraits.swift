@@ -1,3 +1,5 @@
+internal import SQLValues
+
 extension Relation.Kind {
     private static let uniqueKeysMax = 8
 

@@ -1,3 +1,5 @@
+package import SQLValues
+
 /// A node of the logical plan. A relation that several others read is computed once.
 ///
 /// Its rows have signed weights: an update is the old row with -1 and the new row with +1.
@@ -63,6 +65,13 @@ package final class Relation: Sendable {
     package var types: [SQLType] { fields.map(\.type) }
 }
 
+extension Relation: Hashable {
+    /// Relations are compared by identity.
+    package static func == (left: Relation, right: Relation) -> Bool { left === right }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
+}
+
 /// A column that a scan produces.
 package enum ScanColumn: Hashable, Sendable {
     /// An index into the table's columns, followed by field indices into nested ROWs.
@@ -108,5 +117,27 @@ package struct SortKey: Hashable, Sendable {
     package init(_ column: Int, isDescending: Bool = false, nullsFirst: Bool? = nil) {
         (self.column, self.isDescending) = (column, isDescending)
         self.nullsFirst = nullsFirst ?? !isDescending
+    }
+}
+
+/// A planned `SELECT`, `INSERT` or statement set.
+package struct QueryPlan: Sendable {
+    /// Where the rows of one relation go.
+    package struct Output: Sendable {
+        /// Nil for a `SELECT`. Otherwise the relation has the table's `writtenColumns`.
+        package var table: TableDefinition?
+        package var relation: Relation
+
+        package init(_ relation: Relation, into table: TableDefinition?) {
+            (self.relation, self.table) = (relation, table)
+        }
+    }
+
+    package var outputs: [Output]
+    package var settings: QuerySettings
+    package var warnings: [String] = []
+
+    package init(_ outputs: [Output], settings: QuerySettings) {
+        (self.outputs, self.settings) = (outputs, settings)
     }
 }

@@ -35,6 +35,8 @@ package struct JoinSpec: Hashable, Sendable {
         case anti
         /// The left rows with one more BOOLEAN column: whether they have a match.
         case mark
+
+        package var hasRightColumns: Bool { self != .semi && self != .anti && self != .mark }
     }
 
     /// Two columns of equal type that must be equal.

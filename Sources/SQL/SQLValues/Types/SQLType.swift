@@ -63,6 +63,39 @@ package indirect enum SQLType: Hashable, Sendable {
 
     /// Whether the type is ROW, ARRAY or MAP.
     package var isNested: Bool { storage == .bytes && self != .string && self != .bytes }
+
+    /// The digits before and after the point of an integer or decimal type.
+    package var digits: (whole: Int, scale: Int)? {
+        if case .decimal(let precision, let scale) = self { return (precision - scale, scale) }
+        return integerRange.map { (TextOutput.digitCount($0.upperBound.magnitude), 0) }
+    }
+
+    /// The digits after the point of a decimal; 0 for other types.
+    package var scale: Int { if case .decimal(_, let scale) = self { scale } else { 0 } }
+
+    /// The digits of a timestamp's fraction; 0 for other types.
+    package var timePrecision: Int {
+        switch self {
+        case .timestamp(let precision), .timestampLTZ(let precision): precision
+        default: 0
+        }
+    }
+
+    /// The types of a ROW's fields, an ARRAY's element, or a MAP's key and value.
+    package var children: [SQLType] {
+        switch self {
+        case .row(let fields): fields.map(\.type)
+        case .array(let element): [element]
+        case .map(let key, let value): [key, value]
+        default: []
+        }
+    }
+
+    /// Whether the type is TIMESTAMP_LTZ.
+    package var isInstant: Bool { if case .timestampLTZ = self { true } else { false } }
+    /// Whether the type is DATE or a timestamp.
+    package var isTemporal: Bool { isTimestamp || self == .date }
+    package var isInterval: Bool { self == .dayTimeInterval || self == .yearMonthInterval }
 }
 
 extension SQLType: CustomStringConvertible {

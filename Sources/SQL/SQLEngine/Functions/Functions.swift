@@ -1,3 +1,5 @@
+package import SQLValues
+
 /// The signatures of the built-in scalar functions and operators.
 ///
 /// Many functions resolve to expressions over others, so the engine implements fewer names than a

@@ -1,3 +1,5 @@
+package import SQLValues
+
 /// The signatures of the aggregate and analytic functions.
 package enum AggregateFunctions {
     /// The converted expressions for `AggregateCall.arguments`, the call's constants and its type.

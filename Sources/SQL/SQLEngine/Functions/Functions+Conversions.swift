@@ -1,3 +1,5 @@
+package import SQLValues
+
 // Implicit and explicit conversions.
 extension Functions {
     /// An explicit conversion. It returns the expression itself if it has the type.
@@ -127,50 +129,5 @@ extension Functions {
             type = common
         }
         return (try operands.map { value throws(ScriptError) in try cast(value, to: type) }, type)
-    }
-}
-
-extension SQLType {
-    /// The digits before and after the point of an integer or decimal type.
-    var digits: (whole: Int, scale: Int)? {
-        if case .decimal(let precision, let scale) = self { return (precision - scale, scale) }
-        return integerRange.map { (TextOutput.digitCount($0.upperBound.magnitude), 0) }
-    }
-
-    /// The digits after the point of a decimal; 0 for other types.
-    package var scale: Int { if case .decimal(_, let scale) = self { scale } else { 0 } }
-
-    /// The digits of a timestamp's fraction; 0 for other types.
-    package var timePrecision: Int {
-        switch self {
-        case .timestamp(let precision), .timestampLTZ(let precision): precision
-        default: 0
-        }
-    }
-
-    /// The types of a ROW's fields, an ARRAY's element, or a MAP's key and value.
-    package var children: [SQLType] {
-        switch self {
-        case .row(let fields): fields.map(\.type)
-        case .array(let element): [element]
-        case .map(let key, let value): [key, value]
-        default: []
-        }
-    }
-
-    /// Whether the type is TIMESTAMP_LTZ.
-    package var isInstant: Bool { if case .timestampLTZ = self { true } else { false } }
-    /// Whether the type is DATE or a timestamp.
-    package var isTemporal: Bool { isTimestamp || self == .date }
-    package var isInterval: Bool { self == .dayTimeInterval || self == .yearMonthInterval }
-}
-
-extension UnsafeBufferPointer<UInt8> {
-    /// The text without the spaces and control characters around it.
-    package var trimmed: Self {
-        var (start, end) = (0, count)
-        while start < end, self[start] <= 32 { start += 1 }
-        while start < end, self[end - 1] <= 32 { end -= 1 }
-        return Self(rebasing: self[start..<end])
     }
 }

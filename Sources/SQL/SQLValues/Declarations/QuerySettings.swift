@@ -1,0 +1,23 @@
+/// The settings that `SET` and the command line give a query.
+package struct QuerySettings: Hashable, Sendable {
+    /// Whether the query reads to the end of its input and writes only final rows.
+    package var isBounded = false
+    /// `table.local-time-zone`.
+    package var timeZone = "UTC"
+    /// `table.exec.state.ttl` in milliseconds; nil keeps state forever.
+    package var stateTTL: Int64?
+    /// `table.exec.source.idle-timeout` in milliseconds; nil waits for idle partitions.
+    package var idleTimeout: Int64? = 30_000
+    /// `pipeline.bad-records` is `dead-letter`.
+    package var keepsBadRecords = false
+    /// `state.backend.type` is `rocksdb`.
+    package var keepsStateOnDisk = false
+    /// `pipeline.name`.
+    package var jobName: String?
+    /// `python.executable`.
+    package var pythonExecutable = "python3"
+    /// `python.files`, relative to the script.
+    package var pythonFiles: [String] = []
+
+    package init() {}
+}

@@ -1,0 +1,60 @@
+/// A name in a script.
+package struct Identifier: Hashable, Sendable {
+    package var text: String
+    package var position: SourcePosition?
+
+    package init(_ text: String, at position: SourcePosition? = nil) {
+        (self.text, self.position) = (text, position)
+    }
+}
+
+/// An entry of `WITH (…)`, or a `SET` statement.
+package struct SQLOption: Hashable, Sendable {
+    package var key: String
+    /// May contain `${secret:NAME}`, which only connectors resolve.
+    package var value: String
+    package var position: SourcePosition?
+
+    package init(_ key: String, _ value: String, at position: SourcePosition? = nil) {
+        (self.key, self.value, self.position) = (key, value, position)
+    }
+}
+
+/// What a connector needs to know about a table. Computed columns and the watermark are not here:
+/// they are relations above the scan.
+package struct TableDefinition: Hashable, Sendable {
+    /// A column that comes from a record's timestamp, offset, headers and so on.
+    package struct Metadata: Hashable, Sendable {
+        package var field: SQLField
+        package var key: String
+        /// Whether `INSERT` leaves it out.
+        package var isVirtual: Bool
+
+        package init(_ field: SQLField, key: String, isVirtual: Bool) {
+            (self.field, self.key, self.isVirtual) = (field, key, isVirtual)
+        }
+    }
+
+    package var name: Identifier
+    /// The columns that the format reads and writes.
+    package var columns: [SQLField]
+    package var metadata: [Metadata] = []
+    /// Indices into `columns`.
+    package var primaryKey: [Int] = []
+    /// The indices of the columns that are declared NOT NULL.
+    package var requiredColumns: Set<Int> = []
+    /// The indices of the columns in `PARTITIONED BY`.
+    package var partitionColumns: [Int] = []
+    package var options: [SQLOption] = []
+
+    package init(name: Identifier, columns: [SQLField]) {
+        (self.name, self.columns) = (name, columns)
+    }
+
+    package subscript(option key: String) -> String? { options.last { $0.key == key }?.value }
+
+    /// The columns of the rows that a sink receives: `columns`, then metadata that is not virtual.
+    package var writtenColumns: [SQLField] {
+        columns + metadata.filter { !$0.isVirtual }.map(\.field)
+    }
+}
