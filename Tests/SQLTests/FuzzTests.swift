@@ -54,7 +54,7 @@ struct SQLFuzzTests {
         let (input, output) = (relation.inputs.flatMap(\.types), relation.types)
         func exist(_ columns: [Int]) -> Bool { columns.allSatisfy(input.indices.contains) }
         func isValid(_ value: BoundExpression) -> Bool {
-            if case .call(let name) = value.kind, name.hasPrefix("#") { return false }
+            if case .deferred = value.kind { return false }
             guard let index = value.columnIndex else { return value.operands.allSatisfy(isValid) }
             return exist([index]) && input[index] == value.type
         }

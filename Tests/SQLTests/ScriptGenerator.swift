@@ -83,7 +83,8 @@ struct ScriptGenerator {
         "#set": ["UNION ALL", "UNION", "INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL"],
         "#rank": ["ROW_NUMBER", "RANK", "DENSE_RANK"], "#sign": ["+", "-", "*", "/", "%"],
         "#compare": ["=", "<", "<=", ">", "<>"],
-        "#function": Functions.names.sorted() + AggregateFunctions.names.sorted(),
+        "#function": Functions.names(in: .flink)
+            + AggregateFunction.all(in: .flink).filter { !$0.needsOver }.map(\.name),
     ]
     private static let vocabulary =
         Set(rules.values.joined().flatMap { $0.split(separator: " ") }).sorted()

@@ -100,7 +100,7 @@ final class CallSlot {
         /// The accumulator gets each value once.
         case distinct
         /// MIN or MAX with retractions. The accumulator gets the extreme value.
-        case extreme
+        case minimum, maximum
     }
 
     let call: AggregateCall
@@ -114,26 +114,21 @@ final class CallSlot {
     init(_ call: AggregateCall, types: [SQLType], retracts: Bool, offset: Int, arena: Arena) {
         let type = call.arguments.first.map { types[$0] } ?? .null
         (self.call, self.offset, feeder) = (call, offset, ValueFeeder(type))
-        requiredColumns = call.name == "SINGLE_VALUE" ? [] : call.arguments
-        let distinct: Retention = call.isDistinct ? .distinct : .none
-        switch call.name {
-        case "COUNT": (accumulator, retention) = (CountAccumulator(), distinct)
-        case "MIN", "MAX":
-            accumulator = ChoiceAccumulator(call.name, type, arena: arena)
-            retention = retracts ? .extreme : .none
-        case "FIRST_VALUE", "LAST_VALUE", "SINGLE_VALUE", "LISTAGG":
-            func make(in arena: Arena) -> any Accumulator {
-                call.name == "LISTAGG"
-                    ? ListAccumulator(separator: call.constants.first, arena: arena)
-                    : ChoiceAccumulator(call.name, type, arena: arena)
-            }
+        requiredColumns = call.function.acceptsNull ? [] : call.arguments
+        switch call.function.method {
+        case .invertible(let make):
+            accumulator = make(call, type, arena)
+            retention = call.isDistinct ? .distinct : .none
+        case .extreme(let isMaximum, let make):
+            accumulator = make(call, type, arena)
+            retention = !retracts ? .none : isMaximum ? .maximum : .minimum
+        case .ordered(let reading, let make):
             accumulator =
                 retracts || call.isDistinct
-                ? HistoryAccumulator(call, type, arena: arena, function: make) : make(in: arena)
+                ? HistoryAccumulator(call, reading, type, arena: arena) { make(call, type, $0) }
+                : make(call, type, arena)
             retention = .none
-        case "SUM" where type.storage != .real, "AVG" where type.storage != .real:
-            (accumulator, retention) = (ExactSumAccumulator(call.name, type), distinct)
-        default: (accumulator, retention) = (MomentAccumulator(call.name, type), distinct)
+        case .numbering, .lag: preconditionFailure("OverFrames computes \(call.name)")
         }
     }
 

@@ -4,7 +4,8 @@ internal import SQLValues
 /// The functions that return one of their values: MIN, MAX, FIRST_VALUE, LAST_VALUE and
 /// SINGLE_VALUE. It does not accept retractions.
 final class ChoiceAccumulator: Accumulator {
-    private enum Rule { case minimum, maximum, first, last, single }
+    /// Which value is chosen.
+    enum Rule { case minimum, maximum, first, last, single }
 
     /// A cell is this header, followed by the value in its storage type.
     private struct Header {
@@ -19,16 +20,8 @@ final class ChoiceAccumulator: Accumulator {
     private let arena: Arena
     private let scratch: Column
 
-    init(_ name: String, _ type: SQLType, arena: Arena) {
-        rule =
-            switch name {
-            case "MIN": .minimum
-            case "MAX": .maximum
-            case "FIRST_VALUE": .first
-            case "LAST_VALUE": .last
-            default: .single
-            }
-        (self.arena, scratch) = (arena, Column(type))
+    init(_ rule: Rule, _ type: SQLType, arena: Arena) {
+        (self.rule, self.arena, scratch) = (rule, arena, Column(type))
     }
 
     var cellSize: Int {

@@ -58,8 +58,8 @@ final class ExactSumAccumulator: Accumulator {
     private let isAverage: Bool
     private let inputScale: Int
 
-    init(_ name: String, _ type: SQLType) {
-        (self.name, isAverage, inputScale) = (name, name == "AVG", type.scaleOrZero)
+    init(_ name: String, isAverage: Bool, _ type: SQLType) {
+        (self.name, self.isAverage, inputScale) = (name, isAverage, type.scaleOrZero)
     }
 
     var cellSize: Int { MemoryLayout<State>.size }

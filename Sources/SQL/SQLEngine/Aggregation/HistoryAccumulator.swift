@@ -5,6 +5,9 @@ internal import SQLValues
 ///
 /// A cell is a log of weights and values. A retraction removes the oldest copy of its value.
 final class HistoryAccumulator: Accumulator {
+    /// Which values of the log the function needs.
+    enum Reading { case all, first, last }
+
     private struct State {
         var log: CellBytes
         var lastEntrySize: Int
@@ -23,10 +26,11 @@ final class HistoryAccumulator: Accumulator {
     private let (encoded, entry) = (ValueWriter(), ValueWriter())
 
     init(
-        _ call: AggregateCall, _ type: SQLType, arena: Arena, function: (Arena) -> any Accumulator
+        _ call: AggregateCall, _ reading: Reading, _ type: SQLType, arena: Arena,
+        function: (Arena) -> any Accumulator
     ) {
         (isDistinct, self.arena, feeder) = (call.isDistinct, arena, ValueFeeder(type))
-        (usesFirstOnly, usesLastOnly) = (call.name == "FIRST_VALUE", call.name == "LAST_VALUE")
+        (usesFirstOnly, usesLastOnly) = (reading == .first, reading == .last)
         self.function = function(functionArena)
         functionCell = .allocate(byteCount: self.function.cellSize, alignment: 16)
     }

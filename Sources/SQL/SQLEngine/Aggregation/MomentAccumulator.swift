@@ -6,6 +6,13 @@ internal import SQLValues
 /// Sums have about 106 bits of precision, which limits the error from retractions and from
 /// subtracting squares. NaNs and infinities are counted separately, so they can be retracted.
 final class MomentAccumulator: Accumulator {
+    /// What the result is.
+    enum Statistic: Equatable {
+        case sum, average
+        case variance(isSample: Bool)
+        case deviation(isSample: Bool)
+    }
+
     private struct State {
         var count: Int64
         /// The values that are +Infinity or NaN.
@@ -20,10 +27,14 @@ final class MomentAccumulator: Accumulator {
     private let inputScale: Int
     private let (isSum, hasSquares, isSample, isRoot): (Bool, Bool, Bool, Bool)
 
-    init(_ name: String, _ type: SQLType) {
+    init(_ name: String, _ statistic: Statistic, _ type: SQLType) {
         (self.name, inputScale) = (name, type.scaleOrZero)
-        (isSum, hasSquares) = (name == "SUM", name != "SUM" && name != "AVG")
-        (isSample, isRoot) = (!name.hasSuffix("_POP"), name.hasPrefix("STDDEV"))
+        isSum = statistic == .sum
+        switch statistic {
+        case .sum, .average: (hasSquares, isSample, isRoot) = (false, false, false)
+        case .variance(let sample): (hasSquares, isSample, isRoot) = (true, sample, false)
+        case .deviation(let sample): (hasSquares, isSample, isRoot) = (true, sample, true)
+        }
     }
 
     var cellSize: Int { MemoryLayout<State>.size }

@@ -88,9 +88,10 @@ final class OverFrames {
         analytics = calls.compactMap { call, column in Self.analytic(call).map { ($0, column) } }
         let aggregates = calls.filter { Self.analytic($0.0) == nil }
         aggregateColumns = aggregates.map(\.1)
-        longestLag =
-            spec.calls.compactMap { $0.name == "LAG" ? $0.constants.first?.integerValue : 0 }.max()
-            ?? 0
+        longestLag = spec.calls.reduce(0) { longest, call in
+            guard case .lag(_, let offset, _)? = Self.analytic(call) else { return longest }
+            return max(longest, offset)
+        }
         // Only aggregates need a frame.
         var frame = aggregates.isEmpty ? .rows(preceding: nil) : spec.frame
         if case .range(let bound?) = frame, let column = spec.order.first?.column {
@@ -112,15 +113,15 @@ final class OverFrames {
     }
 
     private static func analytic(_ call: AggregateCall) -> Analytic? {
-        switch call.name {
-        case "ROW_NUMBER": .rowNumber
-        case "RANK": .rank
-        case "DENSE_RANK": .denseRank
-        case "LAG":
+        switch call.function.method {
+        case .numbering(.rowNumber): .rowNumber
+        case .numbering(.rank): .rank
+        case .numbering(.denseRank): .denseRank
+        case .lag:
             .lag(
                 value: call.arguments[0], offset: call.constants.first?.integerValue ?? 1,
                 fallback: call.arguments.dropFirst().first)
-        default: nil
+        case .invertible, .extreme, .ordered: nil
         }
     }
 

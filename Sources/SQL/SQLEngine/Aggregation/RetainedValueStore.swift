@@ -54,7 +54,7 @@ final class RetainedValueStore {
         guard table.retainsValues else { return }
         table.takeValues(of: group) { call, value, count in
             let slot = table.slots[call]
-            guard slot.retention == .extreme else {
+            guard slot.retention == .minimum || slot.retention == .maximum else {
                 let weight = change(key(prefix, call: call).append(bytes: value).bytes, by: count)
                 if weight != 0 { slot.feed(value, weight: weight, to: group) }
                 return
@@ -69,7 +69,8 @@ final class RetainedValueStore {
             let slot = table.slots[call]
             slot.cell(in: group)
                 .initializeMemory(as: UInt8.self, repeating: 0, count: slot.accumulator.cellSize)
-            store.scan(prefix: key(prefix, call: call).bytes, reversed: slot.call.name == "MAX") {
+            let isMaximum = slot.retention == .maximum
+            store.scan(prefix: key(prefix, call: call).bytes, reversed: isMaximum) {
                 var reader = ValueReader($1)
                 reader.skip()
                 slot.feed(reader.rest, weight: 1, to: group)

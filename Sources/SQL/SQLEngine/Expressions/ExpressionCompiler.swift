@@ -50,34 +50,34 @@ final class ExpressionCompiler {
             return apply(operands, type: type) { [frame] call in
                 do { try convert(call) } catch { if frame.isOutOfMemory { throw error } }
             }
-        case .call(let name): return call(name, operands, type: type)
+        case .call(let kernel):
+            let site = FunctionFactory(
+                name: kernel.name, operands: operands, type: type, frame: frame)
+            return kernel.compile(self, site)
+        case .deferred:
+            return apply(operands, type: type) { _ in
+                throw DataError("an aggregate, an OVER function or a subquery is not allowed here")
+            }
         }
     }
 
-    private func call(_ name: String, _ operands: [BoundExpression], type: SQLType) -> Step {
-        switch name {
-        case "AND", "OR": return connective(operands, decisive: name == "OR" ? 1 : 0)
-        case "CASE": return choice(operands, type: type)
-        case "COALESCE": return coalesce(operands, type: type)
-        case "LET":
-            let (value, binding) = (compile(operands[0]), Binding())
-            bindings.append(binding)
-            let body = compile(operands[1])
-            bindings.removeLast()
-            release(value)
-            return Step(register: body.register) { rows in
-                binding.column = value.evaluate(rows)
-                return body.evaluate(rows)
-            }
-        case "LET_VALUE":
-            let binding = bindings.last ?? Binding()
-            return Step { _ in binding.column }
-        default:
-            let factory = FunctionFactory(name: name, operands: operands, type: type, frame: frame)
-            return apply(
-                name == "IN" ? [operands[0]] : operands, type: type,
-                acceptsNull: FunctionFactory.acceptingNull.contains(name), factory.make())
+    /// Computes a value once for a body that refers to it with `boundValue`.
+    func binding(_ expression: BoundExpression, in use: BoundExpression) -> Step {
+        let (value, binding) = (compile(expression), Binding())
+        bindings.append(binding)
+        let body = compile(use)
+        bindings.removeLast()
+        release(value)
+        return Step(register: body.register) { rows in
+            binding.column = value.evaluate(rows)
+            return body.evaluate(rows)
         }
+    }
+
+    /// The value of the nearest `binding`.
+    func boundValue() -> Step {
+        let binding = bindings.last ?? Binding()
+        return Step { _ in binding.column }
     }
 
     private func constant(_ expression: BoundExpression, _ value: SQLValue) -> Step {
@@ -101,7 +101,7 @@ final class ExpressionCompiler {
     }
 
     /// Calls a function for each row. Unless it accepts NULL, a NULL argument gives NULL.
-    private func apply(
+    func apply(
         _ operands: [BoundExpression], type: SQLType, acceptsNull: Bool = false,
         _ function: @escaping RowFunction
     ) -> Step {

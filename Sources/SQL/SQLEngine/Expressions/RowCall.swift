@@ -98,19 +98,6 @@ struct FunctionFactory {
     let type: SQLType
     let frame: EvaluationFrame
 
-    /// The functions that are also called for NULL arguments.
-    static let acceptingNull: Set<String> = [
-        "IS NULL", "IS TRUE", "IS FALSE", "IS NOT DISTINCT FROM", "CONCAT_WS", "ROW", "ARRAY",
-        "MAP",
-    ]
-
-    func make() -> RowFunction {
-        if let function = logic() ?? arithmetic() ?? string() ?? pattern() ?? time() ?? nested() {
-            return function
-        }
-        return { [name] _ in throw DataError("the function \(name) is not supported") }
-    }
-
     /// The error for a result that does not fit its type.
     var overflow: DataError {
         let subject = name == "NEGATE" ? "-" : name

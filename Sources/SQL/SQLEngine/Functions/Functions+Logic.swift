@@ -1,56 +1,82 @@
+internal import MillraceStreams
 internal import SQLValues
 
 // Comparisons, logic and conditional expressions.
 extension Functions {
-    static func logic(_ call: FunctionCall) throws(ScriptError) -> BoundExpression? {
-        let (name, operands) = (call.name, call.operands)
-        switch name {
-        case "AND", "OR":
-            return .call(name, try call.converted(operands.map { _ in .boolean }), .boolean)
-        case "NOT", "IS TRUE", "IS FALSE":
-            return .call(name, try call.converted([.boolean]), .boolean)
-        case "IS NULL":
-            try call.expect(1...1)
-            return .call(name, operands, .boolean)
-        case "=", "<>", "<", "<=", ">", ">=", "IS NOT DISTINCT FROM":
-            try call.expect(2...2)
-            return try compare(name, operands[0], operands[1])
-        case "BETWEEN":
+    static let logic = tests + comparisons + conditionals
+
+    private static let tests: [ScalarFunction] = [
+        .shared(.and, isOperator: true, .connective),
+        .shared(.or, isOperator: true, .connective),
+        .shared(.not, isOperator: true, .fixed([.boolean], .boolean)),
+        .shared(.isNull, isOperator: true, .anyValue),
+        .function(
+            "IS TRUE", isOperator: true, .fixed([.boolean], .boolean),
+            traits: [.acceptsNull, .neverFails]
+        ) { _ in { $0.set(boolean: !$0.isNull(0) && $0.integer(0) != 0) } },
+        .function(
+            "IS FALSE", isOperator: true, .fixed([.boolean], .boolean),
+            traits: [.acceptsNull, .neverFails]
+        ) { _ in { $0.set(boolean: !$0.isNull(0) && $0.integer(0) == 0) } },
+    ]
+
+    private static let comparisons: [ScalarFunction] = [
+        .shared(.equal, isOperator: true, .comparison),
+        .shared(.notEqual, isOperator: true, .comparison),
+        .shared(.comparison("<"), isOperator: true, .comparison),
+        .shared(.atMost, isOperator: true, .comparison),
+        .shared(.comparison(">"), isOperator: true, .comparison),
+        .shared(.atLeast, isOperator: true, .comparison),
+        .shared(.notDistinct, isOperator: true, .comparison),
+        .rewrite("BETWEEN", isOperator: true) { call throws(ScriptError) in
             try call.expect(3...3)
-            return try sharing(operands[0]) { value throws(ScriptError) in
-                .all([try compare(">=", value, operands[1]), try compare("<=", value, operands[2])])
+            return try sharing(call.operands[0]) { value throws(ScriptError) in
+                .all([
+                    try compare(.atLeast, value, call.operands[1]),
+                    try compare(.atMost, value, call.operands[2]),
+                ])
             }
-        case "IN":
+        },
+        .rewrite("IN", isOperator: true) { call throws(ScriptError) in
             try call.expect(2...Int.max)
-            return try membership(of: operands[0], in: Array(operands.dropFirst()))
-        case "CASE", "IF":
-            try call.expect(3...(name == "IF" ? 3 : .max))
-            return try choice(operands, in: name)
-        case "SIMPLE CASE":
+            return try membership(of: call.operands[0], in: Array(call.operands.dropFirst()))
+        },
+        .function("GREATEST", .ordered, traits: .neverFails) { $0.extreme(sign: 1) },
+        .function("LEAST", .ordered, traits: .neverFails) { $0.extreme(sign: -1) },
+    ]
+
+    private static let conditionals: [ScalarFunction] = [
+        .rewrite("CASE", isOperator: true) { call throws(ScriptError) in
+            try call.expect(3...Int.max)
+            return try choice(call.operands, in: call.name)
+        },
+        .rewrite("SIMPLE CASE", isOperator: true) { call throws(ScriptError) in
             try call.expect(4...Int.max)
-            return try sharing(operands[0]) { value throws(ScriptError) in
-                var branches = Array(operands.dropFirst())
+            return try sharing(call.operands[0]) { value throws(ScriptError) in
+                var branches = Array(call.operands.dropFirst())
                 for index in stride(from: 0, to: branches.count - 1, by: 2) {
-                    branches[index] = try compare("=", value, branches[index])
+                    branches[index] = try compare(.equal, value, branches[index])
                 }
                 return try choice(branches, in: "CASE")
             }
-        case "NULLIF":
+        },
+        .rewrite("IF") { call throws(ScriptError) in
+            try call.expect(3...3)
+            return try choice(call.operands, in: call.name)
+        },
+        .rewrite("NULLIF") { call throws(ScriptError) in
             try call.expect(2...2)
-            return try sharing(operands[0]) { value throws(ScriptError) in
-                try choice(
-                    [compare("=", value, operands[1]), .literal(.null, .null), value], in: name)
+            return try sharing(call.operands[0]) { value throws(ScriptError) in
+                let isEqual = try compare(.equal, value, call.operands[1])
+                return try choice([isEqual, .literal(.null, .null), value], in: call.name)
             }
-        case "COALESCE", "IFNULL", "GREATEST", "LEAST":
-            try call.expect(name == "IFNULL" ? 2...2 : 1...SQLLimits.columns)
-            let (values, type) = try unify(operands, in: name)
-            if type.isNested, name == "GREATEST" || name == "LEAST" {
-                throw ScriptError("\(name) cannot order values of type \(type)")
-            }
-            return .call(name == "IFNULL" ? "COALESCE" : name, values, type)
-        default: return nil
-        }
-    }
+        },
+        .shared(.coalesce, .common),
+        .rewrite("IFNULL") { call throws(ScriptError) in
+            try call.expect(2...2)
+            return try TypingRule.common.apply(call, .coalesce)
+        },
+    ]
 
     /// Lets `body` use a value several times. `LET` computes a costly value once, and `LET_VALUE`
     /// refers to the value of the nearest `LET`.
@@ -58,28 +84,29 @@ extension Functions {
         _ value: BoundExpression, _ body: (BoundExpression) throws(ScriptError) -> BoundExpression
     ) throws(ScriptError) -> BoundExpression {
         guard value.size > 8 || !value.isDeterministic else { return try body(value) }
-        let result = try body(.call("LET_VALUE", [], value.type))
-        return .call("LET", [value, result], result.type)
+        let result = try body(Kernel.letValue.call([], value.type))
+        return Kernel.binding.call([value, result], result.type)
     }
 
-    private static func compare(
-        _ name: String, _ left: BoundExpression, _ right: BoundExpression
+    fileprivate static func compare(
+        _ kernel: Kernel, _ left: BoundExpression, _ right: BoundExpression
     ) throws(ScriptError) -> BoundExpression {
-        if name == "=" || name == "<>", left.kind == .call("ROW"), right.kind == .call("ROW"),
+        let isEquality = kernel == .equal || kernel == .notEqual
+        if isEquality, left.kind == .call(.row), right.kind == .call(.row),
             left.operands.count == right.operands.count
         {
             let tests = try left.operands.indices.map { index throws(ScriptError) in
-                try compare(name, left.operands[index], right.operands[index])
+                try compare(kernel, left.operands[index], right.operands[index])
             }
-            return .call(name == "=" ? "AND" : "OR", tests, .boolean)
+            return (kernel == .equal ? Kernel.and : Kernel.or).call(tests, .boolean)
         }
         let operands = [
             try comparable(left, with: right.type), try comparable(right, with: left.type),
         ]
-        if operands[0].type.isNested, !["=", "<>", "IS NOT DISTINCT FROM"].contains(name) {
-            throw ScriptError("\(name) cannot order values of type \(operands[0].type)")
+        if operands[0].type.isNested, !isEquality, kernel != .notDistinct {
+            throw ScriptError("\(kernel.name) cannot order values of type \(operands[0].type)")
         }
-        return .call(name, operands, .boolean)
+        return kernel.call(operands, .boolean)
     }
 
     /// Converts one side of a comparison. The sides may still differ in the precision of a
@@ -113,14 +140,15 @@ extension Functions {
                 $0.literalValue != nil && $0.type.scale == operands[0].type.scale
                     && $0.type.storage == operands[0].type.storage
             }) {
-                return .call("IN", operands, .boolean)
+                return Kernel.membership.call(operands, .boolean)
             }
         }
         func anyEqual(_ value: BoundExpression) throws(ScriptError) -> BoundExpression {
-            let tests = try list.map { item throws(ScriptError) in try compare("=", value, item) }
-            return tests.count == 1 ? tests[0] : .call("OR", tests, .boolean)
+            let tests = try list.map { item throws(ScriptError) in try compare(.equal, value, item)
+            }
+            return tests.count == 1 ? tests[0] : Kernel.or.call(tests, .boolean)
         }
-        return try value.kind == .call("ROW") || list.count == 1
+        return try value.kind == .call(.row) || list.count == 1
             ? anyEqual(value) : sharing(value, anyEqual)
     }
 
@@ -140,6 +168,159 @@ extension Functions {
         let places = conditions.map { $0 + 1 } + [operands.count - 1]
         let (results, type) = try unify(places.map { operands[$0] }, in: name)
         for (place, result) in zip(places, results) { operands[place] = result }
-        return .call("CASE", operands, type)
+        return Kernel.choice.call(operands, type)
+    }
+}
+
+extension TypingRule {
+    fileprivate static let connective = TypingRule { call, kernel throws(ScriptError) in
+        kernel.call(try call.converted(call.operands.map { _ in .boolean }), .boolean)
+    }
+
+    fileprivate static let anyValue = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(1...1)
+        return kernel.call(call.operands, .boolean)
+    }
+
+    fileprivate static let comparison = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(2...2)
+        return try Functions.compare(kernel, call.operands[0], call.operands[1])
+    }
+
+    /// Values whose common type is that of the result.
+    fileprivate static let common = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(1...SQLLimits.columns)
+        let (values, type) = try Functions.unify(call.operands, in: call.name)
+        return kernel.call(values, type)
+    }
+
+    /// Like `common`, for types that have an order.
+    fileprivate static let ordered = TypingRule { call, kernel throws(ScriptError) in
+        let result = try TypingRule.common.apply(call, kernel)
+        guard result.type.isNested else { return result }
+        throw ScriptError("\(call.name) cannot order values of type \(result.type)")
+    }
+}
+
+extension Kernel {
+    static let and = Kernel(compiled: "AND", traits: .neverFails) {
+        $0.connective($1.operands, decisive: 0)
+    }
+    fileprivate static let or = Kernel(compiled: "OR", traits: .neverFails) {
+        $0.connective($1.operands, decisive: 1)
+    }
+    package static let not: Kernel = Kernel("NOT", traits: .neverFails) { _ in
+        { $0.set(boolean: $0.integer(0) == 0) }
+    }
+    package static let isNull: Kernel = Kernel("IS NULL", traits: [.acceptsNull, .neverFails]) {
+        _ in { $0.set(boolean: $0.isNull(0)) }
+    }
+    package static let choice: Kernel = Kernel(compiled: "CASE", traits: .neverFails) {
+        $0.choice($1.operands, type: $1.type)
+    }
+    fileprivate static let coalesce = Kernel(compiled: "COALESCE", traits: .neverFails) {
+        $0.coalesce($1.operands, type: $1.type)
+    }
+    fileprivate static let binding = Kernel(compiled: "LET") {
+        $0.binding($1.operands[0], in: $1.operands[1])
+    }
+    fileprivate static let letValue = Kernel(compiled: "LET_VALUE") { compiler, _ in
+        compiler.boundValue()
+    }
+    fileprivate static let membership = Kernel(compiled: "IN", traits: .neverFails) {
+        $0.apply([$1.operands[0]], type: $1.type, $1.membership())
+    }
+
+    fileprivate static let equal = comparison("=")
+    fileprivate static let notEqual = comparison("<>")
+    fileprivate static let atMost = comparison("<=")
+    fileprivate static let atLeast = comparison(">=")
+    fileprivate static let notDistinct = Kernel(
+        "IS NOT DISTINCT FROM", traits: [.acceptsNull, .neverFails]
+    ) { site in
+        let order = site.order()
+        return {
+            let (left, right) = ($0.isNull(0), $0.isNull(1))
+            $0.set(boolean: left || right ? left == right : order($0, 0, 1) == 0)
+        }
+    }
+
+    fileprivate static func comparison(_ symbol: String) -> Kernel {
+        Kernel(symbol, traits: .neverFails) {
+            $0.comparison(
+                less: symbol.contains("<"), equal: symbol.contains("="),
+                greater: symbol.contains(">"))
+        }
+    }
+}
+
+extension FunctionFactory {
+    /// - Parameter sign: 1 selects the highest argument, and -1 the lowest.
+    fileprivate func extreme(sign: Int) -> RowFunction {
+        let (order, count, storage) = (order(), operands.count, type.storage)
+        return { call in
+            var best = 0
+            for index in 1..<count where order(call, index, best) == sign { best = index }
+            call.set(argument: best, storage)
+        }
+    }
+
+    fileprivate func comparison(less: Bool, equal: Bool, greater: Bool) -> RowFunction {
+        if operands[0].type.storage == .integer {
+            return {
+                let (left, right) = ($0.integer(0), $0.integer(1))
+                $0.set(boolean: left < right ? less : left == right ? equal : greater)
+            }
+        }
+        let order = order()
+        return {
+            let sign = order($0, 0, 1)
+            $0.set(boolean: sign < 0 ? less : sign == 0 ? equal : greater)
+        }
+    }
+
+    /// Compares two arguments, and gives -1, 0 or 1. NaN is the highest number and equals itself,
+    /// as it does in keys.
+    fileprivate func order() -> (RowCall, Int, Int) -> Int {
+        func sign<Value: Comparable>(_ left: Value, _ right: Value) -> Int {
+            left < right ? -1 : left == right ? 0 : 1
+        }
+        switch operands[0].type.storage {
+        case .integer: return { sign($0.integer($1), $0.integer($2)) }
+        case .bytes: return { compareBytes($0.text($1), $0.text($2)).signum() }
+        case .real:
+            return {
+                let (left, right) = ($0.real($1), $0.real($2))
+                return right.isNaN ? (left.isNaN ? 0 : -1) : sign(left, right)
+            }
+        case .decimal:
+            let scales = operands.map(\.type.scale)
+            guard Set(scales).count > 1 else { return { sign($0.decimal($1), $0.decimal($2)) } }
+            return {
+                let (left, right, scale) = (
+                    $0.decimal($1), $0.decimal($2), max(scales[$1], scales[$2])
+                )
+                // A value that overflows at the larger scale is further from zero than the other.
+                return sign(
+                    Decimals.rescale(left, from: scales[$1], to: scale) ?? left.signum() * .max,
+                    Decimals.rescale(right, from: scales[$2], to: scale) ?? right.signum() * .max)
+            }
+        }
+    }
+
+    /// `IN` with literals, which are not arguments of the row function.
+    fileprivate func membership() -> RowFunction {
+        let values = operands.dropFirst().compactMap(\.literalValue)
+        let (hasNull, storage) = (values.contains(.null), operands[0].type.storage)
+        let (members, key) = (KeyedTable<Bool>(), frame.scratch)
+        for value in values {
+            key.reset().append(value)
+            _ = members.entry(KeyBytes(key.bytes), initial: true)
+        }
+        return { call in
+            call.append(0, storage, to: key.reset())
+            let isMember = members.find(KeyBytes(key.bytes)) != nil
+            if isMember || !hasNull { call.set(boolean: isMember) }
+        }
     }
 }

@@ -1,97 +1,92 @@
+package import MillraceStreams
 internal import SQLValues
 
 // Functions of dates and timestamps.
 extension Functions {
-    static let timeFields: [String: TimeUnit] = [
+    static let time = clocks + fields + calendar + conversions
+
+    fileprivate static let now = Kernel.now.call([], .timestampLTZ(precision: 3))
+
+    private static let clocks: [ScalarFunction] = [
+        .shared(.now, aliases: ["CURRENT_TIMESTAMP"], .fixed([], now.type)),
+        .rewrite("CURRENT_DATE") { call throws(ScriptError) in
+            try call.expect(0...0)
+            return try cast(now, to: .date)
+        },
+        .rewrite("LOCALTIMESTAMP") { call throws(ScriptError) in
+            try call.expect(0...0)
+            return try cast(now, to: .timestamp(precision: 3))
+        },
+    ]
+
+    /// The short forms of `EXTRACT`, which are also names of units.
+    private static let timeFields: [String: TimeUnit] = [
         "YEAR": .year, "QUARTER": .quarter, "MONTH": .month, "WEEK": .week, "DAYOFMONTH": .day,
         "DAY": .day, "DAYOFYEAR": .dayOfYear, "DAYOFWEEK": .dayOfWeek, "HOUR": .hour,
         "MINUTE": .minute, "SECOND": .second,
     ]
-    private static let now = BoundExpression.call("NOW", [], .timestampLTZ(precision: 3))
 
-    static func time(_ call: FunctionCall) throws(ScriptError) -> BoundExpression? {
-        if let field = timeFields[call.name] {
+    private static let fields: [ScalarFunction] = timeFields.map { name, field in
+        ScalarFunction.rewrite(name) { call throws(ScriptError) in
             try call.expect(1...1)
             return try extract(field, from: timeOperand(0, of: call))
         }
-        switch call.name {
-        case "NOW", "CURRENT_DATE", "LOCALTIMESTAMP":
-            try call.expect(0...0)
-            if call.name == "NOW" { return now }
-            return try cast(now, to: call.name == "CURRENT_DATE" ? .date : .timestamp(precision: 3))
-        case "EXTRACT":
+    }
+
+    private static let calendar: [ScalarFunction] = [
+        .rewrite("EXTRACT") { call throws(ScriptError) in
             try call.expect(2...2)
             return try extract(unit(of: call), from: timeOperand(1, of: call))
-        case "FLOOR TO", "CEIL TO":
-            try call.expect(2...2)
-            let value = try timeOperand(1, of: call)
-            let operands = [.text(try unit(of: call).rawValue), try timestamp(value)]
-            return try cast(.call(call.name, operands, operands[1].type), to: value.type)
-        case "TIMESTAMPADD":
+        },
+        .function("FLOOR TO", isOperator: true, .boundary) { $0.boundary(roundsUp: false) },
+        .function("CEIL TO", isOperator: true, .boundary) { $0.boundary(roundsUp: true) },
+        .rewrite("TIMESTAMPADD") { call throws(ScriptError) in
             try call.expect(3...3)
-            let unit = try unit(of: call)
+            let unit = try Functions.unit(of: call)
             let step = BoundExpression.literal(
                 .integer(unit.months ?? unit.micros ?? 0),
                 unit.months == nil ? .dayTimeInterval : .yearMonthInterval)
-            let interval = try resolve("*", [step, call.operand(1, as: .bigint)])
-            return try resolve("+", [timeOperand(2, of: call), interval])
-        case "TIMESTAMPDIFF":
-            try call.expect(3...3)
-            let unit = try unit(of: call)
-            var times = try [
-                timestamp(timeOperand(1, of: call)), timestamp(timeOperand(2, of: call)),
-            ]
-            times = try unify(times, in: call.name).0
-            if unit.months != nil { times = [try wallTime(times[0]), try wallTime(times[1])] }
-            let type: SQLType = unit == .millisecond || unit == .microsecond ? .bigint : .int
-            return .call(call.name, [.text(unit.rawValue)] + times, type)
-        default: return try conversion(call)
-        }
-    }
+            let interval = try resolve("*", [step, call.operand(1, as: .bigint)], in: call.dialect)
+            return try resolve("+", [timeOperand(2, of: call), interval], in: call.dialect)
+        },
+        .function("TIMESTAMPDIFF", .difference) { site in
+            let (unit, range, overflow) = (site.unit, site.range, site.overflow)
+            return {
+                let count = unit.count(from: $0.integer(1), to: $0.integer(2))
+                guard range.contains(count) else { throw overflow }
+                $0.set(integer: count)
+            }
+        },
+    ]
 
     /// Conversions between times, text and numbers.
-    private static func conversion(_ call: FunctionCall) throws(ScriptError) -> BoundExpression? {
-        switch call.name {
-        case "DATE_FORMAT":
+    private static let conversions: [ScalarFunction] = [
+        .rewrite("DATE_FORMAT") { call throws(ScriptError) in
             try call.expect(2...2)
-            return .call(
-                call.name, [try timestamp(timeOperand(0, of: call))] + (try format(call)), .string)
-        case "FROM_UNIXTIME":
+            let time = try timestamp(timeOperand(0, of: call))
+            return Kernel.formatTime.call([time] + (try format(call)), .string)
+        },
+        .rewrite("FROM_UNIXTIME") { call throws(ScriptError) in
             try call.expect(1...2)
-            let time = try resolve(
-                "TO_TIMESTAMP_LTZ", [call.operand(0, as: .bigint), .literal(.integer(0), .int)])
+            let seconds = [try call.operand(0, as: .bigint), .literal(.integer(0), .int)]
+            let time = try resolve("TO_TIMESTAMP_LTZ", seconds, in: call.dialect)
             let pattern = try format(call).first ?? .text("yyyy-MM-dd HH:mm:ss")
-            return .call("DATE_FORMAT", [time, pattern], .string)
-        case "TO_TIMESTAMP": return try parse(call, as: .timestamp(precision: 3))
-        case "TO_DATE": return try parse(call, as: .date)
-        case "UNIX_TIMESTAMP":
+            return Kernel.formatTime.call([time, pattern], .string)
+        },
+        .rewrite("TO_TIMESTAMP") { call throws(ScriptError) in
+            try parse(call, as: .timestamp(precision: 3))
+        },
+        .rewrite("TO_DATE") { call throws(ScriptError) in try parse(call, as: .date) },
+        .rewrite("UNIX_TIMESTAMP") { call throws(ScriptError) in
             try call.expect(0...2)
             return try extract(
                 .epoch, from: call.operands.isEmpty ? now : parse(call, as: now.type))
-        case "TO_TIMESTAMP_LTZ":
-            try call.expect(1...2)
-            if call.operands[0].type == .string { return try parse(call, as: now.type) }
-            let digits = call.operands.count == 2 ? try call.operand(1, as: .bigint) : nil
-            guard let precision = digits.map({ $0.literalValue?.integerValue }) ?? 3,
-                (0...9).contains(precision)
-            else {
-                throw ScriptError(
-                    "the precision of TO_TIMESTAMP_LTZ must be a literal from 0 to 9, such as 0 "
-                        + "for seconds or 3 for milliseconds")
-            }
-            let isExact = call.operands[0].type.digits != nil
-            return .call(
-                call.name,
-                [
-                    isExact ? call.operands[0] : try call.operand(0, as: .double),
-                    .literal(.integer(precision), .int),
-                ], .timestampLTZ(precision: min(max(Int(precision), 3), 6)))
-        default: return nil
-        }
-    }
+        },
+        .function("TO_TIMESTAMP_LTZ", .instant) { $0.epochConversion() },
+    ]
 
     /// Parses text with an optional format; invalid text gives NULL.
-    private static func parse(
+    fileprivate static func parse(
         _ call: FunctionCall, as type: SQLType
     ) throws(ScriptError) -> BoundExpression {
         try call.expect(1...2)
@@ -102,20 +97,17 @@ extension Functions {
         }
         let text = try call.operand(0, as: .string)
         guard call.operands.count == 2 else { return try cast(text, to: type, orNull: true) }
-        return .call("PARSE_TIME", [text] + (try format(call)), type)
+        return Kernel.parseTime.call([text] + (try format(call)), type)
     }
 
     /// The checked second operand, if there is one.
-    private static func format(_ call: FunctionCall) throws(ScriptError) -> [BoundExpression] {
+    fileprivate static func format(_ call: FunctionCall) throws(ScriptError) -> [BoundExpression] {
         guard call.operands.count == 2 else { return [] }
-        if case .bytes(let text) = call.operands[1].literalValue {
-            try text.withUnsafeBufferPointer { text throws(ScriptError) in _ = try TimeFormat(text)
-            }
-        }
+        try call.operands[1].checkLiteral { text throws(ScriptError) in _ = try TimeFormat(text) }
         return [try call.operand(1, as: .string)]
     }
 
-    private static func unit(of call: FunctionCall) throws(ScriptError) -> TimeUnit {
+    fileprivate static func unit(of call: FunctionCall) throws(ScriptError) -> TimeUnit {
         let name = call.operands[0].literalValue?.stringValue ?? ""
         let units = TimeUnit.allCases.filter {
             call.name == "EXTRACT" || $0.months != nil || $0.micros != nil
@@ -126,7 +118,7 @@ extension Functions {
         return unit
     }
 
-    private static func timeOperand(
+    fileprivate static func timeOperand(
         _ index: Int, of call: FunctionCall
     ) throws(ScriptError) -> BoundExpression {
         let value = call.operands[index]
@@ -139,19 +131,189 @@ extension Functions {
         return try cast(value, to: .timestamp(precision: 6))
     }
 
-    private static func timestamp(_ time: BoundExpression) throws(ScriptError) -> BoundExpression {
+    fileprivate static func timestamp(_ time: BoundExpression) throws(ScriptError)
+        -> BoundExpression
+    {
         time.type == .date ? try wallTime(time) : time
     }
 
-    private static func wallTime(_ time: BoundExpression) throws(ScriptError) -> BoundExpression {
+    fileprivate static func wallTime(_ time: BoundExpression) throws(ScriptError) -> BoundExpression
+    {
         try cast(time, to: .timestamp(precision: time.type.timePrecision))
     }
 
-    private static func extract(
+    fileprivate static func extract(
         _ unit: TimeUnit, from time: BoundExpression
     ) throws(ScriptError) -> BoundExpression {
         let operand = unit == .epoch ? try timestamp(time) : try wallTime(time)
-        return .call("EXTRACT", [.text(unit.rawValue), operand], .bigint)
+        return Kernel.extract.call([.text(unit.rawValue), operand], .bigint)
+    }
+}
+
+extension TypingRule {
+    fileprivate static let boundary = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(2...2)
+        let value = try Functions.timeOperand(1, of: call)
+        let (unit, time) = (try Functions.unit(of: call), try Functions.timestamp(value))
+        return try Functions.cast(
+            kernel.call([.text(unit.rawValue), time], time.type), to: value.type)
+    }
+
+    fileprivate static let difference = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(3...3)
+        let unit = try Functions.unit(of: call)
+        var times = try [1, 2].map { (index: Int) throws(ScriptError) in
+            try Functions.timestamp(Functions.timeOperand(index, of: call))
+        }
+        times = try Functions.unify(times, in: call.name).0
+        if unit.months != nil { times = try times.map(Functions.wallTime) }
+        let type: SQLType = unit == .millisecond || unit == .microsecond ? .bigint : .int
+        return kernel.call([.text(unit.rawValue)] + times, type)
+    }
+
+    fileprivate static let instant = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(1...2)
+        if call.operands[0].type == .string {
+            return try Functions.parse(call, as: Functions.now.type)
+        }
+        let digits = call.operands.count == 2 ? try call.operand(1, as: .bigint) : nil
+        guard let precision = digits.map({ $0.literalValue?.integerValue }) ?? 3,
+            (0...9).contains(precision)
+        else {
+            throw ScriptError(
+                "the precision of TO_TIMESTAMP_LTZ must be a literal from 0 to 9, such as 0 "
+                    + "for seconds or 3 for milliseconds")
+        }
+        let isExact = call.operands[0].type.digits != nil
+        return kernel.call(
+            [
+                isExact ? call.operands[0] : try call.operand(0, as: .double),
+                .literal(.integer(precision), .int),
+            ], .timestampLTZ(precision: min(max(Int(precision), 3), 6)))
+    }
+}
+
+extension Kernel {
+    package static let now: Kernel = Kernel("NOW", traits: .nondeterministic) { site in
+        let now = site.frame.context.wiring.wallTime
+        return { $0.set(integer: now.pointee * 1000) }
+    }
+    fileprivate static let extract = Kernel("EXTRACT", traits: .neverFails) { site in
+        let unit = site.unit
+        return { $0.set(integer: unit.extract(from: $0.integer(1))) }
+    }
+    fileprivate static let formatTime = Kernel("DATE_FORMAT") { $0.formatting() }
+    fileprivate static let parseTime = Kernel("PARSE_TIME") { site in
+        let cache = PatternCache(for: site.operands[1]) { try TimeFormat($0) }
+        let finish = site.parsedTime()
+        return {
+            guard let time = try cache.compiled($0.text(1)).parse($0.text(0)) else { return }
+            $0.set(integer: finish(time.micros, time.offset))
+        }
+    }
+}
+
+extension FunctionFactory {
+    /// The unit that the first operand names.
+    fileprivate var unit: TimeUnit {
+        operands.first?.literalValue?.stringValue.flatMap(TimeUnit.init) ?? .day
+    }
+
+    fileprivate func boundary(roundsUp: Bool) -> RowFunction {
+        let (unit, zone, range, overflow) = (unit, zone(of: type), range, overflow)
+        let isCalendarUnit = unit.micros ?? .max >= Civil.microsPerDay
+        return {
+            let time = $0.integer(1)
+            let wall = zone?.wallMicros(ofInstant: time) ?? time
+            let boundary = roundsUp ? unit.ceiling(wall) : unit.floor(wall)
+            // Short units keep their UTC offset, so that a repeated hour stays distinct.
+            let start = isCalendarUnit ? zone?.instantMicros(ofWall: boundary) : nil
+            let result = start ?? time &+ (boundary &- wall)
+            guard range.contains(result) else { throw overflow }
+            $0.set(integer: result)
+        }
+    }
+
+    /// The session's zone for a TIMESTAMP_LTZ; nil for other types.
+    func zone(of type: SQLType) -> ZoneRules? { type.isInstant ? frame.context.query.zone : nil }
+
+    /// Adds an interval, multiplied by `sign`, to a time.
+    func shifting(sign: Int64) -> RowFunction {
+        let zone = zone(of: type)
+        let (factor, overflow) = (type == .date ? Civil.microsPerDay : 1, overflow)
+        let isMonths = operands[1].type == .yearMonthInterval
+        return {
+            var (time, amount) = ($0.integer(0) &* factor, $0.integer(1) &* sign)
+            if isMonths {
+                let wall = zone?.wallMicros(ofInstant: time) ?? time
+                guard let moved = Civil.adding(months: amount, to: wall) else { throw overflow }
+                (time, amount) = (zone?.instantMicros(ofWall: moved) ?? moved, 0)
+            }
+            let (sum, overflows) = time.addingReportingOverflow(amount)
+            guard !overflows, Civil.microsRange.contains(sum) else { throw overflow }
+            $0.set(integer: factor == 1 ? sum : sum / factor)
+        }
+    }
+
+    fileprivate func epochConversion() -> RowFunction {
+        let digits = Int(operands[1].literalValue?.integerValue ?? 3)
+        let (source, precision) = (operands[0].type, type.timePrecision)
+        let (storage, scale) = (source.storage, source.scale + digits)
+        return { call in
+            let micros: Int128? =
+                switch storage {
+                case .integer: Decimals.rescale(Int128(call.integer(0)), from: scale, to: 6)
+                case .decimal: Decimals.rescale(call.decimal(0), from: scale, to: 6)
+                default: Decimals.from(call.real(0), scale: 6 - digits)
+                }
+            guard let time = micros.flatMap({ Int64(exactly: $0) }),
+                Civil.microsRange.contains(time)
+            else { return }
+            call.set(integer: Civil.truncate(time, precision: precision))
+        }
+    }
+
+    fileprivate func formatting() -> RowFunction {
+        let cache = PatternCache(for: operands[1]) { try TimeFormat($0) }
+        let zone = zone(of: operands[0].type)
+        return { [frame] call in
+            let (time, format) = (call.integer(0), try cache.compiled(call.text(1)))
+            let wall = zone?.wallMicros(ofInstant: time) ?? time
+            let target = try frame.allocate(format.maxLength)
+            let count = format.write(wall, offset: (wall &- time) / 1_000_000, to: target)
+            call.set(text: Bytes(start: target, count: count))
+        }
+    }
+
+    /// Converts a time that was written with an optional UTC offset to the result type.
+    func parsedTime() -> (_ micros: Int64, _ offset: Int64?) -> Int64 {
+        let (zone, isInstant) = (frame.context.query.zone, type.isInstant)
+        let (isDate, precision) = (type == .date, type.timePrecision)
+        return { micros, offset in
+            var time = micros - (offset ?? 0) * 1_000_000
+            if isInstant, offset == nil { time = zone.instantMicros(ofWall: time) }
+            if !isInstant, offset != nil { time = zone.wallMicros(ofInstant: time) }
+            return isDate
+                ? Civil.floorDivide(time, Civil.microsPerDay)
+                : Civil.truncate(time, precision: precision)
+        }
+    }
+}
+
+extension ZoneRules {
+    /// What the zone's clocks show at an instant.
+    package func wallMicros(ofInstant time: Int64) -> Int64 {
+        time &+ offset(at: time.flooredMilliseconds) * 1000
+    }
+
+    /// A repeated time gives its first instant, and a skipped time moves forward by the gap.
+    package func instantMicros(ofWall time: Int64) -> Int64 {
+        let (wall, day) = (time.flooredMilliseconds, Civil.microsPerDay / 1000)
+        let (before, after) = (offset(at: wall - day), offset(at: wall + day))
+        let isAfter =
+            before != after && offset(at: wall - before) != before
+            && offset(at: wall - after) == after
+        return time &- (isAfter ? after : before) * 1000
     }
 }
 

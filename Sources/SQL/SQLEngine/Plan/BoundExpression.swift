@@ -8,12 +8,14 @@ package struct BoundExpression: Hashable, Sendable {
         case column(Int)
         case literal(SQLValue)
         /// A built-in function or operator, as `Functions.resolve` returns it.
-        case call(String)
+        case call(Kernel)
         /// Converts the operand to the expression's type. With `orNull`, a failure gives NULL.
         case cast(orNull: Bool)
         /// A field of the operand, which is a ROW.
         case field(Int)
         case python(PythonFunction)
+        /// The binder's placeholder for an aggregate or a subquery. No finished plan has one.
+        case deferred(Int)
     }
 
     package let kind: Kind
@@ -39,7 +41,7 @@ package struct BoundExpression: Hashable, Sendable {
     package static func all(_ conditions: [BoundExpression]) -> BoundExpression {
         guard let first = conditions.first else { return .literal(.boolean(true), .boolean) }
         return conditions.count == 1
-            ? first : BoundExpression(.call("AND"), conditions, type: .boolean)
+            ? first : BoundExpression(.call(.and), conditions, type: .boolean)
     }
 
     // Inlining this into `Optional.map` in a closure crashes the optimizer of Swift 6.3.
@@ -50,10 +52,12 @@ package struct BoundExpression: Hashable, Sendable {
         if case .literal(let value) = kind { value } else { nil }
     }
 
+    package var callName: String? { if case .call(let kernel) = kind { kernel.name } else { nil } }
+
     /// The conditions that must all be true for this one to be true.
     package var conjuncts: [BoundExpression] {
         if literalValue == .boolean(true) { return [] }
-        return kind == .call("AND") ? operands.flatMap(\.conjuncts) : [self]
+        return kind == .call(.and) ? operands.flatMap(\.conjuncts) : [self]
     }
 
     /// The input columns that the expression reads.
@@ -66,7 +70,8 @@ package struct BoundExpression: Hashable, Sendable {
     /// Whether equal inputs always give equal results.
     package var isDeterministic: Bool {
         if case .python = kind { return false }
-        return kind != .call("NOW") && operands.allSatisfy(\.isDeterministic)
+        if case .call(let kernel) = kind, kernel.traits.contains(.nondeterministic) { return false }
+        return operands.allSatisfy(\.isDeterministic)
     }
 
     /// The expression with each column replaced.

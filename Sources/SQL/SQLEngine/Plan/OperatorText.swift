@@ -77,7 +77,7 @@ package struct OperatorText {
 
     func text(_ call: AggregateCall) -> String {
         let arguments = call.arguments.map(column) + call.constants.map { PlanText.text($0, .null) }
-        let listed = arguments.isEmpty && call.name == "COUNT" ? ["*"] : arguments
+        let listed = arguments.isEmpty && call.function == .count ? ["*"] : arguments
         return
             "\(call.name)(\(call.isDistinct ? "DISTINCT " : "")\(listed.joined(separator: ", ")))"
             + (call.filter.map { " FILTER (WHERE \(column($0)))" } ?? "")

@@ -19,7 +19,9 @@ enum PlanText {
         case .field(let index):
             guard case .row(let fields) = expression.operands[0].type else { return listed }
             return "\(listed).\(fields[index].name.asPlanName)"
-        case .call(let name):
+        case .deferred(let index): return "#\(index)(\(listed))"
+        case .call(let kernel):
+            let name = kernel.name
             if infixOperators.contains(name) {
                 return "(\(operands.joined(separator: " \(name) ")))"
             }

@@ -92,8 +92,8 @@ package enum TableFunction: Hashable, Sendable {
 
 /// A call of an aggregate or analytic function. Its arguments are input columns.
 package struct AggregateCall: Hashable, Sendable {
-    /// In upper case. `COUNT(*)` has no arguments. `SINGLE_VALUE` fails for a second row.
-    package var name: String
+    package var function: AggregateFunction
+    /// `COUNT(*)` has none.
     package var arguments: [Int]
     /// Literal arguments after the first: the separator of LISTAGG, the offset of LAG.
     package var constants: [SQLValue] = []
@@ -102,9 +102,11 @@ package struct AggregateCall: Hashable, Sendable {
     package var filter: Int?
     package var type: SQLType
 
-    package init(_ name: String, _ arguments: [Int], type: SQLType) {
-        (self.name, self.arguments, self.type) = (name, arguments, type)
+    package init(_ function: AggregateFunction, _ arguments: [Int], type: SQLType) {
+        (self.function, self.arguments, self.type) = (function, arguments, type)
     }
+
+    package var name: String { function.name }
 }
 
 /// A column to order by.

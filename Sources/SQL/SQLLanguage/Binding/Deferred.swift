@@ -1,8 +1,8 @@
 /// A part of an expression that needs a relation of its own, such as an aggregate or a subquery.
 ///
-/// While names are resolved, it is a call named `#INDEX`. The operands of the call are all that it
+/// While names are resolved, it is a `.deferred` expression. The operands of that are all that it
 /// reads from the `SELECT`, so grouping rewrites them like any others. `SelectBinder` later adds
-/// the relation and replaces the call with a column.
+/// the relation and replaces the expression with a column.
 enum Deferred: Hashable {
     /// A call whose `arguments` and `filter` are indices into the operands.
     case aggregate(AggregateCall)
@@ -28,10 +28,7 @@ enum Deferred: Hashable {
 
 extension BoundExpression {
     /// The index of the `Deferred` that this node stands for.
-    var deferredIndex: Int? {
-        guard case .call(let name) = kind, name.utf8.first == UInt8(ascii: "#") else { return nil }
-        return Int(name.dropFirst())
-    }
+    var deferredIndex: Int? { if case .deferred(let index) = kind { index } else { nil } }
 
     var hasDeferred: Bool { deferredIndex != nil || operands.contains(where: \.hasDeferred) }
 }
@@ -40,8 +37,7 @@ extension SelectBinder {
     func deferring(
         _ item: Deferred, _ operands: [BoundExpression], type: SQLType, at position: SourcePosition?
     ) -> BoundExpression {
-        let result = BoundExpression(
-            .call("#\(deferred.index(adding: item))"), operands, type: type)
+        let result = BoundExpression(.deferred(deferred.index(adding: item)), operands, type: type)
         positions[result] = positions[result] ?? position
         return result
     }

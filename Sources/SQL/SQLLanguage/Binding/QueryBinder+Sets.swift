@@ -69,7 +69,7 @@ extension QueryBinder {
         var rows = try RelationBuilder(union: tagged, at: position)
         try rows.aggregate(
             keys: Array(0..<width),
-            calls: [width, width + 1].map { AggregateCall("COUNT", [$0], type: .bigint) })
+            calls: [width, width + 1].map { AggregateCall(.count, [$0], type: .bigint) })
         let copies = try Functions.resolve(
             kind == .intersect ? "LEAST" : "-", Array(rows.columns[width...]))
         try rows.filter([try Functions.resolve(">", [copies, .literal(.integer(0), .bigint)])])

@@ -42,7 +42,7 @@ extension SelectBinder {
         _ = try finish()
         var (values, keys) = (Array(rows.columns[..<count]), Array(rows.columns[count...]))
         if needsCheck {
-            let call = AggregateCall("SINGLE_VALUE", [0], type: values[0].type)
+            let call = AggregateCall(.singleValue, [0], type: values[0].type)
             try rows.aggregate(keys: Array(count..<rows.width), calls: [call])
             (values, keys) = ([rows.column(keys.count)], rows.columns.dropLast())
         }
@@ -86,7 +86,7 @@ extension SelectBinder {
         // The left join gives NULL if there are no rows, which is right for all but COUNT.
         var columns = rows.columns
         for (index, call) in zip(columns.indices.suffix(calls.count), calls)
-        where call.name == "COUNT" {
+        where call.function == .count {
             columns[index] = try Functions.resolve(
                 "COALESCE", [columns[index], .literal(.integer(0), call.type)])
         }
@@ -112,7 +112,7 @@ extension SelectBinder {
     private static func sides(
         _ condition: BoundExpression
     ) -> (inner: BoundExpression, outer: BoundExpression)? {
-        guard condition.kind == .call("="), !condition.hasDeferred,
+        guard condition.callName == "=", !condition.hasDeferred,
             let inner = condition.operands.first(where: {
                 !$0.usedColumns.isEmpty && !usesParameters($0)
             }),

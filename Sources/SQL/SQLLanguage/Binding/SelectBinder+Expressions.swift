@@ -72,7 +72,7 @@ extension SelectBinder {
             throw Scope.unknown(parts, in: scopes + (seesOutputs ? [Scope(aliases)] : []))
         case .literal(let value, let type): return .literal(value, type)
         case .operation(let name, let operands):
-            return try Functions.resolve(name, try operands.map(expression))
+            return try Functions.resolve(name, try operands.map(expression), in: dialect)
         case .call(let call): return try self.call(call)
         case .cast(let operand, let type, let orNull):
             return try Functions.cast(try expression(operand), to: type, orNull: orNull)
@@ -147,16 +147,17 @@ extension SelectBinder {
         let (name, python) = (
             call.name.text.uppercased(), binder.catalog.function(named: call.name.text)
         )
-        let isAggregate = AggregateFunctions.names.contains(name)
-        if python == nil, isAggregate || AggregateFunctions.analyticNames.contains(name) {
-            if let window = call.over { return try overCall(name, call, window) }
-            guard isAggregate else { throw ScriptError("\(name) requires OVER (ORDER BY …)") }
-            return try aggregateCall(name, call)
+        if python == nil, let function = AggregateFunction.named(name, in: dialect) {
+            if let window = call.over { return try overCall(function, call, window) }
+            if function.needsOver { throw ScriptError("\(name) requires OVER (ORDER BY …)") }
+            return try aggregateCall(function, call)
         }
-        guard python != nil || Self.scalarNames.contains(name) else {
-            let known =
-                Self.scalarNames.union(AggregateFunctions.names)
-                .union(AggregateFunctions.analyticNames).sorted() + binder.catalog.functionNames
+        let isBuiltIn =
+            Self.clauseFunctions.contains(name) || Functions.isCallable(name, in: dialect)
+        guard python != nil || isBuiltIn else {
+            let names =
+                Functions.names(in: dialect) + AggregateFunction.all(in: dialect).map(\.name)
+            let known = Self.clauseFunctions.union(names).sorted() + binder.catalog.functionNames
             throw .unknown("function", call.name.text, among: known, at: call.name.position)
         }
         guard !call.isStar, !call.isDistinct, call.filter == nil, call.over == nil else {
@@ -167,14 +168,17 @@ extension SelectBinder {
         if let python { return try pythonCall(python, call) }
         if Self.groupFunctions.contains(name) { return try groupCall(name, call) }
         guard name == "PROCTIME" else {
-            return try Functions.resolve(name, try call.arguments.map(expression))
+            return try Functions.resolve(name, try call.arguments.map(expression), in: dialect)
         }
         guard call.arguments.isEmpty else { throw ScriptError("PROCTIME takes no arguments") }
         try require(clause.allowsRelations, "an expression with PROCTIME()", "use NOW()")
         return deferring(.processingTime, [], type: .timestampLTZ(precision: 3), at: nil)
     }
 
-    private static let scalarNames = groupFunctions.union(Functions.names + ["PROCTIME"])
+    /// The functions that the binder turns into relations or their columns.
+    private static let clauseFunctions = groupFunctions.union(["PROCTIME"])
+
+    private var dialect: SQLDialect { binder.catalog.settings.dialect }
 
     /// Refuses something that the current clause cannot contain.
     func require(_ isAllowed: Bool, _ what: String, _ advice: String) throws(ScriptError) {

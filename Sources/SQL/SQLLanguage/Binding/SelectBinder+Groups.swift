@@ -98,27 +98,29 @@ extension SelectBinder {
 
     // MARK: Calls
 
-    func aggregateCall(_ name: String, _ syntax: CallSyntax) throws(ScriptError) -> BoundExpression
-    {
+    func aggregateCall(
+        _ function: AggregateFunction, _ syntax: CallSyntax
+    ) throws(ScriptError) -> BoundExpression {
         try require(
-            clause.allowsAggregates, "the aggregate function \(name)",
+            clause.allowsAggregates, "the aggregate function \(function.name)",
             clause == .condition ? "use HAVING" : "compute it in a subquery")
-        let (call, operands) = try resolveCall(name, syntax, in: .aggregate)
+        let (call, operands) = try resolveCall(function, syntax, in: .aggregate)
         return deferring(.aggregate(call), operands, type: call.type, at: syntax.name.position)
     }
 
     /// - Returns: a call whose columns are indices into the operands.
     func resolveCall(
-        _ name: String, _ syntax: CallSyntax, in clause: Clause
+        _ function: AggregateFunction, _ syntax: CallSyntax, in clause: Clause
     ) throws(ScriptError) -> (AggregateCall, operands: [BoundExpression]) {
-        guard !syntax.isStar || name == "COUNT" else {
-            throw ScriptError("only COUNT takes *; give \(name) a column")
+        guard !syntax.isStar || function == .count else {
+            throw ScriptError("only COUNT takes *; give \(function.name) a column")
         }
-        guard AggregateFunctions.names.contains(name) || !syntax.isDistinct && syntax.filter == nil
-        else { throw ScriptError("\(name) does not take DISTINCT or FILTER") }
-        var (operands, constants, type) = try AggregateFunctions.resolve(
-            name, try bind(syntax.arguments, in: clause))
-        var call = AggregateCall(name, Array(operands.indices), type: type)
+        guard !function.needsOver || !syntax.isDistinct && syntax.filter == nil else {
+            throw ScriptError("\(function.name) does not take DISTINCT or FILTER")
+        }
+        var (operands, constants, type) = try function.resolve(
+            try bind(syntax.arguments, in: clause))
+        var call = AggregateCall(function, Array(operands.indices), type: type)
         (call.constants, call.isDistinct) = (constants, syntax.isDistinct)
         if let filter = syntax.filter {
             call.filter = operands.count

@@ -96,11 +96,11 @@ extension SelectBinder {
     }
 
     func overCall(
-        _ name: String, _ syntax: CallSyntax, _ window: OverSyntax
+        _ function: AggregateFunction, _ syntax: CallSyntax, _ window: OverSyntax
     ) throws(ScriptError) -> BoundExpression {
         try require(clause.allowsOver, "OVER", "compute it in a subquery")
         let window = try extended(window)
-        var (call, operands) = try resolveCall(name, syntax, in: .over)
+        var (call, operands) = try resolveCall(function, syntax, in: .over)
         var over = OverSpec(partition: [], order: [], frame: try frame(window.frame), calls: [call])
         for key in try bind(window.partition, in: .over) {
             over.partition.append(operands.count)
@@ -165,7 +165,7 @@ extension SelectBinder {
             for index in over.order.indices {
                 over.order[index].column = columns[over.order[index].column]
             }
-            if ["ROW_NUMBER", "RANK", "DENSE_RANK"].contains(over.calls[0].name) {
+            if over.calls[0].function.numbering != nil {
                 rankings.append((over, [node]))
                 continue
             }

@@ -53,7 +53,7 @@ extension SelectBinder {
     /// Applies `[NOT] EXISTS` or `[NOT] IN` as semi-joins or anti-joins.
     /// - Returns: false if the condition has another form.
     func filterByJoin(_ condition: BoundExpression) throws(ScriptError) -> Bool {
-        let isNegated = condition.kind == .call("NOT")
+        let isNegated = condition.kind == .call(.not)
         let node = isNegated ? condition.operands[0] : condition
         guard case .subquery(let index) = deferredItem(node), subqueries[index].kind != .scalar,
             !subqueries[index].select.isGlobalAggregate

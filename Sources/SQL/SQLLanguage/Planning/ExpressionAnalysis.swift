@@ -14,14 +14,7 @@ extension BoundExpression {
     }
 
     private static let comparisons: Set = ["=", "<>", "<", "<=", ">", ">="]
-    private static let totalFunctions = comparisons.union([
-        "AND", "OR", "NOT", "IS NULL", "IS TRUE", "IS FALSE", "IS NOT DISTINCT FROM", "BETWEEN",
-        "IN", "CASE", "SIMPLE CASE", "IF", "COALESCE", "NULLIF", "GREATEST", "LEAST", "UPPER",
-        "LOWER", "CHAR_LENGTH", "TRIM", "POSITION", "CARDINALITY", "EXTRACT",
-    ])
-    private static let arithmetic: Set = ["+", "-", "*", "/", "%", "MOD", "NEGATE"]
-
-    var callName: String? { if case .call(let name) = kind { name } else { nil } }
+    private static let arithmetic: Set = ["+", "-", "*", "/", "%", "NEGATE"]
 
     /// Whether some row could cause an error. An unknown function is assumed to fail.
     var canFail: Bool { !isTotalOperation || operands.contains(where: \.canFail) }
@@ -42,12 +35,13 @@ extension BoundExpression {
     private var isTotalOperation: Bool {
         switch kind {
         case .column, .literal, .field: return true
-        case .python: return false
+        case .python, .deferred: return false
         case .cast(let orNull): return orNull || type == .string || isWideningCast
-        case .call("/"), .call("%"), .call("MOD"):
+        case .call where callName == "/" || callName == "%":
             return type.isInteger && (operands.last?.integerConstant ?? 0) > 0
-        case .call("LIKE"): return operands.count == 2 && operands[1].literalValue != nil
-        case .call(let name): return Self.totalFunctions.contains(name) || timeShift != nil
+        case .call where callName == "LIKE":
+            return operands.count == 2 && operands[1].literalValue != nil
+        case .call(let kernel): return kernel.neverFails || timeShift != nil
         }
     }
 
@@ -95,10 +89,6 @@ extension BoundExpression {
             return shift(operands[0], duration(operands[1]), 1)
                 ?? shift(operands[1], duration(operands[0]), 1)
         case ("-", 2): return shift(operands[0], duration(operands[1]), -1)
-        case ("TIMESTAMPADD", 3):
-            let seconds: [String: Int64] = ["SECOND": 1, "MINUTE": 60, "HOUR": 3600, "DAY": 86400]
-            let unit = seconds[operands[0].literalValue?.stringValue ?? ""]
-            return shift(operands[2], operands[1].integerConstant, unit.map { $0 * 1_000_000 })
         default: return nil
         }
     }
@@ -139,7 +129,7 @@ extension BoundExpression {
 
     /// The expression for rows that satisfy the condition, and NULL for other rows.
     func guarded(by condition: BoundExpression) -> BoundExpression {
-        BoundExpression(.call("CASE"), [condition, self, .literal(.null, type)], type: type)
+        BoundExpression(.call(.choice), [condition, self, .literal(.null, type)], type: type)
     }
 
     /// The column and then the field indices, if the expression only selects a nested field.

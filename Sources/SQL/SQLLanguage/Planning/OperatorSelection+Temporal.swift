@@ -169,8 +169,8 @@ extension JoinDraft {
                 "a LEFT JOIN by processing time to a table with computed columns requires a key "
                     + "that is compared with '='")
         }
-        let isNull = BoundExpression(.call("IS NULL"), [witness], type: .boolean)
-        let hasMatch = BoundExpression(.call("NOT"), [isNull], type: .boolean)
+        let isNull = BoundExpression(.call(.isNull), [witness], type: .boolean)
+        let hasMatch = BoundExpression(.call(.not), [isNull], type: .boolean)
         return columns.map { $0.columnPath == nil ? $0.guarded(by: hasMatch) : $0 }
     }
 }

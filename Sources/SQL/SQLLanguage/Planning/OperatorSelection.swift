@@ -61,7 +61,7 @@ final class OperatorSelection {
             return make(original.kind, inputs, fields)
         case .processingTime:
             // `withClock(of:in:)` adds the clock below each operator that needs it.
-            let now = BoundExpression(.call("NOW"), type: .timestampLTZ(precision: 3))
+            let now = BoundExpression(.call(.now), type: .timestampLTZ(precision: 3))
             let field = SQLField("PROCTIME()", now.type, clock: .processing)
             let kind = Relation.Kind.project(inputs[0].references + [now])
             return extend(inputs[0], as: original, kind, fields: inputs[0].fields + [field])
@@ -217,7 +217,7 @@ final class OperatorSelection {
     ) throws(ScriptError) -> Relation {
         let time = over.order.first.flatMap { $0.isDescending ? nil : $0.column }
         if !settings.isBounded, time.flatMap({ input.fields[$0].clock }) == nil,
-            let call = over.calls.first(where: { $0.rankNumbering != nil })
+            let call = over.calls.first(where: { $0.function.numbering != nil })
         {
             throw ScriptError(
                 "\(call.name) on a stream requires an upper limit; filter its result in an outer "

@@ -85,9 +85,4 @@ extension AggregateCall {
         (call.arguments, call.filter) = (arguments.map(map), filter.map(map))
         return call
     }
-
-    /// Nil unless the call is ROW_NUMBER, RANK or DENSE_RANK.
-    var rankNumbering: RankSpec.Numbering? {
-        ["ROW_NUMBER": .rowNumber, "RANK": .rank, "DENSE_RANK": .denseRank][name]
-    }
 }

@@ -27,7 +27,7 @@ final class PredicatePushdown {
                         expressions[$0].columnIndex.map(inherited.contains) == true
                     })
             case .over(let over):
-                let calls = over.calls.indices.filter { over.calls[$0].rankNumbering != nil }
+                let calls = over.calls.indices.filter { over.calls[$0].function.numbering != nil }
                 numberColumns[relation] = Set(calls.map { $0 + relation.inputs[0].fields.count })
             default: break
             }
@@ -191,10 +191,10 @@ final class PredicatePushdown {
     {
         let width = relation.inputs[0].fields.count
         let bounds = conditions.compactMap(\.upperBound).filter {
-            $0.column >= width && over.calls[$0.column - width].rankNumbering != nil
+            $0.column >= width && over.calls[$0.column - width].function.numbering != nil
         }
         guard let (column, bound) = bounds.min(by: { $0.limit < $1.limit }),
-            let numbering = over.calls[column - width].rankNumbering
+            let numbering = over.calls[column - width].function.numbering
         else { return nil }
         let (pushed, kept) = conditions.divided {
             $0.isMovable && $0.usedColumns.isSubset(of: over.partition)

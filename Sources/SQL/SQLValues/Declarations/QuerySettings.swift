@@ -1,5 +1,10 @@
+/// A variant of SQL. Dialects can give one function name different meanings.
+package enum SQLDialect: Hashable, CaseIterable, Sendable { case flink }
+
 /// The settings that `SET` and the command line give a query.
 package struct QuerySettings: Hashable, Sendable {
+    /// Selects the functions that the script can call.
+    package var dialect = SQLDialect.flink
     /// Whether the query reads to the end of its input and writes only final rows.
     package var isBounded = false
     /// `table.local-time-zone`.

@@ -1,0 +1,143 @@
+internal import MillraceStreams
+internal import SQLValues
+
+// Functions of ROW, ARRAY and MAP values.
+extension Functions {
+    static let nested: [ScalarFunction] = [
+        .shared(.row, isOperator: true, .row),
+        .function("ARRAY", isOperator: true, .array, traits: .acceptsNull) { $0.constructor() },
+        .function("MAP", isOperator: true, .map, traits: .acceptsNull) {
+            $0.constructor(isMap: true)
+        },
+        .function("CARDINALITY", .cardinality, traits: .neverFails) { site in
+            let width = Int64(max(site.operands[0].type.children.count, 1))
+            return {
+                var (reader, count) = (ValueReader($0.text(0)), Int64(0))
+                while !reader.isAtEnd {
+                    reader.skip()
+                    count += 1
+                }
+                $0.set(integer: count / width)
+            }
+        },
+        .function("ITEM", isOperator: true, .item) { $0.item() },
+    ]
+}
+
+extension Kernel {
+    static let row = Kernel("ROW", traits: .acceptsNull) { $0.constructor() }
+}
+
+extension TypingRule {
+    fileprivate static let row = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(1...SQLLimits.columns)
+        let fields = call.operands.enumerated().map { SQLField("EXPR$\($0)", $1.type) }
+        return kernel.call(call.operands, .row(fields))
+    }
+
+    fileprivate static let array = TypingRule { call, kernel throws(ScriptError) in
+        let (elements, type) = try Functions.unify(call.operands, in: "ARRAY")
+        let values = elements.compactMap(\.literalValue)
+        if values.count == elements.count { return .literal(.list(values), .array(type)) }
+        try call.expect(1...SQLLimits.columns)
+        return kernel.call(elements, .array(type))
+    }
+
+    fileprivate static let map = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(2...2 * SQLLimits.columns)
+        guard call.operands.count.isMultiple(of: 2) else {
+            throw ScriptError("MAP requires keys and values in turn, as in MAP['a', 1, 'b', 2]")
+        }
+        let starts = stride(from: 0, to: call.operands.count, by: 2)
+        let (keys, key) = try Functions.unify(
+            starts.map { call.operands[$0] }, in: "the keys of MAP")
+        let (values, value) = try Functions.unify(starts.map { call.operands[$0 + 1] }, in: "MAP")
+        return kernel.call(zip(keys, values).flatMap { [$0, $1] }, .map(key: key, value: value))
+    }
+
+    fileprivate static let cardinality = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(1...1)
+        switch call.operands[0].type {
+        case .array, .map, .null: return kernel.call(call.operands, .int)
+        default: throw call.mismatch(0, "an ARRAY or a MAP")
+        }
+    }
+
+    fileprivate static let item = TypingRule { call, kernel throws(ScriptError) in
+        try call.expect(2...2)
+        let (container, index) = (call.operands[0], call.operands[1])
+        switch container.type {
+        case .array(let element):
+            guard index.type.isInteger || index.type == .null else {
+                throw ScriptError("an array index must be an integer, not \(index.type)")
+            }
+            if let position = index.literalValue?.integerValue, position < 1 {
+                throw ScriptError("the array index \(position) is invalid; indices start at 1")
+            }
+            return kernel.call([container, index], element)
+        case .map(let key, let value):
+            guard
+                Functions.commonType(index.type, key) == key
+                    || index.type.isInteger && key.isInteger
+            else {
+                throw ScriptError("the map's keys are \(key), not \(index.type); add a CAST")
+            }
+            return kernel.call(
+                [container, try Functions.cast(index, to: key, orNull: true)], value)
+        case .row(let fields):
+            guard let name = index.literalValue?.stringValue else {
+                throw ScriptError("a ROW has no index; select a field with a dot and its name")
+            }
+            guard let field = fields.firstIndex(where: { $0.name == name }) else {
+                throw .unknown("field", name, among: fields.map(\.name), at: nil)
+            }
+            return BoundExpression(.field(field), [container], type: fields[field].type)
+        default: throw ScriptError("[…] requires an ARRAY or a MAP, not \(container.type)")
+        }
+    }
+}
+
+extension FunctionFactory {
+    fileprivate func item() -> RowFunction {
+        let (storage, keyStorage, key) = (type.storage, operands[1].type.storage, frame.scratch)
+        guard case .map = operands[0].type else {
+            return {
+                var (reader, position) = (ValueReader($0.text(0)), $0.integer(1))
+                while position > 1, !reader.isAtEnd {
+                    reader.skip()
+                    position -= 1
+                }
+                if position == 1 { $0.set(from: &reader, storage) }
+            }
+        }
+        return {
+            $0.append(1, keyStorage, to: key.reset())
+            var reader = ValueReader($0.text(0))
+            while !reader.isAtEnd, compareBytes(reader.skip(), key.bytes) != 0 { reader.skip() }
+            $0.set(from: &reader, storage)
+        }
+    }
+
+    fileprivate func constructor(isMap: Bool = false) -> RowFunction {
+        let storages = operands.map(\.type.storage)
+        let (key, other) = (ValueWriter(), ValueWriter())
+        let keys = stride(from: 0, to: operands.count, by: 2).map { operands[$0].literalValue }
+        let mayRepeat = isMap && Set(keys.compactMap(\.self)).count < keys.count
+        // If a key repeats, its last value is used.
+        func isReplaced(_ index: Int, _ call: RowCall) -> Bool {
+            call.append(index, storages[0], to: key.reset())
+            return stride(from: index + 2, to: storages.count, by: 2).contains {
+                call.append($0, storages[0], to: other.reset())
+                return compareBytes(key.bytes, other.bytes) == 0
+            }
+        }
+        return { [frame] call in
+            let output = frame.scratch.reset()
+            for index in storages.indices where !mayRepeat || !isReplaced(index & ~1, call) {
+                call.append(index, storages[index], to: output)
+                try frame.checkSize(output.count)
+            }
+            try call.set(copying: output.bytes, frame)
+        }
+    }
+}

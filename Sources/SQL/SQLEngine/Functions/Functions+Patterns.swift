@@ -1,0 +1,165 @@
+internal import MillraceStreams
+internal import SQLValues
+
+// LIKE, regular expressions and JSON paths. A regular expression or a path that is computed per row
+// and is invalid matches nothing.
+extension Functions {
+    static let patterns: [ScalarFunction] = [
+        .function(
+            "LIKE", .fixed([.string, .string, .string], optional: 1, .boolean, check: checkLike)
+        ) { site in
+            let escape = site.operands.count > 2 ? site.operands[2].literalValue?.stringValue : nil
+            let cache = PatternCache(for: site.operands[1]) {
+                try LikeMatcher(LikePattern($0, escape: Array((escape ?? "").utf8)))
+            }
+            return { $0.set(boolean: try cache.compiled($0.text(1)).matches($0.text(0))) }
+        },
+        .function("JSON_VALUE", .fixed([.string, .string], .string, check: checkPath)) { site in
+            let cache = PatternCache(for: site.operands[1]) { try JSONPath($0) }
+            return { [frame = site.frame] call in
+                guard let path = try? cache.compiled(call.text(1)) else { return }
+                var search = JSONSearch(call.text(0), for: path)
+                guard let value = search.scalar(scratch: frame.scratch) else { return }
+                try call.set(copying: value, frame)
+            }
+        },
+        .function("REGEXP", .fixed([.string, .string], .boolean, check: checkExpression)) { site in
+            let cache = site.expressionCache()
+            return {
+                $0.set(boolean: (try? cache.compiled($0.text(1)))?.matches($0.text(0)) ?? false)
+            }
+        },
+        .function(
+            "REGEXP_EXTRACT",
+            .fixed([.string, .string, .bigint], optional: 1, .string, check: checkExpression)
+        ) { site in
+            let (cache, hasGroup) = (site.expressionCache(), site.operands.count > 2)
+            return {
+                let (text, group) = ($0.text(0), hasGroup ? $0.integer(2) : 0)
+                let span = (try? cache.compiled($0.text(1)))?.find(in: text, group: group)
+                if let span { $0.set(text: text[span]) }
+            }
+        },
+        .function(
+            "REGEXP_REPLACE", .fixed([.string, .string, .string], .string, check: checkExpression)
+        ) { site in
+            let cache = site.expressionCache()
+            return { [frame = site.frame] call in
+                guard let expression = try? cache.compiled(call.text(1)) else { return }
+                let (text, output) = (call.text(0), frame.scratch.reset())
+                var (copied, start) = (0, 0)
+                while let match = expression.find(in: text, from: start) {
+                    output.append(raw: Bytes(rebasing: text[copied..<match.lowerBound]))
+                    output.append(raw: call.text(2))
+                    try frame.checkSize(output.count)
+                    copied = match.upperBound
+                    if match.isEmpty, copied == text.count { break }
+                    start = match.isEmpty ? text.skipping(1, from: copied) : copied
+                }
+                output.append(raw: Bytes(rebasing: text[copied...]))
+                try call.set(copying: output.bytes, frame)
+            }
+        },
+    ]
+
+    private static func checkLike(_ operands: [BoundExpression]) throws(ScriptError) {
+        var escape: [UInt8] = []
+        if operands.count == 3, operands[2].literalValue != .null {
+            guard let text = operands[2].literalValue?.stringValue, text.unicodeScalars.count == 1
+            else { throw ScriptError("ESCAPE requires a string literal with one character") }
+            escape = Array(text.utf8)
+        }
+        try operands[1].checkLiteral { text throws(ScriptError) in
+            _ = try LikePattern(text, escape: escape)
+        }
+    }
+
+    private static func checkPath(_ operands: [BoundExpression]) throws(ScriptError) {
+        try operands[1].checkLiteral { text throws(ScriptError) in _ = try JSONPath(text) }
+    }
+
+    private static func checkExpression(_ operands: [BoundExpression]) throws(ScriptError) {
+        let group = operands.count == 3 ? operands[2].literalValue?.integerValue : nil
+        try operands[1].checkLiteral { text throws(ScriptError) in
+            let expression = try RegularExpression(text)
+            guard let group, !expression.hasGroup(group) else { return }
+            throw ScriptError(
+                "the regular expression has no group \(group); group 0 is the whole match")
+        }
+    }
+}
+
+extension BoundExpression {
+    /// Calls `check` if the expression is a string literal.
+    func checkLiteral(_ check: (Bytes) throws(ScriptError) -> Void) throws(ScriptError) {
+        guard case .bytes(let text) = literalValue else { return }
+        try text.withUnsafeBufferPointer(check)
+    }
+}
+
+extension FunctionFactory {
+    fileprivate func expressionCache() -> PatternCache<RegularExpression> {
+        PatternCache(for: operands[1]) { try RegularExpression($0) }
+    }
+}
+
+/// Keeps what the most recent pattern text was compiled to.
+final class PatternCache<Compiled> {
+    private let compile: (Bytes) throws -> Compiled
+    private let isConstant: Bool
+    private let text = ValueWriter()
+    private var latest: Result<Compiled, DataError>?
+
+    init(for operand: BoundExpression, _ compile: @escaping (Bytes) throws -> Compiled) {
+        (self.compile, isConstant) = (compile, operand.literalValue != nil)
+    }
+
+    func compiled(_ pattern: Bytes) throws -> Compiled {
+        if let latest, isConstant || compareBytes(pattern, text.bytes) == 0 {
+            return try latest.get()
+        }
+        text.reset().append(raw: pattern)
+        let result = Result { try compile(pattern) }.mapError { DataError("\($0)") }
+        latest = result
+        return try result.get()
+    }
+}
+
+/// Matches a `LIKE` pattern in linear time.
+private final class LikeMatcher {
+    private let segments: [[UInt8]]
+    /// Used if the pattern has the wildcard `_`.
+    private let expression: RegularExpression?
+
+    init(_ pattern: LikePattern) throws {
+        segments = pattern.segments.map { $0.compactMap(\.self) }
+        guard pattern.segments.contains(where: { $0.contains(nil) }) else {
+            expression = nil
+            return
+        }
+        let parts = pattern.segments.map { segment in
+            segment.flatMap { byte -> [UInt8] in
+                guard let byte else { return Array(".".utf8) }
+                return byte < 128 ? Array("\\x{\(String(byte, radix: 16))}".utf8) : [byte]
+            }
+        }
+        let text = Array("(?s)^".utf8) + parts.joined(separator: ".*".utf8) + "$".utf8
+        expression = try text.withUnsafeBufferPointer { try RegularExpression($0) }
+    }
+
+    func matches(_ text: Bytes) -> Bool {
+        if let expression { return expression.matches(text) }
+        let (first, last) = (segments[0], segments[segments.count - 1])
+        guard segments.count > 1 else { return text.elementsEqual(first) }
+        guard text.count >= first.count + last.count, text.starts(with: first),
+            text.suffix(last.count).elementsEqual(last)
+        else { return false }
+        var (middle, offset) = (Bytes(rebasing: text.dropLast(last.count)), first.count)
+        for segment in segments.dropFirst().dropLast() {
+            guard let found = segment.withUnsafeBufferPointer({ middle.find($0, from: offset) })
+            else { return false }
+            offset = found + segment.count
+        }
+        return true
+    }
+}

@@ -1,0 +1,206 @@
+internal import MillraceStreams
+internal import SQLValues
+
+// String functions. Positions and lengths count code points.
+extension Functions {
+    static let strings = substrings + transformations + splitting
+
+    private static let substrings: [ScalarFunction] = [
+        .function(
+            "CHAR_LENGTH", aliases: ["CHARACTER_LENGTH"], .fixed([.string], .int),
+            traits: .neverFails
+        ) { _ in { $0.set(integer: Int64($0.text(0).codePointCount)) } },
+        .function("LEFT", .fixed([.string, .bigint], .string)) { _ in
+            { $0.set(text: $0.text(0)[..<$0.text(0).skipping($0.count(1))]) }
+        },
+        .function("RIGHT", .fixed([.string, .bigint], .string)) { _ in
+            {
+                let text = $0.text(0)
+                $0.set(text: text[text.skipping(text.codePointCount - $0.count(1))...])
+            }
+        },
+        .function(
+            "SUBSTRING", aliases: ["SUBSTR"],
+            .fixed([.string, .bigint, .bigint], optional: 1, .string)
+        ) { site in
+            let count = site.operands.count
+            return {
+                let (text, position, length) = (
+                    $0.text(0), $0.count(1), count > 2 ? $0.count(2) : .max
+                )
+                guard length >= 0 else { return }
+                let skipped = position < 0 ? text.codePointCount + position : max(position - 1, 0)
+                guard skipped >= 0 else { return $0.set(text: .empty) }
+                let start = text.skipping(skipped)
+                $0.set(text: text[start..<text.skipping(length, from: start)])
+            }
+        },
+        .function(
+            "POSITION", .fixed([.string, .string, .bigint], optional: 1, .int), traits: .neverFails
+        ) { site in
+            let count = site.operands.count
+            return {
+                let (part, text) = ($0.text(0), $0.text(1))
+                let found = text.find(part, from: count > 2 ? text.skipping($0.count(2) - 1) : 0)
+                let position = found.map { Bytes(rebasing: text[..<$0]).codePointCount + 1 }
+                $0.set(integer: Int64(position ?? 0))
+            }
+        },
+    ]
+
+    private static let transformations: [ScalarFunction] = [
+        .function("UPPER", .fixed([.string], .string), traits: .neverFails) {
+            $0.caseMapping(isUpper: true)
+        },
+        .function("LOWER", .fixed([.string], .string), traits: .neverFails) {
+            $0.caseMapping(isUpper: false)
+        },
+        .shared(.concat, .repeated(.string, least: 1)),
+        .rewrite("||", isOperator: true) { call throws(ScriptError) in
+            let type: SQLType = call.operands.first?.type == .bytes ? .bytes : .string
+            return try TypingRule.repeated(type, least: 1).apply(call, .concat)
+        },
+        .function("CONCAT_WS", .repeated(.string, least: 2), traits: .acceptsNull) {
+            $0.concatenation(hasSeparator: true)
+        },
+        .shared(.trim, .fixed([.string, .string, .string], .string)),
+        .rewrite("LTRIM") { call throws(ScriptError) in try trim("LEADING", call) },
+        .rewrite("RTRIM") { call throws(ScriptError) in try trim("TRAILING", call) },
+        .function("LPAD", .fixed([.string, .bigint, .string], .string)) {
+            $0.padding(padsStart: true)
+        },
+        .function("RPAD", .fixed([.string, .bigint, .string], .string)) {
+            $0.padding(padsStart: false)
+        },
+    ]
+
+    private static let splitting: [ScalarFunction] = [
+        .function("SPLIT_INDEX", .fixed([.string, .string, .bigint], .string)) { _ in
+            { call in
+                guard !call.text(0).isEmpty, call.integer(2) >= 0 else { return }
+                var parts = TextParts(call.text(0), separator: call.text(1))
+                for _ in 0..<call.integer(2) { guard parts.next() != nil else { return } }
+                if let part = parts.next() { call.set(text: part) }
+            }
+        },
+        .function("SPLIT", .fixed([.string, .string], .array(.string))) { site in
+            { [frame = site.frame] call in
+                var parts = TextParts(call.text(0), separator: call.text(1))
+                let output = frame.scratch.reset()
+                while !call.text(0).isEmpty, let part = parts.next() { output.append(bytes: part) }
+                try call.set(copying: output.bytes, frame)
+            }
+        },
+        .function("REPLACE", .fixed([.string, .string, .string], .string)) { site in
+            { [frame = site.frame] call in
+                let (text, old, new) = (call.text(0), call.text(1), call.text(2))
+                guard text.find(old) != nil else { return call.set(text: text) }
+                var (parts, isFirst) = (TextParts(text, separator: old), !old.isEmpty)
+                let output = frame.scratch.reset()
+                while !text.isEmpty, let part = parts.next() {
+                    if !isFirst { output.append(raw: new) }
+                    output.append(raw: part)
+                    try frame.checkSize(output.count)
+                    isFirst = false
+                }
+                if old.isEmpty { output.append(raw: new) }
+                try call.set(copying: output.bytes, frame)
+            }
+        },
+    ]
+
+    private static func trim(
+        _ side: String, _ call: FunctionCall
+    ) throws(ScriptError) -> BoundExpression {
+        let converted = try call.converted([.string, .string], optional: 1)
+        let characters = converted.count == 2 ? converted[1] : .text(" ")
+        return Kernel.trim.call([.text(side), characters, converted[0]], .string)
+    }
+}
+
+extension TypingRule {
+    /// Any number of operands that have the type of the result.
+    fileprivate static func repeated(_ type: SQLType, least: Int) -> TypingRule {
+        TypingRule { call, kernel throws(ScriptError) in
+            try call.expect(least...SQLLimits.columns)
+            return kernel.call(try call.converted(call.operands.map { _ in type }), type)
+        }
+    }
+}
+
+extension Kernel {
+    fileprivate static let concat = Kernel("CONCAT") { $0.concatenation(hasSeparator: false) }
+    fileprivate static let trim = Kernel("TRIM", traits: .neverFails) { $0.trimming() }
+}
+
+extension FunctionFactory {
+    fileprivate func caseMapping(isUpper: Bool) -> RowFunction {
+        let first = UInt8(ascii: isUpper ? "a" : "A")
+        return { [frame] call in
+            let text = call.text(0)
+            guard text.allSatisfy({ $0 < 128 }) else {
+                let original = String(decoding: text, as: UTF8.self)
+                var mapped = isUpper ? original.uppercased() : original.lowercased()
+                return try mapped.withUTF8 { try call.set(copying: $0, frame) }
+            }
+            let target = try frame.allocate(text.count)
+            for index in text.indices {
+                target[index] = text[index] ^ (text[index] &- first < 26 ? 32 : 0)
+            }
+            call.set(text: Bytes(start: target, count: text.count))
+        }
+    }
+
+    fileprivate func concatenation(hasSeparator: Bool) -> RowFunction {
+        let parts = (hasSeparator ? 1 : 0)..<operands.count
+        return { [frame] call in
+            guard !call.isNull(0) else { return }
+            var (output, isFirst) = (frame.scratch.reset(), true)
+            for index in parts where !call.isNull(index) {
+                if hasSeparator, !isFirst { output.append(raw: call.text(0)) }
+                output.append(raw: call.text(index))
+                try frame.checkSize(output.count)
+                isFirst = false
+            }
+            try call.set(copying: output.bytes, frame)
+        }
+    }
+
+    fileprivate func trimming() -> RowFunction {
+        let side = operands[0].literalValue?.stringValue
+        let (trimsStart, trimsEnd) = (side != "TRAILING", side != "LEADING")
+        return { call in
+            let (characters, text) = (call.text(1), call.text(2))
+            var (start, end) = (0, text.count)
+            while trimsStart, start < end {
+                let next = text.skipping(1, from: start)
+                guard characters.find(Bytes(rebasing: text[start..<next])) != nil else { break }
+                start = next
+            }
+            while trimsEnd, start < end {
+                var last = end - 1
+                while last > start, text[last] & 0xC0 == 0x80 { last -= 1 }
+                guard characters.find(Bytes(rebasing: text[last..<end])) != nil else { break }
+                end = last
+            }
+            call.set(text: text[start..<end])
+        }
+    }
+
+    fileprivate func padding(padsStart: Bool) -> RowFunction {
+        return { [frame] call in
+            let (text, length, pad) = (call.text(0), call.count(1), call.text(2))
+            let (missing, padLength) = (length - text.codePointCount, pad.codePointCount)
+            guard length >= 0, padLength > 0 else { return }
+            guard missing > 0 else { return call.set(text: text[..<text.skipping(length)]) }
+            try frame.checkSize(missing)
+            try frame.checkSize(missing / padLength * pad.count)
+            let output = frame.scratch.reset()
+            if !padsStart { output.append(raw: text) }
+            for _ in 0..<missing / padLength { output.append(raw: pad) }
+            output.append(raw: Bytes(rebasing: pad[..<pad.skipping(missing % padLength)]))
+            if padsStart { output.append(raw: text) }
+            try call.set(copying: output.bytes, frame)
+        }
+    }
+}
