@@ -69,11 +69,11 @@ let targets: [Target] = [
     library("SQL/SQLValues", "CMillraceRegex"),
     library("SQL/SQLEngine", "CMillraceRegex MillraceStreams SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized),
-    library("SQL/SQLPython", "CMillrace MillraceStreams SQLLanguage SQLEngine", .assets),
-    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS SQLLanguage SQLEngine"),
+    library("SQL/SQLPython", "CMillrace MillraceStreams SQLValues SQLEngine SQLLanguage", .assets),
+    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS SQLValues SQLEngine SQLLanguage"),
     program(
         "SQL/SQLShell", named: "millrace-sql",
-        "CMillrace CMillraceEdit @client @lanes Millrace MillraceRocksDB SQLLanguage SQLEngine SQLPython SQLConnectors"),
+        "CMillrace CMillraceEdit @client @lanes Millrace MillraceRocksDB SQLValues SQLEngine SQLLanguage SQLPython SQLConnectors"),
 
     // Workers and tools
     library("Streams/Workers", "CMillrace @client @lanes MillraceHTTP Settings"),
@@ -129,7 +129,7 @@ let targets: [Target] = [
     tests("BrokerTests", "@cores BrokerProtocol Broker"),
     tests("SimulatorTests", "Broker Simulator"),
     tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server"),
-    tests("SQLTests", "MillraceStreams SQLLanguage SQLEngine"),
+    tests("SQLTests", "MillraceStreams SQLValues SQLEngine SQLLanguage"),
     tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers"),
     tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
     tests("ExecutableTests", "@client BrokerProtocol"),
