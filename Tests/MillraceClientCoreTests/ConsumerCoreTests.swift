@@ -98,6 +98,29 @@ import Testing
         return story
     }
 
+    @Test func aFailureLastsFromItsFirstRequestUntilAFetchSucceeds() throws {
+        var story = try begun()
+        #expect(story.core.failures(at: .ms(2)).isEmpty)
+        story.step(.failed(try #require(story.sent.last).token, .timedOut("fetch")), at: 501)
+        let failure = try #require(story.core.failures(at: .ms(601))[Self.partition])
+        #expect(failure.error == .timedOut("fetch") && !failure.isFinal)
+        #expect(failure.duration == .milliseconds(600))
+        story.step(.tick, at: 5000)
+        let retry = story.sent.last { if case .fetch = $0.request { true } else { false } }
+        let records = Self.fetch(Self.batch(at: 10), end: 12)
+        story.step(.answered(try #require(retry).token, records), at: 5001)
+        #expect(story.fetched.count == 1 && story.core.failures(at: .ms(5001)).isEmpty)
+    }
+
+    @Test func aPausedPartitionHasNoFailure() throws {
+        var story = try begun()
+        story.step(.paused([Self.partition]), at: 2)
+        story.step(.failed(try #require(story.sent.last).token, .timedOut("fetch")), at: 3)
+        #expect(story.core.failures(at: .ms(4)).isEmpty)
+        story.step(.paused([]), at: 4)
+        #expect(story.core.failures(at: .ms(4)).isEmpty)
+    }
+
     @Test func fetchingGoesOnBehindWhatCame() throws {
         var story = try begun()
         let bytes = Self.batch(at: 10) + Self.batch(at: 12, count: 3)

@@ -187,6 +187,26 @@ import Testing
         await consumer.close()
     }
 
+    @Test func aPausedPartitionIsNotFetchedUntilItIsResumed() async throws {
+        let producer = try await Producer.open(try plaintext())
+        try await producer.enqueue(records("paused", 1) + records("unpaused", 1))
+        _ = await producer.flush()
+        let consumer = try await Consumer.open(try plaintext())
+        let (paused, other) = (NamedPartition("paused", 0), NamedPartition("unpaused", 0))
+        try await consumer.assign([paused: .earliest, other: .earliest])
+        #expect(try await read(consumer, 2).count == 2)
+        try await consumer.pause([paused])
+        // The seek discards the response of the fetch that is in flight.
+        try await consumer.seek(paused, to: .offset(Offset(1)))
+        try await producer.enqueue(records("paused", 3) + records("unpaused", 2))
+        await producer.close()
+        #expect(try await read(consumer, 2).map(\.partition) == [other, other])
+        #expect(try await consumer.poll(timeout: .milliseconds(700)).isEmpty)
+        try await consumer.resume([paused])
+        #expect(try await read(consumer, 3).map(\.offset.rawValue) == [1, 2, 3])
+        await consumer.close()
+    }
+
     @Test func aGroupSharesPartitionsAndGoesOnWhereItCommitted() async throws {
         let admin = try await Admin.open(try plaintext())
         try await admin.createTopic(NewTopic("shared", partitions: 4))

@@ -63,6 +63,47 @@ public final class Consumer: Sendable {
         }
     }
 
+    /// Stops fetching these partitions until `resume`, or until they are no longer assigned.
+    /// `poll` still returns the records that were already requested. Partitions that are not
+    /// assigned are ignored.
+    public func pause(_ partitions: Set<NamedPartition>) async throws(ClientError) {
+        try await changePaused { $0.formUnion(partitions) }
+    }
+
+    /// Continues fetching paused partitions.
+    public func resume(_ partitions: Set<NamedPartition>) async throws(ClientError) {
+        try await changePaused { $0.subtract(partitions) }
+    }
+
+    /// Pauses and resumes partitions in one step, so that no fetch is sent in between.
+    package func changePaused(
+        _ change: @escaping @Sendable (inout Set<NamedPartition>) -> Void
+    ) async throws(ClientError) {
+        try await run { driver, done in
+            driver.changePaused(change)
+            done(nil)
+        }
+    }
+
+    /// Like `poll`, but returns one partition's batches without decoding them, and does not move
+    /// `positions`. Use only one of the two methods.
+    package func pollBatches(timeout: Duration) async throws(ClientError) -> FetchedRecords? {
+        guard !isClosed.load(ordering: .acquiring) else { throw .closed }
+        var found = try inbox.take(1)
+        if case .nothing = found, timeout > .zero {
+            await waitForRecords(timeout)
+            found = try inbox.take(1)
+        }
+        guard case .fetched(let fetched) = found else { return nil }
+        thread.post { [count = fetched.bytes.count] in $0.taken(count) }
+        return fetched
+    }
+
+    /// The partitions that cannot be fetched now.
+    package func failures() async -> [NamedPartition: PartitionFailure] {
+        await thread.ask { driver, done in done(driver.failures) } ?? [:]
+    }
+
     /// The next records, in each partition's order; none if none came within `timeout`, or when
     /// the end of all partitions has been reached meanwhile (`isAtEnd`).
     /// - Throws: what ended the reading of a partition or the membership; the next poll goes on

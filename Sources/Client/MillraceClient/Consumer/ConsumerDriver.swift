@@ -15,6 +15,7 @@ final class ConsumerDriver {
     private var memberTimer: LoopTimerID?
     private var lastTicket: UInt64 = 0
     private var isInTrouble = false
+    private var paused: Set<NamedPartition> = []
     private var commits: [UInt64: (ClientError?) -> Void] = [:]
     private var leaving: [() -> Void] = []
 
@@ -39,7 +40,17 @@ final class ConsumerDriver {
         let dropped = inbox.assign(Set(starts.keys))
         step(.taken(bytes: dropped))
         step(.assigned(starts, epochs: epochs))
+        if !paused.isEmpty { changePaused { _ in } }
     }
+
+    /// Changes the set of paused partitions. Only assigned partitions stay in it.
+    func changePaused(_ change: (inout Set<NamedPartition>) -> Void) {
+        change(&paused)
+        paused.formIntersection(inbox.assigned)
+        step(.paused(paused))
+    }
+
+    var failures: [NamedPartition: PartitionFailure] { core.failures(at: router.loop.now) }
 
     func subscribe(_ topics: [String]) { stepMember(.subscribed(topics)) }
 

@@ -66,6 +66,9 @@ package struct ConsumerCore {
         var topicID = Uuid.zero
         /// The metadata request that must be answered before the next fetch; 0: none.
         var awaitedMetadata = 0
+        var requestedAt = Instant.zero
+        /// The last error, and when the first of the consecutive failed requests was sent.
+        var failure: (error: ClientError, since: Instant)?
     }
 
     private struct Call {
@@ -109,7 +112,12 @@ package struct ConsumerCore {
             guard partitions[partition] != nil else { return }
             partitions[partition] = begin(at: .latest)
             partitions[partition]?.position = .stopped
-        case .paused(let partitions): paused = partitions
+        case .paused(let names):
+            // A paused partition is not retried, so its failure is out of date.
+            for name in paused where partitions[name]?.position != .stopped {
+                partitions[name]?.failure = nil
+            }
+            paused = names
         case .taken(let bytes):
             precondition(bytes <= bufferedBytes, "more bytes were taken than fetched")
             bufferedBytes -= bytes
@@ -130,6 +138,23 @@ package struct ConsumerCore {
             if partition.notBefore > .zero { next = min(next, partition.notBefore) }
         }
         return next
+    }
+
+    /// The partitions whose last request failed, or that have no leader.
+    package func failures(at now: Instant) -> [NamedPartition: PartitionFailure] {
+        let active = partitions.filter { !paused.contains($0) || $1.position == .stopped }
+        return active.compactMapValues { partition in
+            partition.failure.map {
+                PartitionFailure(
+                    error: $0.error, duration: now - $0.since,
+                    isFinal: partition.position == .stopped)
+            }
+        }
+    }
+
+    private mutating func noteFailure(of name: NamedPartition, _ error: ClientError) {
+        guard let partition = partitions[name] else { return }
+        partitions[name]?.failure = (error, partition.failure?.since ?? partition.requestedAt)
     }
 
     // MARK: positions
@@ -187,6 +212,7 @@ package struct ConsumerCore {
         where !partition.isAsked && now >= partition.notBefore && partition.position != .stopped {
             // It waits for something else now, if for anything.
             partitions[name]?.notBefore = .zero
+            partitions[name]?.requestedAt = now
             guard metadata.lastAnswered >= partition.awaitedMetadata else { continue }
             forgetEpochsIfRecreated(name)
             guard !isReplaced(name.topic) else {
@@ -238,6 +264,8 @@ package struct ConsumerCore {
         }
         if metadata.lacks(name) {
             stop(name, .refused(.unknownTopicOrPartition, "\(name)"), into: &effects)
+        } else if metadata.topics[name.topic] != nil, partitions[name]?.failure == nil {
+            noteFailure(of: name, .refused(.leaderNotAvailable, "\(name)"))
         }
     }
 
@@ -383,12 +411,16 @@ package struct ConsumerCore {
                     ? part.lastStableOffset : part.highWatermark
                 guard let bytes = Self.records(in: part) else {
                     // If others have filled the answer, nothing is known of it.
-                    guard isEmpty || from.rawValue >= end else { continue }
+                    guard isEmpty || from.rawValue >= end else {
+                        partitions[name]?.failure = nil
+                        continue
+                    }
                     tookNothing(
                         name, from, Offset(part.highWatermark), end: Offset(end), into: &effects)
                     continue
                 }
                 partitions[name]?.gaveAt = now
+                partitions[name]?.failure = nil
                 partitions[name]?.emptyAnswers = 0
                 took(
                     name, from, bytes, aborted: part.abortedTransactions ?? [],
@@ -411,11 +443,13 @@ package struct ConsumerCore {
     ) {
         var mark = highWatermark
         if from < end {
+            noteFailure(of: name, .timedOut("records before \(end.rawValue)"))
             let count = (partitions[name]?.emptyAnswers ?? 0) + 1
             partitions[name]?.emptyAnswers = count
             guard count >= Self.emptyAnswersMax else { return }
             if end >= highWatermark { mark = from }
         } else {
+            partitions[name]?.failure = nil
             partitions[name]?.emptyAnswers = 0
         }
         effects.append(.reachedEnd(name, from, highWatermark: mark))
@@ -529,6 +563,9 @@ package struct ConsumerCore {
         _ token: RequestToken, _ error: ClientError, at now: Instant, into effects: inout [Effect]
     ) {
         if metadata.failed(token) {
+            for name in partitions.keys where metadata.leader(of: name) == nil {
+                if partitions[name]?.position != .stopped { noteFailure(of: name, error) }
+            }
             guard error.isAuthenticationFailure else { return }
             for name in partitions.keys.sorted() where partitions[name]?.position != .stopped {
                 partitions[name] = begin(at: .latest)
@@ -558,6 +595,7 @@ package struct ConsumerCore {
     ) {
         if error.isStaleMetadata { metadata.invalidate() }
         guard error.isRetriable else { return stop(name, error, into: &effects) }
+        noteFailure(of: name, error)
         let attempt = (partitions[name]?.attempts ?? 0) + 1
         partitions[name]?.attempts = attempt
         partitions[name]?.notBefore =
@@ -567,6 +605,7 @@ package struct ConsumerCore {
     private mutating func stop(
         _ name: NamedPartition, _ error: ClientError, into effects: inout [Effect]
     ) {
+        noteFailure(of: name, error)
         partitions[name]?.position = .stopped
         effects.append(.stopped(name, error))
     }
