@@ -69,11 +69,10 @@ let targets: [Target] = [
     library("SQL/SQLValues", "CMillraceRegex"),
     library("SQL/SQLEngine", "CMillraceRegex MillraceStreams SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized),
-    library("SQL/SQLPython", "CMillrace MillraceStreams SQLValues SQLEngine SQLLanguage", .assets),
-    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS SQLValues SQLEngine SQLLanguage"),
-    program(
-        "SQL/SQLShell", named: "millrace-sql",
-        "CMillrace CMillraceEdit @client @lanes Millrace MillraceRocksDB SQLValues SQLEngine SQLLanguage SQLPython SQLConnectors"),
+    library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
+    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS @sql"),
+    library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceRocksDB @sql SQLPython SQLConnectors"),
+    program("SQL/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime", .unoptimized),
 
     // Workers and tools
     library("Streams/Workers", "CMillrace @client @lanes MillraceHTTP Settings"),
@@ -129,7 +128,7 @@ let targets: [Target] = [
     tests("BrokerTests", "@cores BrokerProtocol Broker"),
     tests("SimulatorTests", "Broker Simulator"),
     tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server"),
-    tests("SQLTests", "MillraceStreams SQLValues SQLEngine SQLLanguage"),
+    tests("SQLTests", "MillraceClientCore MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime", exclude: ["Cases"]),
     tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers"),
     tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
     tests("ExecutableTests", "@client BrokerProtocol"),
@@ -172,6 +171,7 @@ func expand(_ list: String) -> [String] {
         "@client": "@wire MillraceAuth MillraceNet MillraceClientCore MillraceClient",
         "@cores": "@wire MillraceAuth Storage Raft Metadata Replication Coordinators Settings",
         "@lanes": "MillraceStreams MillraceStreamCore MillraceRuntime",
+        "@sql": "SQLValues SQLEngine SQLLanguage",
         "@job": "Millrace MillraceStreams MillraceConnectors MillraceFormats MillraceBase",
         "@testKit": "MillraceRecords MillraceClientCore MillraceStreams MillraceStreamCore Millrace MillraceTestKit",
     ]

@@ -1,3 +1,5 @@
+internal import SQLRuntime
+
 onLargeStack {
     let words = Array(CommandLine.arguments.dropFirst())
     JobMode.runIfRequested(words)

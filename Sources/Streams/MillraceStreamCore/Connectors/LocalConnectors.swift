@@ -13,7 +13,7 @@ package final class LocalConnectors {
         var position = 0
         /// The end of the batch that an idempotent sink has started to write.
         var pendingEnd: Int?
-        var rejected: Set<Int> = []
+        var rejected: Set<Int64> = []
     }
 
     private let run: LocalRun
@@ -156,24 +156,18 @@ package final class LocalConnectors {
                 state.pendingEnd
                 ?? Self.end(of: records[state.position...], bytes: connector.options.batchBytes)
             if connector.guarantee == .idempotent { state.pendingEnd = end }
-            let offsets = (state.position..<end).filter { !state.rejected.contains($0) }
-            let batch = SinkBatch(
-                partition: partition, from: Int64(state.position), to: Int64(end)
-            ) { body in
-                for offset in offsets { try Self.pass(records[offset], at: offset, to: body) }
-            }
-            do {
-                try writer.write(batch)
-                (state.position, state.pendingEnd) = (end, nil)
-            } catch let rejection as RejectedRecords {
-                let bad = offsets.filter { rejection.causes[Int64($0)] != nil }
-                if bad.isEmpty { throw ConnectorError("the sink rejected no record of its batch") }
-                for offset in bad {
-                    let cause = rejection.causes[Int64(offset)] ?? ""
-                    try reject(records[offset], at: offset, of: sink, cause: cause)
-                    state.rejected.insert(offset)
+            try writer.write(
+                records[state.position..<end], from: Int64(state.position), of: partition,
+                skipping: &state.rejected
+            ) { rejections in
+                guard !rejections.isEmpty else {
+                    throw ConnectorError("the sink rejected no record of its batch")
+                }
+                for (offset, cause) in rejections {
+                    try reject(records[Int(offset)], at: Int(offset), of: sink, cause: cause)
                 }
             }
+            (state.position, state.pendingEnd) = (end, nil)
         }
     }
 
@@ -201,18 +195,5 @@ package final class LocalConnectors {
             return size >= bytes
         }
         return last.map { $0 + 1 } ?? records.endIndex
-    }
-
-    private static func pass(
-        _ record: ProducerRecord, at offset: Int, to body: (SinkRecord) throws -> Void
-    ) throws {
-        try (record.key ?? []).withUnsafeBufferPointer { key in
-            try (record.value ?? []).withUnsafeBufferPointer { value in
-                try body(
-                    SinkRecord(
-                        offset: Int64(offset), key: record.key == nil ? nil : key,
-                        value: record.value == nil ? nil : value, time: record.timestamp))
-            }
-        }
     }
 }

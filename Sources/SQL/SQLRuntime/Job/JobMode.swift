@@ -1,0 +1,102 @@
+internal import Glibc
+internal import Millrace
+internal import MillraceNet
+internal import SQLConnectors
+internal import SQLEngine
+internal import SQLLanguage
+internal import SQLPython
+
+/// Builds and runs the bundles of SQL jobs, for `millrace job` and the workers.
+package enum JobMode {
+    /// Validates a script. Writes a line with its `pipeline.name`, and then its bundle.
+    package static func writeBundle(of path: String, cluster: Cluster) throws(ShellError) {
+        let script = try Script(path: path)
+        let planner = JobScript(script, cluster: cluster)
+        let plan = try planner.validate().plan
+        for warning in planner.warnings { Console.warn(warning) }
+        let python = PythonRuntime(directory: script.directory, settings: plan.settings)
+        var (bundle, files) = (planner.bundle, BundleFiles(base: script.directory))
+        for module in planner.modules.sorted() { try files.add(module) }
+        for file in python.listedFiles { bundle.listedFiles.append(try files.add(file)) }
+        bundle.interpreter = python.interpreter
+        // A relative path would refer to the bundle's directory on the worker.
+        if python.interpreter.contains("/"), !python.interpreter.hasPrefix("/") {
+            bundle.interpreter = "\(try workingDirectory())/\(python.interpreter)"
+        }
+        let name = Array(((plan.settings.jobName ?? "").escapedForDisplay() + "\n").utf8)
+        let encoded = try bundle.encoded(with: files)
+        let isWritten = name.withUnsafeBufferPointer { name in
+            var (name, rest) = (name, encoded.bytes)
+            return BundleFiles.write(&name, to: STDOUT_FILENO)
+                && BundleFiles.write(&rest, to: STDOUT_FILENO)
+        }
+        guard isWritten else {
+            throw ShellError("cannot write the bundle: \(NetError.text(of: errno))")
+        }
+    }
+
+    private static func workingDirectory() throws(ShellError) -> String {
+        guard let path = getcwd(nil, 0) else {
+            throw ShellError("cannot read the working directory: \(NetError.text(of: errno))")
+        }
+        defer { free(path) }
+        return String(cString: path)
+    }
+
+    /// Unpacks a bundle in the working directory, which the worker deletes, and runs its script.
+    package static func run(_ path: String, _ words: [String]) throws(ShellError) -> Never {
+        let directory = "\(try workingDirectory())/bundle"
+        guard mkdir(directory, 0o700) == 0 else {
+            throw ShellError("cannot create \(directory): \(NetError.text(of: errno))")
+        }
+        let bundle = try BundleFiles.withContents(of: path) { bytes throws(ShellError) in
+            try JobBundle(bytes, unpackingInto: directory)
+        }
+        let (plan, compacted) = try JobScript(bundle, directory: directory).validate()
+        try checkFunctions(of: bundle, PythonRuntime(directory: directory, settings: plan.settings))
+        enlargeThreadStacks(scriptBytes: bundle.script.utf8.count)
+        let secrets = SecretFiles(
+            directory: (try? JobCommand.Arguments(words))?.values["--secrets-dir"]
+                ?? environmentVariable("MILLRACE_SECRETS_DIR"))
+        Task {
+            let code = await JobCommand.main(
+                name: bundle.scriptName, words, compactedTopics: compacted
+            ) { job in
+                let tables = SQLTables(secrets: { try secrets.value(of: $0) })
+                try plan.addNodes(to: job, directory: directory, tables: tables)
+            }
+            exit(code)
+        }
+        while true { pause() }
+    }
+
+    /// Reports a missing interpreter or module at the start, and not at the first record.
+    private static func checkFunctions(
+        of bundle: JobBundle, _ python: PythonRuntime
+    ) throws(ShellError) {
+        let paths = bundle.signatures.keys.sorted()
+        let found: [PythonSignature]
+        do { found = try python.signatures(of: paths) } catch { throw ShellError(error.message) }
+        for (path, signature) in zip(paths, found) where signature.text != bundle.signatures[path] {
+            throw ShellError(
+                "the Python function '\(path)' has other annotations on this worker than at "
+                    + "submission; install the same version, or list its module in 'python.files'")
+        }
+    }
+
+    /// Gives all new threads, and so the lanes, enough stack for the script's expressions.
+    ///
+    /// Stacks count toward a worker's memory limit. They therefore grow with the script's length,
+    /// which bounds the depth of its expressions and of its chain of operators.
+    private static func enlargeThreadStacks(scriptBytes: Int) {
+        // The Glibc module does not declare this GNU function.
+        typealias SetDefault = @convention(c) (UnsafePointer<pthread_attr_t>) -> Int32
+        guard let symbol = dlsym(nil, "pthread_setattr_default_np") else { return }
+        var attributes = pthread_attr_t()
+        pthread_attr_init(&attributes)
+        defer { pthread_attr_destroy(&attributes) }
+        let size = min(SQLLimits.stackBytes, (8 + scriptBytes / 1024) << 20)
+        pthread_attr_setstacksize(&attributes, size)
+        _ = unsafeBitCast(symbol, to: SetDefault.self)(&attributes)
+    }
+}

@@ -1,0 +1,110 @@
+internal import MillraceClientCore
+internal import MillraceStreamCore
+internal import MillraceStreams
+
+/// Decides which partition a local query reads next.
+///
+/// Table topics come before all others. Among partitions with event time, the one with the lowest
+/// watermark comes first, so that operators buffer little. The others take turns with it.
+struct InputScheduler {
+    private struct Input {
+        let partition: NamedPartition
+        /// Whether it belongs to a table that is still being loaded.
+        var isLoading: Bool
+        var lastTurn = 0
+        var emptySince: ContinuousClock.Instant?
+    }
+
+    /// How long a query that follows its input waits for the fetch of the slowest partition.
+    private static let fetchWait = Duration.milliseconds(500)
+
+    private let queues: InputQueues
+    private let lanes: LocalRun
+    private let isBounded: Bool
+    /// The partitions that have not ended.
+    private var inputs: [Input]
+    private var turn = 0
+    private var waitingSince: ContinuousClock.Instant?
+    private var idle: Set<NamedPartition> = []
+
+    init(_ partitions: [NamedPartition], queues: InputQueues, lanes: LocalRun, isBounded: Bool) {
+        (self.queues, self.lanes, self.isBounded) = (queues, lanes, isBounded)
+        inputs = partitions.map {
+            Input(partition: $0, isLoading: lanes.plan.tableTopics.contains($0.topic))
+        }
+    }
+
+    var hasEnded: Bool { inputs.isEmpty }
+    var isLoadingTables: Bool { inputs.contains(where: \.isLoading) }
+    var openPartitions: [NamedPartition] { inputs.map(\.partition) }
+
+    /// Takes what to process next; nil if the query must wait.
+    mutating func next() -> (NamedPartition, InputQueues.Item)? {
+        let states = queues.availability(of: openPartitions)
+        let (now, onlyTables) = (ContinuousClock.now, isLoadingTables)
+        let paused = isBounded || onlyTables ? [] : lanes.pausedPartitions
+        var (ready, timed) = ([Int](), [(mark: Int64, turn: Int, index: Int)]())
+        for (index, input) in inputs.enumerated() {
+            inputs[index].emptySince = states[index] == .empty ? input.emptySince ?? now : nil
+            guard input.isLoading || !onlyTables, !paused.contains(input.partition) else {
+                continue
+            }
+            if let mark = lanes.watermark(of: input.partition) {
+                if isBounded || states[index] != .empty {
+                    timed.append((mark, input.lastTurn, index))
+                }
+            } else if states[index] == .ready {
+                ready.append(index)
+            }
+        }
+        let slowest = timed.min(by: <)
+        if let slowest, states[slowest.index] == .ready {
+            waitingSince = nil
+            ready.append(slowest.index)
+        } else if slowest != nil, !isBounded {
+            let since = waitingSince ?? now
+            waitingSince = since
+            let other = timed.filter { states[$0.index] == .ready }.min(by: <)
+            if now - since > Self.fetchWait, let other { ready.append(other.index) }
+        }
+        guard let index = ready.min(by: { inputs[$0].lastTurn < inputs[$1].lastTurn }) else {
+            return nil
+        }
+        return take(index)
+    }
+
+    private mutating func take(_ index: Int) -> (NamedPartition, InputQueues.Item)? {
+        let partition = inputs[index].partition
+        guard let item = queues.take(from: partition) else { return nil }
+        turn += 1
+        inputs[index].lastTurn = turn
+        switch item {
+        case .records: if idle.contains(partition) { wake(partition) }
+        case .caughtUp: inputs[index].isLoading = false
+        case .end: inputs.remove(at: index)
+        }
+        return (partition, item)
+    }
+
+    /// Ends a partition's idleness. If all were idle, all get a new timeout, because records that
+    /// were sent to every partition reach one of them first.
+    private mutating func wake(_ partition: NamedPartition) {
+        if inputs.allSatisfy({ idle.contains($0.partition) }) {
+            idle = []
+            for index in inputs.indices { inputs[index].emptySince = nil }
+        }
+        idle.remove(partition)
+        lanes.idlePartitions = idle
+    }
+
+    /// Lets watermarks skip the partitions that have been empty for the idle timeout.
+    /// - Returns: whether that has changed anything.
+    mutating func updateIdlePartitions() -> Bool {
+        guard let timeout = lanes.plan.idleTimeout else { return false }
+        let limit = ContinuousClock.now - timeout
+        idle = Set(inputs.filter { $0.emptySince.map { $0 <= limit } == true }.map(\.partition))
+        guard idle != lanes.idlePartitions else { return false }
+        lanes.idlePartitions = idle
+        return true
+    }
+}

@@ -1,0 +1,72 @@
+internal import MillraceBase
+internal import MillraceClientCore
+internal import MillraceStreamCore
+internal import MillraceStreams
+
+/// Collects the records of one sink connector and writes them in batches. It takes the place of
+/// the sink's outbox topic.
+final class LocalOutbox {
+    private let name: String
+    private let options: SinkOptions
+    private let context: ConnectorContext
+    private let writer: any SinkWriter
+    private let skipsBadRecords: Bool
+    /// Each run has a new id, so that a sink does not mistake its batches for repeated ones.
+    private let partition = OutboxPartition(
+        topicID: String((0..<32).map { _ in "0123456789abcdef".randomElement() ?? "0" }), index: 0)
+    private var position: Int64 = 0
+    private var records: [ProducerRecord] = []
+    private var bytes = 0
+    private var deadline: ContinuousClock.Instant?
+    private(set) var rejected = 0
+
+    init(_ sink: PlannedSink, context: ConnectorContext, skipsBadRecords: Bool) throws(ShellError) {
+        (name, options, self.context) = (sink.name, sink.connector.options, context)
+        self.skipsBadRecords = skipsBadRecords
+        do { writer = try Self.open(sink.connector, context, partition) } catch {
+            throw ShellError(context.redacted("cannot open table \(sink.name): \(error)"))
+        }
+    }
+
+    deinit { writer.close() }
+
+    private static func open(
+        _ connector: any SinkConnector, _ context: ConnectorContext, _ partition: OutboxPartition
+    ) throws -> any SinkWriter {
+        let writer: any SinkWriter = try connector.open(context)
+        if connector.guarantee == .transactional { _ = try writer.position(of: partition) }
+        return writer
+    }
+
+    var isDue: Bool { deadline.map { $0 <= .now } ?? false }
+
+    func add(_ record: ProducerRecord) throws(ShellError) {
+        if records.isEmpty { deadline = .now + options.batchDelay }
+        records.append(record)
+        bytes += 128 + (record.key?.count ?? 0) + (record.value?.count ?? 0)
+        if bytes >= min(options.batchBytes, 128 << 20) { try write() }
+    }
+
+    func write() throws(ShellError) {
+        guard !records.isEmpty else { return }
+        var skipped: Set<Int64> = []
+        do {
+            try writer.write(
+                records[...], from: position, of: partition, skipping: &skipped,
+                defaultTime: Timestamp(wallMilliseconds()), onRejection: skip)
+        } catch {
+            throw error as? ShellError
+                ?? ShellError(context.redacted("cannot write to table \(name): \(error)"))
+        }
+        (position, records, bytes, deadline) = (position + Int64(records.count), [], 0, nil)
+    }
+
+    private func skip(_ rejections: [(offset: Int64, cause: String)]) throws(ShellError) {
+        let cause = context.redacted(rejections.first?.cause ?? "no cause")
+        guard skipsBadRecords, !rejections.isEmpty else {
+            throw ShellError("table \(name) rejected a row: \(cause)")
+        }
+        if rejected == 0 { Console.warn("skipped a row of table \(name): \(cause)") }
+        rejected += rejections.count
+    }
+}

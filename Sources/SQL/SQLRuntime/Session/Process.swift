@@ -1,0 +1,98 @@
+internal import Glibc
+internal import SQLLanguage
+internal import Synchronization
+
+/// Why a statement or the program stops.
+package struct ShellError: Error {
+    /// Empty if there is nothing to report.
+    package var message: String
+    package var exitCode: Int32
+    /// Whether the message starts with a script's name and position.
+    var isLocated = false
+
+    package init(_ message: String, exitCode: Int32 = 1) {
+        (self.message, self.exitCode) = (message, exitCode)
+    }
+
+    package static let interrupted = ShellError("", exitCode: 130)
+    /// The reader of standard output has exited, as `head` does.
+    package static let closedPipe = ShellError("", exitCode: 141)
+
+    package static func usage(_ message: String) -> ShellError { ShellError(message, exitCode: 64) }
+
+    /// An error for a failed system call.
+    static func system(_ action: String) -> ShellError {
+        ShellError("\(action): \(String(cString: strerror(errno)))")
+    }
+}
+
+/// Turns Ctrl-C and SIGTERM into a flag that loops check.
+package enum Interrupt {
+    private static let flag = Atomic<Bool>(false)
+    private static let terminated = Atomic<Bool>(false)
+    private static let thread = Atomic<pthread_t>(0)
+
+    package static var isSet: Bool { flag.load(ordering: .relaxed) }
+    /// Whether the signal was SIGTERM, which also ends a prompt.
+    package static var endsProcess: Bool { terminated.load(ordering: .relaxed) }
+
+    package static func clear() { flag.store(false, ordering: .relaxed) }
+
+    package static func check() throws(ShellError) { if isSet { throw .interrupted } }
+
+    /// Installs the handler. It interrupts the system calls of the calling thread. A second signal
+    /// before `clear` ends the process.
+    package static func watch() {
+        thread.store(pthread_self(), ordering: .relaxed)
+        clear()
+        terminated.store(false, ordering: .relaxed)
+        var action = sigaction()
+        action.__sigaction_handler.sa_handler = { number in
+            let target = Interrupt.thread.load(ordering: .relaxed)
+            guard pthread_self() == target else { return _ = pthread_kill(target, number) }
+            if number == SIGTERM { Interrupt.terminated.store(true, ordering: .relaxed) }
+            if Interrupt.flag.exchange(true, ordering: .relaxed) { _exit(130) }
+        }
+        for number in [SIGINT, SIGTERM] { sigaction(number, &action, nil) }
+    }
+}
+
+/// Runs `body` on a thread whose stack is large enough for any script, and waits for it.
+package func onLargeStack(_ body: @escaping @Sendable () -> Void) {
+    final class Work {
+        let body: () -> Void
+        init(_ body: @escaping () -> Void) { self.body = body }
+    }
+    var (attributes, thread) = (pthread_attr_t(), pthread_t())
+    pthread_attr_init(&attributes)
+    defer { pthread_attr_destroy(&attributes) }
+    pthread_attr_setstacksize(&attributes, SQLLimits.stackBytes)
+    let work = Work(body)
+    let status = pthread_create(
+        &thread, &attributes,
+        { argument in
+            if let argument { Unmanaged<Work>.fromOpaque(argument).takeUnretainedValue().body() }
+            return nil
+        }, Unmanaged.passUnretained(work).toOpaque())
+    guard status == 0 else {
+        errno = status
+        Console.report(.system("cannot start a thread"))
+        _exit(1)
+    }
+    withExtendedLifetime(work) { _ = pthread_join(thread, nil) }
+}
+
+/// The value of an environment variable; nil if it is unset or empty.
+package func environmentVariable(_ name: String) -> String? {
+    getenv(name).flatMap { $0.pointee == 0 ? nil : String(cString: $0) }
+}
+
+/// The wall time in Unix milliseconds.
+func wallMilliseconds() -> Int64 {
+    var now = timespec()
+    clock_gettime(CLOCK_REALTIME, &now)
+    return Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
+}
+
+/// A number with its noun, such as `1 row` or `2 rows`.
+func counted(_ count: Int, _ noun: String) -> String { "\(count) \(noun)\(count == 1 ? "" : "s")" }

@@ -1,0 +1,69 @@
+internal import MillraceRocksDB
+package import MillraceStreams
+package import SQLConnectors
+package import SQLEngine
+package import SQLLanguage
+internal import SQLPython
+
+extension QueryPlan {
+    /// Plans the query for a `LocalRun`.
+    /// - Parameter receive: gets the rows of a `SELECT`, on the thread of the run.
+    package func localPlan(
+        directory: String, defersResults: Bool, tables: SQLTables,
+        receive: @escaping (Batch) -> Void
+    ) throws(ScriptError) -> Plan {
+        var query = self
+        // A local run has no state directory.
+        query.settings.keepsStateOnDisk = false
+        let job = Job(name: settings.jobName ?? "sql")
+        try query.addNodes(
+            to: job, directory: directory, defersResults: defersResults, tables: tables
+        ) { rows, builder in
+            // All lanes run on one thread.
+            nonisolated(unsafe) let receive = receive
+            builder.addStep("select", input: rows, fields: [], role: .sink) { _ in receive }
+        }
+        // A plan must have a source, and `SELECT 1` reads none.
+        if !job.nodes.contains(where: { $0.role == .source }) {
+            job.add("source", role: .source) { _ in }
+        }
+        do { return try Plan(job) } catch { throw ScriptError(error.description) }
+    }
+
+    /// Applies the query's settings to a job, and adds its operators and sinks.
+    /// - Parameters:
+    ///   - directory: Python modules are relative to it.
+    ///   - tables: afterwards lists the topics that must be compacted.
+    ///   - select: adds the sink of a `SELECT`, which is refused without it.
+    func addNodes(
+        to job: Job, directory: String, defersResults: Bool = false,
+        tables: SQLTables = SQLTables(), select: ((RowStream, QueryBuilder) -> Void)? = nil
+    ) throws(ScriptError) {
+        job.idleTimeout = settings.isBounded ? nil : settings.idleTimeout.map { .milliseconds($0) }
+        job.badRecords = settings.keepsBadRecords ? .deadLetter : .stop
+        if settings.keepsStateOnDisk { job.state = .rocksDB() }
+        let zone: ZoneRules
+        do { zone = try ZoneRules.load(settings.timeZone) } catch {
+            throw ScriptError("invalid 'table.local-time-zone': \(error)")
+        }
+        let python = PythonRuntime(directory: directory, settings: settings)
+        let context = QueryContext(settings: settings, zone: zone, defersResults: defersResults) {
+            python.makeHost()
+        }
+        let builder = QueryBuilder(job: job, query: context, connectors: tables)
+        for output in outputs {
+            if let table = output.table {
+                builder.sinkName = table.name.text
+                do { try tables.addSink(table, of: output.relation, to: builder) } catch {
+                    throw error.located(at: table.name.position)
+                }
+            } else if let select {
+                select(try builder.stream(of: output.relation), builder)
+            } else {
+                throw ScriptError(
+                    "a job needs a sink; write INSERT INTO name SELECT …, or run the query with "
+                        + "`millrace sql`", at: output.relation.position)
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+internal import MillraceClient
+internal import MillraceProtocol
+internal import SQLConnectors
+package import SQLLanguage
+internal import SQLPython
+
+/// Gives a script the cluster's topics, the connectors and Python.
+package final class ShellEnvironment: ScriptEnvironment {
+    private let cluster: Cluster
+    private let directory: String
+
+    package init(cluster: Cluster, directory: String) {
+        (self.cluster, self.directory) = (cluster, directory)
+    }
+
+    package func inferredDeclaration(of topic: String) throws(ScriptError) -> String? {
+        let values: [[UInt8]]?
+        do {
+            values = try cluster.sample(topic, recordsPerEnd: SchemaInference.recordsPerEnd)
+        } catch {
+            throw ScriptError(
+                "table '\(topic)' is not declared, and its topic cannot be read: \(error.message)")
+        }
+        guard let values else { return nil }
+        return try SchemaInference.declaration(ofTopic: topic, values: values)
+    }
+
+    package func topicNames() -> [String] {
+        do {
+            let topics = try cluster.call { admin in try await admin.listTopics() }
+            return topics.filter { !$0.isInternal }.compactMap(\.name)
+                .filter { !$0.hasPrefix("__") }.sorted()
+        } catch {
+            if !Interrupt.isSet { Console.warn("cannot list topics: \(error.message)") }
+            return []
+        }
+    }
+
+    package func check(_ table: TableDefinition) throws(ScriptError) -> [String] {
+        try SQLTables.check(table)
+    }
+
+    package func pythonFunction(
+        _ name: String, path: String, settings: QuerySettings
+    ) throws(ScriptError) -> PythonFunction {
+        try PythonRuntime(directory: directory, settings: settings).function(name, path: path)
+    }
+}

@@ -1,0 +1,65 @@
+internal import MillraceClient
+internal import MillraceClientCore
+internal import SQLRuntime
+
+/// The arguments of `millrace-sql`. `millrace sql` has checked them, and has applied the profile
+/// and the environment to the connection flags.
+struct ShellOptions {
+    private static let names =
+        ConnectionFlags.names + [
+            "bootstrap-server", "timeout-ms", "file", "script", "lanes", "output", "secrets-dir",
+        ]
+
+    private var values: [String: String] = [:]
+    private var requiresTLS = false
+    private(set) var isBounded = false
+    private var lanes = 1
+
+    var file: String? { values["file"] }
+    var script: String? { values["script"] }
+    private var secretsDirectory: String? {
+        values["secrets-dir"] ?? environmentVariable("MILLRACE_SECRETS_DIR")
+    }
+    private var bootstrapServers: String { values["bootstrap-server"] ?? "" }
+    var writesJSON: Bool { values["output"] == "json" }
+    var query: LocalQuery.Options {
+        LocalQuery.Options(
+            lanes: lanes, writesJSON: writesJSON, bootstrapServers: bootstrapServers,
+            secretsDirectory: secretsDirectory)
+    }
+
+    init(_ words: [String]) throws(ShellError) {
+        let misuse = ShellError.usage("millrace-sql is started by `millrace sql`; run that instead")
+        var rest = words[...]
+        while let word = rest.popFirst() {
+            let name = String(word.dropFirst(2))
+            if word == "--tls" {
+                requiresTLS = true
+            } else if word == "--bounded" {
+                isBounded = true
+            } else if word.hasPrefix("--"), Self.names.contains(name), let value = rest.popFirst() {
+                values[name] = value
+            } else {
+                throw misuse
+            }
+        }
+        guard let count = Int(values["lanes"] ?? "1"), (1...256).contains(count),
+            !bootstrapServers.isEmpty
+        else { throw misuse }
+        lanes = count
+    }
+
+    func clientSettings() throws(ShellError) -> ClientSettings {
+        let flags = ConnectionFlags(
+            values.filter { ConnectionFlags.names.contains($0.key) }, requiresTLS: requiresTLS)
+        let timeout = Duration.milliseconds(values["timeout-ms"].flatMap { Int64($0) } ?? 30_000)
+        do throws(ClientError) {
+            var settings = try ClientSettings(
+                servers: bootstrapServers, properties: try flags.properties(), flags: flags)
+            (settings.requestTimeout, settings.connectTimeout) = (
+                timeout, min(.seconds(5), timeout)
+            )
+            return settings
+        } catch { throw .usage("\(error)") }
+    }
+}

@@ -1,0 +1,252 @@
+package import MillraceBase
+package import MillraceClientCore
+internal import MillraceRecords
+package import MillraceStreams
+
+/// Runs all lanes of a job on the caller's thread, with the shuffle and the changelog in memory.
+///
+/// Tests give it topics in memory and a virtual clock (`LocalRun+Topics.swift`). `millrace sql`
+/// reads the input itself, and the run keeps neither input nor output (`LocalRun+Inputs.swift`).
+package final class LocalRun {
+    package internal(set) var plan: Plan
+    package internal(set) var lanes: Int32
+    let topics: JobTopics
+    /// The value that the lanes expect in their plan records; nil: the plan's fingerprint.
+    var planRecord: String?
+    package private(set) var tasks: [StreamTask] = []
+    /// Each lane's changelog after compaction. It stays empty unless the run is restartable.
+    var states: [[[UInt8]: ProducerRecord]]
+    /// The lanes' wall clock. The virtual clock starts at the beginning of 1970.
+    package private(set) var wallTime: Timestamp
+    private let outputLimits: [String: TopicLimits]
+    private let openCopy: ((Int32) throws -> any StateCopy)?
+    private let isRestartable: Bool
+    private let seed: UInt64
+    private var restarts = 0
+
+    /// The partition count of the topics in memory.
+    let partitions: Int32
+    /// The records of each source and shuffle partition in memory.
+    var logs: [NamedPartition: [ProducerRecord]] = [:]
+    var output: [String: [ProducerRecord]] = [:]
+    var nextPartition: Int32 = 0
+    var lastFed: [NamedPartition: Timestamp] = [:]
+
+    /// The partitions that the caller reads; nil if the topics are in memory.
+    private let inputs: [NamedPartition]?
+    /// The index of each source partition in its lane.
+    private(set) var inputIndices: [NamedPartition: Int] = [:]
+    var caughtUp: Set<NamedPartition> = []
+    var ended: Set<NamedPartition> = []
+
+    /// Starts a run with topics in memory.
+    /// - Parameters:
+    ///   - partitions: of each topic that the job reads.
+    ///   - openCopy: opens a lane's local copy of its state; nil keeps the state in memory.
+    package init(
+        _ plan: Plan, lanes: Int32 = 2, partitions: Int32 = 4,
+        outputLimits: [String: TopicLimits] = [:],
+        openCopy: ((_ lane: Int32) throws -> any StateCopy)? = nil
+    ) throws(LaneFailure) {
+        (self.plan, self.outputLimits, self.openCopy) = (plan, outputLimits, openCopy)
+        (self.lanes, self.partitions, inputs) = (max(lanes, 1), max(partitions, 1), nil)
+        (topics, isRestartable, wallTime, seed) = (JobTopics(plan.job), true, Timestamp(0), 0)
+        states = Array(repeating: [:], count: Int(max(lanes, 1)))
+        try begin()
+    }
+
+    /// Starts a run whose caller reads the input.
+    /// - Parameters:
+    ///   - isRestartable: keeps the changelogs, which `restart` needs. Restart only when the lanes
+    ///     have committed everything, because no record is read twice.
+    ///   - seed: of the operators' random numbers.
+    package init(
+        _ plan: Plan, lanes: Int32, inputs: [NamedPartition], outputLimits: [String: TopicLimits],
+        isRestartable: Bool, wallTime: Timestamp, seed: UInt64
+    ) throws(LaneFailure) {
+        (self.plan, self.outputLimits, openCopy) = (plan, outputLimits, nil)
+        (self.lanes, partitions, self.inputs) = (max(lanes, 1), 1, inputs)
+        (self.isRestartable, self.wallTime, self.seed) = (isRestartable, wallTime, seed)
+        topics = JobTopics(plan.job)
+        states = Array(repeating: [:], count: Int(max(lanes, 1)))
+        try begin()
+    }
+
+    // MARK: Starts
+
+    /// Kills all lanes and starts new ones from what was committed. Local copies are kept and
+    /// rebuilt in turn.
+    /// - Parameter next: the plan of the build that continues; nil: the same.
+    package func restart(as next: Plan? = nil) throws(LaneFailure) {
+        if let next { plan = next }
+        restarts += 1
+        try begin(keepsCopies: next == nil && restarts % 2 == 1)
+    }
+
+    /// Replaces the tasks with new ones that restore `states` and read what is not committed.
+    /// - Parameter keepsCopies: the local copies are still equal to `states`.
+    func begin(mode: LaneMode = .continuous, keepsCopies: Bool = false) throws(LaneFailure) {
+        for task in tasks { task.changelog.copy?.close() }
+        (tasks, inputIndices) = ([], [:])
+        var started: [StreamTask] = []
+        for lane in 0..<lanes {
+            started.append(try restore(lane, mode: mode, keepsCopy: keepsCopies))
+        }
+        tasks = started
+        for (index, partition) in tasks.flatMap({ $0.scope.partitions.enumerated() }) {
+            inputIndices[partition] = index
+        }
+        guard inputs == nil else {
+            caughtUp.forEach(didCatchUp)
+            return ended.forEach(didEnd)
+        }
+        for task in tasks {
+            try notifySinks(of: task)
+            for partition in task.scope.inputs
+            where mode != .draining || partition == task.scope.shuffle {
+                try read(
+                    partition, from: Int(task.position(of: partition)?.rawValue ?? 0), by: task)
+                // A table starts empty here, so streams need not wait for it.
+                task.didCatchUp(partition)
+            }
+        }
+    }
+
+    private func restore(
+        _ lane: Int32, mode: LaneMode, keepsCopy: Bool
+    ) throws(LaneFailure) -> StreamTask {
+        let all =
+            inputs
+            ?? plan.inputTopics.flatMap { topic in
+                (0..<partitionCount(of: topic)).map { NamedPartition(topic, $0) }
+            }
+        let own = all.filter { $0.index % lanes == lane }
+        let scope = LaneScope(
+            plan, lane: lane, lanes: lanes, partitions: own, planRecord: planRecord)
+        var copy: (any StateCopy)?
+        do {
+            copy = try openCopy?(lane)
+            if !keepsCopy { try copy?.clear() }
+        } catch { throw LaneFailure(storage: error) }
+        let seed = self.seed ^ (UInt64(restarts) << 16 | UInt64(lane))
+        let task = StreamTask(scope, mode: mode, copy: copy, outputLimits: outputLimits, seed: seed)
+        if copy == nil || copy?.offset == 0 {
+            let log = states[Int(lane)].sorted { $0.key.lexicographicallyPrecedes($1.key) }
+            try task.restore(Self.fetched(log.map(\.value)[...], scope.changelog))
+        }
+        try task.settle()
+        task.setWallTime(wallTime)
+        return task
+    }
+
+    // MARK: Batches
+
+    /// Sets the lanes' wall clock. Call it before the reads of a batch.
+    package func setWallTime(_ time: Timestamp) {
+        wallTime = time
+        for task in tasks { task.setWallTime(time) }
+    }
+
+    func read(_ fetched: FetchedRecords, by task: StreamTask) throws(LaneFailure) {
+        do { try task.read(fetched) } catch { throw .client(error) }
+        if let failure = task.failure { throw failure }
+    }
+
+    /// The records as a broker returns them, with the first at `offset`.
+    static func fetched(
+        _ records: ArraySlice<ProducerRecord>, _ partition: NamedPartition,
+        from offset: Offset = .zero
+    ) -> FetchedRecords {
+        let size = records.reduce(1024) { $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0) + 16 }
+        var batch = MillraceRecords.BatchBuilder(baseOffset: offset, capacity: size)
+        for record in records {
+            batch.append(
+                timestamp: record.timestamp == .none ? Timestamp(0) : record.timestamp,
+                key: record.key, value: record.value, headers: record.headers)
+        }
+        let next = offset + Int64(records.count)
+        return FetchedRecords(
+            partition: partition, from: offset, next: next, bytes: batch.finish(),
+            highWatermark: next)
+    }
+
+    /// Commits one transaction in each lane. What they sent each other is then read, uncommitted.
+    /// - Parameter results: gets the records of sinks and the dead letters.
+    /// - Returns: whether the lanes sent each other anything.
+    package func commitOnce(into results: inout [ProducerRecord]) throws(LaneFailure) -> Bool {
+        var sent = Array(repeating: [ProducerRecord](), count: tasks.count)
+        var failure: LaneFailure?
+        for (lane, task) in tasks.enumerated() {
+            _ = task.flush()
+            failure = task.failure
+            guard failure == nil else { break }
+            if !isRestartable {
+                for changes in task.wiring.changes.values { changes.removeAll() }
+            }
+            let (state, shuffle) = (topics.state, topics.shuffle)
+            task.takeRecords { records in
+                for record in records {
+                    if record.topic == state {
+                        if isRestartable { states[lane][record.key ?? []] = record }
+                    } else if record.topic == shuffle, let target = record.partition {
+                        sent[Int(target)].append(record)
+                    } else {
+                        results.append(record)
+                    }
+                }
+            }
+            try task.store(through: Offset(Int64(states[lane].count)))
+        }
+        for (task, records) in zip(tasks, sent) where inputs == nil && !records.isEmpty {
+            logs[NamedPartition(topics.shuffle, task.scope.lane), default: []] += records
+        }
+        if let failure { throw failure }
+        for (task, records) in zip(tasks, sent) where !records.isEmpty {
+            guard let shuffle = task.scope.shuffle else { continue }
+            let position = task.position(of: shuffle) ?? .zero
+            try read(Self.fetched(records[...], shuffle, from: position), by: task)
+        }
+        return sent.contains { !$0.isEmpty }
+    }
+
+    /// Tells the sinks of all lanes that what was flushed is committed.
+    package func notifySinks() throws(LaneFailure) {
+        for task in tasks { try notifySinks(of: task) }
+    }
+
+    private func notifySinks(of task: StreamTask) throws(LaneFailure) {
+        do { try task.committed() } catch { throw .client(.unreachable("\(error)")) }
+    }
+
+    // MARK: Reports
+
+    /// How many entries each store has in the changelogs; empty stores are left out.
+    package var storedEntries: [String: Int] {
+        var counts: [String: Int] = [:]
+        for (key, record) in states.joined() where record.value != nil {
+            key.withUnsafeBufferPointer { key in
+                guard let (parts, _) = LaneKey.split(RawRecord(key: key, value: nil, time: 0)),
+                    parts.kind == .state
+                else { return }
+                counts[parts.name, default: 0] += 1
+            }
+        }
+        return counts
+    }
+
+    /// The sum of the lanes' counts.
+    package var counts: StreamTask.Counts {
+        tasks.reduce(into: StreamTask.Counts()) { sum, task in
+            sum.recordsIn += task.counts.recordsIn
+            sum.recordsOut += task.counts.recordsOut
+            sum.bad += task.counts.bad
+            sum.late += task.counts.late
+        }
+    }
+
+    /// The warnings of the running operators.
+    package var operatorWarnings: [String] { tasks.flatMap(\.wiring.warnings) }
+
+    /// The warnings of the plan and of the running operators.
+    package var warnings: [String] { plan.warnings + Set(operatorWarnings).sorted() }
+}
