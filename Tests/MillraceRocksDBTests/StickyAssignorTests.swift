@@ -15,6 +15,17 @@ struct StickyAssignorTests {
             copies: Dictionary(uniqueKeysWithValues: copies), standbys: standbys)
     }
 
+    @Test(arguments: Int32(1)...5, 1...6)
+    func firstLaneStaysWhenProcessesJoin(lanes: Int32, joining: Int) {
+        var members = ["owner": LaneHoldings(active: Array(0..<lanes), generation: 1)]
+        for index in 0..<joining { members["new-\(index)"] = LaneHoldings(copies: [0: 10]) }
+        let result = StickyAssignor.assign(lanes: lanes, to: members, keepsFirstLane: true)
+        #expect(result["owner"]?.active.first == 0)
+        #expect(result.values.flatMap(\.active).sorted() == Array(0..<lanes))
+        let counts = result.values.map(\.active.count)
+        #expect((counts.max() ?? 0) - (counts.min() ?? 0) <= 1)
+    }
+
     @Test func orphanedLaneGoesToTheNewestCopy() {
         let members = [
             "a": LaneHoldings(active: [0], copies: [2: 10, 3: 90]),

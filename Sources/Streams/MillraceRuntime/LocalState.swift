@@ -10,6 +10,8 @@ struct LocalState: Sendable {
     private let storage: StateStorage
     private let location: StateCopyLocation
     private let log: Log?
+    /// Sources run with lane 0. One that cannot replay loses records when that lane moves.
+    private let keepsFirstLane: Bool
 
     init(_ plan: Plan, _ options: JobOptions, _ layout: JobLayout, log: Log?) {
         let root = options.stateDirectory ?? Self.defaultDirectory
@@ -18,6 +20,7 @@ struct LocalState: Sendable {
             topicID: layout.stateID)
         location.maxAge = layout.tombstoneRetention / 2
         (storage, self.location, self.log) = (plan.state, location, log)
+        keepsFirstLane = plan.connectors.sources.contains { !$0.connector.isReplayable }
     }
 
     /// Copies are disposable, so they belong in the user's cache. A shared directory such as /tmp
@@ -35,7 +38,7 @@ struct LocalState: Sendable {
 
     /// The process's part in sticky assignment.
     var membership: StickyMembership {
-        StickyMembership(standbys: storage.standbys) {
+        StickyMembership(standbys: storage.standbys, keepsFirstLane: keepsFirstLane) {
             storage.provider?.offsets(in: location) ?? [:]
         }
     }

@@ -249,6 +249,13 @@ package struct JobPool: Sendable {
         _ = try await update(record.name) { $0 == record ? finished : nil }
     }
 
+    /// Records that a job has a source that cannot replay, unless the job has changed.
+    func markSticky(_ record: JobRecord, since time: Int64) async throws(ClientError) {
+        var marked = record
+        marked.stickySince = time
+        _ = try await update(record.name) { $0 == record ? marked : nil }
+    }
+
     /// Replaces a job's record.
     /// - Parameter edit: Returns nil if the current record is not the expected one.
     func update(

@@ -6,7 +6,7 @@
 extension JobRecord: Codable {
     private enum CodingKeys: String, CodingKey {
         case name, executable, size, arguments, processes, submitted, certificate, signature
-        case deployment, isFinished, check, worker, pinnedProcesses, bundle
+        case deployment, isFinished, check, worker, pinnedProcesses, bundle, stickySince
     }
 
     package init(from decoder: any Decoder) throws {
@@ -26,6 +26,7 @@ extension JobRecord: Codable {
         signature = try fields.decodeIfPresent(String.self, forKey: .signature)
         deployment = try fields.decodeIfPresent(Int64.self, forKey: .deployment)
         isFinished = try fields.decodeIfPresent(Bool.self, forKey: .isFinished)
+        stickySince = try fields.decodeIfPresent(Int64.self, forKey: .stickySince)
         check = try fields.decodeIfPresent([String].self, forKey: .check)
     }
 
@@ -41,6 +42,7 @@ extension JobRecord: Codable {
         try fields.encodeIfPresent(signature, forKey: .signature)
         try fields.encodeIfPresent(deployment, forKey: .deployment)
         try fields.encodeIfPresent(isFinished, forKey: .isFinished)
+        try fields.encodeIfPresent(stickySince, forKey: .stickySince)
         try fields.encodeIfPresent(check, forKey: .check)
         try fields.encodeIfPresent(worker, forKey: .worker)
     }

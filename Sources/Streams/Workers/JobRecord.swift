@@ -28,6 +28,9 @@ package struct JobRecord: Equatable, Sendable {
     package var deployment: Int64?
     /// True once all processes of a job with `--until-end` have reached the end of the input.
     package var isFinished: Bool?
+    /// When a worker found that the job has a source that cannot replay, in milliseconds since
+    /// 1970. Workers that start later do not take that source over; see `Placement`.
+    package var stickySince: Int64?
     /// Set if this record is an upgrade check and not a job. One worker then runs the executable's
     /// `upgrade` command once, with these flags.
     package var check: [String]?

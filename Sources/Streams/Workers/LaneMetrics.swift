@@ -103,6 +103,14 @@ final class LaneMetrics: Sendable {
         }
     }
 
+    /// Whether a process of a job runs a source that cannot replay.
+    func runsStickySource(_ process: Int32, of job: String) -> Bool {
+        localLanes(of: job).contains { lane in
+            lane.connectors?.contains(where: \.cannotReplay) == true
+                && lane.process == StatusWriter.name(ofProcess: process)
+        }
+    }
+
     private func localLanes(of job: String) -> [LaneStatus] {
         state.withLock { state in
             state.lanes[job, default: [:]].values.filter { state.processes.contains($0.process) }

@@ -1,25 +1,44 @@
-/// Which workers run a job: each worker finds it out by itself, from who is alive.
+/// Decides how many processes of a job each worker runs. Every worker computes it independently.
 ///
-/// All processes of a job are alike: they share its lanes. So only their number matters. For each
-/// job the workers stand in an order of its own (rendezvous hashing), and get its processes in
-/// turn. When one comes or goes, the others keep what they have, but for its share.
+/// A job's processes are interchangeable, so only their number matters. The workers are ordered by
+/// rendezvous hashing and get the processes in turn. When one joins or leaves, only its share moves.
 package enum Placement {
+    /// The name of one run of a worker in the workers' group: `NAME@RUN.START`.
+    /// - Parameter start: Milliseconds since 1970.
+    package static func member(name: String, run: UInt32, start: Int64) -> String {
+        "\(name)@\(String(run, radix: 16)).\(start)"
+    }
+
     /// How many of a job's processes a worker runs.
     /// - Parameters:
-    ///   - worker: one of `workers`.
-    ///   - workers: all that live, `NAME@RUN`. What is before the @ decides, so that one that comes
-    ///     back gets its jobs back.
+    ///   - worker: One of `workers`.
+    ///   - job: The job's name.
+    ///   - processes: The job's processes on all workers together.
+    ///   - workers: The members of the workers' group. Only the name is hashed, so a restarted
+    ///     worker gets its jobs back.
+    ///   - stickySince: Workers that started after this time come last, in the order of their
+    ///     start, so they never take another worker's only process.
+    /// - Returns: The worker's number of processes.
     package static func share(
-        of worker: String, job: String, processes: Int, workers: [String]
+        of worker: String, job: String, processes: Int, workers: [String], stickySince: Int64? = nil
     ) -> Int {
         guard !workers.isEmpty else { return 0 }
-        let own = rank(worker, job)
-        let place = workers.reduce(0) { rank($1, job) < own ? $0 + 1 : $0 }
+        // All workers must agree on the order. Older versions have no start time and only hash.
+        let since = stickySince.flatMap { workers.allSatisfy { start(of: $0) != nil } ? $0 : nil }
+        func rank(_ member: String) -> (Int64, UInt64, String) {
+            (since.map { max($0, start(of: member) ?? $0) } ?? 0, hash(member, job), member)
+        }
+        let own = rank(worker)
+        let place = workers.count { rank($0) < own }
         let (all, rest) = processes.quotientAndRemainder(dividingBy: workers.count)
         return all + (place < rest ? 1 : 0)
     }
 
-    private static func rank(_ worker: String, _ job: String) -> (UInt64, String) {
+    private static func start(of member: String) -> Int64? {
+        Int64(member.drop { $0 != "@" }.drop { $0 != "." }.dropFirst())
+    }
+
+    private static func hash(_ worker: String, _ job: String) -> UInt64 {
         let name = worker.prefix { $0 != "@" }
         // FNV-1a, then a mix: it alone leaves names that differ in the last letter near each other.
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
@@ -28,6 +47,6 @@ package enum Placement {
         for byte in name.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
         hash = (hash ^ (hash >> 30)) &* 0xBF58_476D_1CE4_E5B9
         hash = (hash ^ (hash >> 27)) &* 0x94D0_49BB_1331_11EB
-        return (hash ^ (hash >> 31), worker)
+        return hash ^ (hash >> 31)
     }
 }

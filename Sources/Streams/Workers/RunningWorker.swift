@@ -39,8 +39,10 @@ struct RunningWorker {
     private var cleaner = PoolCleaner()
     /// The keys of all records in the jobs topic; nil until the topic has been read.
     private var keys: Set<String>?
-    /// Jobs that a task is trying to mark as finished.
+    /// Jobs that a task is trying to mark as finished or sticky.
     private var marking: Set<String> = []
+    /// The processes that run a source that cannot replay.
+    private var sticky: Set<Int> = []
 
     init(
         _ settings: WorkerSettings, identity: String, user: JobUser?, client: ClientSettings,
@@ -80,7 +82,7 @@ struct RunningWorker {
         await membership?.leave()
     }
 
-    private static func now() -> Moment {
+    static func now() -> Moment {
         var (steady, wall) = (timespec(), timespec())
         clock_gettime(CLOCK_MONOTONIC, &steady)
         clock_gettime(CLOCK_REALTIME, &wall)
@@ -176,6 +178,7 @@ struct RunningWorker {
             // What is lost of it is told again with the next change.
             try? await producer.enqueue(due)
         }
+        if await keepStickySources(at: now.timestamp) { return true }
         return core.deadline <= now.instant ? await step(.tick) : false
     }
 
@@ -205,6 +208,29 @@ struct RunningWorker {
                 post(.marked(job))
             }
         }
+    }
+
+    /// Reports the processes with a source that cannot replay to the state machine, and marks their
+    /// jobs in the jobs topic, so that no other worker takes them over.
+    /// - Returns: whether the worker has stopped.
+    private mutating func keepStickySources(at time: Timestamp) async -> Bool {
+        let found = children.filter { _, child in
+            child.process.id.map { lanes.runsStickySource($0, of: child.job) } ?? false
+        }
+        if Set(found.keys) != sticky {
+            sticky = Set(found.keys)
+            if await step(.sticky(sticky)) { return true }
+        }
+        for record in core.jobsToMarkSticky where marking.insert(record.key).inserted {
+            let (pool, post) = (JobPool(client, admin), post)
+            Task {
+                try? await pool.markSticky(record, since: time.rawValue)
+                // Gives the new record time to arrive. After an error, a later tick tries again.
+                try? await Task.sleep(for: .seconds(1))
+                post(.marked(record.key))
+            }
+        }
+        return false
     }
 
     /// Has what no job needs any more removed, if it is time.

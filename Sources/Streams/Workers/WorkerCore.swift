@@ -22,6 +22,8 @@ package struct WorkerCore {
         case ended(ProcessNumber, String)
         /// A process has done its work and is not restarted. Only a check finishes with a failure.
         case finished(ProcessNumber, failure: String?)
+        /// The processes that run a source that cannot replay.
+        case sticky(Set<ProcessNumber>)
         case stop
         case tick
     }
@@ -95,6 +97,8 @@ package struct WorkerCore {
     /// The keys of `processes` by job, in ascending order.
     private var numbers: [String: [ProcessNumber]] = [:]
     private var lastNumber = 0
+    /// The last of their job's processes to be stopped.
+    private var sticky: Set<ProcessNumber> = []
     /// By hash; true: it lies here.
     private var executables: [String: Bool] = [:]
     private var isStopping = false
@@ -120,6 +124,7 @@ package struct WorkerCore {
         case .fetched(let hash, let problem): fetched(hash, problem, at: now)
         case .ended(let number, let how): ended(number, how, at: now)
         case .finished(let number, let failure): finished(number, failure: failure)
+        case .sticky(let numbers): sticky = numbers
         case .stop: isStopping = true
         case .tick: break
         }
@@ -255,7 +260,8 @@ package struct WorkerCore {
         let current = own.filter {
             $0.value.killAt == nil && $0.value.record.runsTheSame(as: record)
         }
-        for (number, _) in current.dropFirst(wanted) { end(number, at: now, into: &effects) }
+        let ordered = current.map(\.key).sorted { sticky.contains($0) && !sticky.contains($1) }
+        for number in ordered.dropFirst(wanted) { end(number, at: now, into: &effects) }
         guard current.count < wanted, old.isEmpty, now >= jobs[job]?.notBefore ?? .zero else {
             return
         }
@@ -278,7 +284,7 @@ package struct WorkerCore {
         guard record.mayRun(on: name) else { return 0 }
         return Placement.share(
             of: name, job: record.name, processes: record.processes,
-            workers: workers.filter(record.mayRun))
+            workers: workers.filter(record.mayRun), stickySince: record.stickySince)
     }
 
     private mutating func end(
@@ -325,6 +331,16 @@ package struct WorkerCore {
             }
         }
         return states
+    }
+
+    /// The jobs that run a source here that cannot replay, and whose record does not say so yet.
+    package var jobsToMarkSticky: [JobRecord] {
+        sticky.sorted().compactMap { number in
+            guard let process = processes[number], process.killAt == nil,
+                case .accepted(let record)? = jobs[process.job]?.entry, record.stickySince == nil
+            else { return nil }
+            return record
+        }
     }
 
     /// Hashes of executables that a job names.

@@ -17,7 +17,7 @@ package final class WorkerProcess: Sendable {
         case token(Int, Result<JobToken, PoolError>)
         case ended(Int, String)
         case finished(Int, failure: String?)
-        /// An attempt to mark this job as finished is over.
+        /// An attempt to mark this job as finished or sticky is over.
         case marked(String)
         case cleaned(PoolCleaner)
         case tick
@@ -39,8 +39,9 @@ package final class WorkerProcess: Sendable {
     /// Checks what can be checked before it begins.
     package init(_ settings: WorkerSettings, log: Log) throws(PoolError) {
         (self.settings, self.log) = (settings, log)
-        let run = UInt32.random(in: .min ... .max)
-        identity = "\(settings.name)@\(String(run, radix: 16))"
+        identity = Placement.member(
+            name: settings.name, run: .random(in: .min ... .max),
+            start: RunningWorker.now().timestamp.rawValue)
         do throws(ClientError) {
             var client = try settings.client()
             client.clientID = identity

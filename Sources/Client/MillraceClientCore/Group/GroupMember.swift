@@ -395,7 +395,9 @@ package struct GroupMember {
         followTopics(from: now)
         let assignments =
             protocolName == StickyAssignor.name
-            ? StickyMembership.assign(members: joined, partitionCounts: counts)
+            ? StickyMembership.assign(
+                members: joined, partitionCounts: counts,
+                keepsFirstLane: sticky?.keepsFirstLane ?? false)
             : RangeAssignor.assign(members: joined.mapValues(\.topics), partitionCounts: counts)
                 .mapValues { GroupFraming.Assignment(partitions: $0) }
         joined = [:]

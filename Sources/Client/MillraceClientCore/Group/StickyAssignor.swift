@@ -47,16 +47,19 @@ package struct StickyAssignor {
     private let members: [LaneHoldings]
     /// Sorted by lag.
     private let copies: [Copy]
+    private let keepsFirstLane: Bool
     private var owners: [Int?]
     private var counts: [Int]
 
-    /// - Parameter members: the holdings of each process, by member ID.
+    /// Assigns lanes to processes, which `members` lists by member ID. With `keepsFirstLane`, a
+    /// process that must give up lanes keeps lane 0.
     package static func assign(
-        lanes: Int32, to members: [String: LaneHoldings]
+        lanes: Int32, to members: [String: LaneHoldings], keepsFirstLane: Bool = false
     ) -> [String: LaneAssignment] {
         guard lanes > 0, !members.isEmpty else { return members.mapValues { _ in .init() } }
         let sorted = members.sorted { $0.key < $1.key }
-        var assignor = StickyAssignor(lanes: Int(lanes), members: sorted.map(\.value))
+        var assignor = StickyAssignor(
+            lanes: Int(lanes), members: sorted.map(\.value), keepsFirstLane: keepsFirstLane)
         assignor.balance(among: Array(sorted.indices))
         var results = Array(repeating: LaneAssignment(), count: sorted.count)
         for (lane, standbys) in assignor.placeStandbys().enumerated() {
@@ -66,7 +69,7 @@ package struct StickyAssignor {
         return Dictionary(uniqueKeysWithValues: zip(sorted.map(\.key), results))
     }
 
-    private init(lanes: Int, members: [LaneHoldings]) {
+    private init(lanes: Int, members: [LaneHoldings], keepsFirstLane: Bool) {
         var owners = [Int?](repeating: nil, count: lanes)
         var found: [(lane: Int, member: Int, offset: Int64)] = []
         var newest = [Int64](repeating: 0, count: lanes)
@@ -81,7 +84,7 @@ package struct StickyAssignor {
                 newest[Int(number)] = max(newest[Int(number)], offset)
             }
         }
-        (self.members, self.owners) = (members, owners)
+        (self.members, self.owners, self.keepsFirstLane) = (members, owners, keepsFirstLane)
         copies = found.map {
             Copy(lane: $0.lane, member: $0.member, lag: newest[$0.lane] - $0.offset)
         }
@@ -103,7 +106,10 @@ package struct StickyAssignor {
         func hasRoom(_ member: Int) -> Bool {
             counts[member] < limits[member] || (counts[member] == share && extras > 0)
         }
-        func mustMove(_ lane: Int) -> Bool { owners[lane].map { counts[$0] > limits[$0] } ?? true }
+        func mustMove(_ lane: Int) -> Bool {
+            guard let owner = owners[lane] else { return true }
+            return counts[owner] > limits[owner] && !(keepsFirstLane && lane == 0)
+        }
         func move(_ lane: Int, to member: Int) {
             if let owner = owners[lane] { counts[owner] -= 1 }
             if counts[member] == limits[member] {

@@ -6,6 +6,7 @@ internal import MillraceBase
 /// 64-bit integers. A later version may append to a list.
 package struct StickyMembership {
     private let standbyCount: Int
+    let keepsFirstLane: Bool
     private let copies: () -> [Int32: Int64]
     /// Lanes keep running during a rebalance, so these outlive it.
     private var active: [Int32] = []
@@ -15,10 +16,11 @@ package struct StickyMembership {
 
     /// - Parameters:
     ///   - standbys: the number of standbys per lane.
+    ///   - keepsFirstLane: whether lane 0 stays in its process when other processes join.
     ///   - copies: returns the changelog offset of each local state copy. It is called for each
     ///     JoinGroup request.
-    package init(standbys: Int, copies: @escaping () -> [Int32: Int64]) {
-        (standbyCount, self.copies) = (standbys, copies)
+    package init(standbys: Int, keepsFirstLane: Bool, copies: @escaping () -> [Int32: Int64]) {
+        (standbyCount, self.keepsFirstLane, self.copies) = (standbys, keepsFirstLane, copies)
     }
 
     var subscriptionData: [UInt8] {
@@ -38,13 +40,16 @@ package struct StickyMembership {
 
     /// Assigns each topic's partitions to its subscribers. A job process subscribes to one topic.
     static func assign(
-        members: [String: GroupFraming.Subscription], partitionCounts: [String: Int32]
+        members: [String: GroupFraming.Subscription], partitionCounts: [String: Int32],
+        keepsFirstLane: Bool
     ) -> [String: GroupFraming.Assignment] {
         var assignments = members.mapValues { _ in GroupFraming.Assignment() }
         for (topic, count) in partitionCounts.sorted(by: { $0.key < $1.key }) {
             let holdings = members.filter { $0.value.topics.contains(topic) }
                 .mapValues { decode($0.userData ?? []) }
-            for (member, lanes) in StickyAssignor.assign(lanes: count, to: holdings) {
+            let assigned = StickyAssignor.assign(
+                lanes: count, to: holdings, keepsFirstLane: keepsFirstLane)
+            for (member, lanes) in assigned {
                 assignments[member]?.partitions += lanes.active.map { NamedPartition(topic, $0) }
                 assignments[member]?.userData = bytes(list(lanes.standbys.map(Int64.init)))
             }

@@ -31,6 +31,12 @@ package struct ConnectorStatus: Codable, Equatable, Sendable {
     /// The connector's own counters.
     package var counters: [String: Int] = [:]
 
+    /// The `guarantee` of a source that cannot replay.
+    static let atMostOnce = "at-most-once"
+
+    /// Whether this is a source that loses records when it moves to another process.
+    package var cannotReplay: Bool { direction == .source && guarantee == Self.atMostOnce }
+
     package init(name: String, direction: Direction, summary: String, guarantee: String) {
         (self.name, self.direction) = (name, direction)
         (self.summary, self.guarantee) = (summary, guarantee)

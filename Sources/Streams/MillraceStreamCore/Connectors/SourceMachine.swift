@@ -48,7 +48,7 @@ package final class SourceMachine: ConnectorMachine {
             seed: random.next())
         let status = ConnectorStatus(
             name: source.name, direction: .source, summary: source.connector.summary,
-            guarantee: source.connector.isReplayable ? "exactly-once" : "at-most-once")
+            guarantee: source.connector.isReplayable ? "exactly-once" : ConnectorStatus.atMostOnce)
         health = ConnectorHealth(status, backoff: settings.backoff, seed: random.next())
     }
 
