@@ -76,11 +76,12 @@ let targets: [Target] = [
 
     // Workers and tools
     library("Streams/Workers", "CMillrace @client @lanes MillraceHTTP Settings"),
+    library("Tools/Deployment", "CMillrace MillraceProtocol MillraceAuth MillraceNet Storage Metadata Settings Server", .unoptimized),
     library("Tools/Operations", "@client @lanes Metadata Settings Workers"),
     library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers Operations", .assets),
     program(
         "Tools/CLI", named: "millrace",
-        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Operations Console", .version),
+        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Deployment Operations Console", .version),
 
     // Jobs, with what each needs in addition to the Millrace product
     job("Examples/WordCount"),
@@ -127,9 +128,9 @@ let targets: [Target] = [
     tests("SettingsTests", "MillraceAuth MillraceProtocol Metadata Settings"),
     tests("BrokerTests", "@cores BrokerProtocol Broker"),
     tests("SimulatorTests", "Broker Simulator"),
-    tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server"),
+    tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server Deployment"),
     tests("SQLTests", "MillraceClientCore MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime", exclude: ["Cases"]),
-    tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers"),
+    tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers Deployment"),
     tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
     tests("ExecutableTests", "@client BrokerProtocol"),
 ]

@@ -1,3 +1,4 @@
+import Deployment
 import Foundation
 import MillraceBase
 import MillraceNet

@@ -1,7 +1,7 @@
 internal import Broker
 internal import MillraceBase
 internal import Raft
-internal import Settings
+package import Settings
 internal import Storage
 
 // Checks of the settings that depend on what the data directories contain.
@@ -13,7 +13,7 @@ extension SettingsLoader {
 
     /// Derives a node's settings and checks its paths.
     /// - Throws: all problems of the settings.
-    static func settings(from config: ServerConfig) throws(ConfigError) -> NodeSettings {
+    package static func settings(from config: ServerConfig) throws(ConfigError) -> NodeSettings {
         let derived = formerSingleNode(config) ?? (try? NodeSettings(config))
         guard var settings = derived, config.problems.isEmpty else {
             var warnings: [String] = []

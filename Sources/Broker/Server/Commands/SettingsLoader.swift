@@ -49,7 +49,7 @@ package enum SettingsLoader {
 
     /// The variables for the config providers of a node that another process runs. They exclude
     /// those that spell a setting.
-    static func providerEnvironment() -> [String: String] {
+    package static func providerEnvironment() -> [String: String] {
         environment().filter { !$0.key.hasPrefix("MILLRACE_") && !$0.key.hasPrefix("KAFKA_") }
     }
 

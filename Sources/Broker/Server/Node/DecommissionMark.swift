@@ -1,21 +1,21 @@
 internal import Glibc
 internal import MillraceBase
-internal import Settings
+package import Settings
 
 /// The file that keeps a decommissioned node from starting on its data directory again.
-struct DecommissionMark {
+package struct DecommissionMark {
     private let directory: String
     private let node: Int32
 
-    init(_ settings: NodeSettings) {
+    package init(_ settings: NodeSettings) {
         (directory, node) = (settings.logDirectories.first ?? "", settings.nodeID.rawValue)
     }
 
     private var path: String { "\(directory)/millrace-decommissioned" }
 
-    var exists: Bool { access(path, F_OK) == 0 }
+    package var exists: Bool { access(path, F_OK) == 0 }
 
-    var message: String {
+    package var message: String {
         "node \(node) was decommissioned and cannot run on \(directory) again: to reuse the host, "
             + "give it an empty data directory and a new node.id"
     }

@@ -1,3 +1,4 @@
+internal import Deployment
 internal import Server
 
 /// `millrace docs`: the reference pages, from the program's own tables.

@@ -1,3 +1,4 @@
+internal import Deployment
 internal import Glibc
 internal import MillraceAuth
 internal import MillraceClient

@@ -1,3 +1,4 @@
+internal import Deployment
 internal import MillraceBase
 internal import Operations
 internal import Server

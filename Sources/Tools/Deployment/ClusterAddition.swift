@@ -1,6 +1,7 @@
 internal import Glibc
 internal import MillraceBase
 package import MillraceNet
+package import Server
 internal import Settings
 
 /// `millrace cluster add`: new nodes and workers for a directory from `cluster init`.

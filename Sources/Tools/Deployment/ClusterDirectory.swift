@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceBase
+internal import Server
 internal import Settings
 
 /// The hosts in a directory from `cluster init`, and the settings of a new host.

@@ -1,5 +1,6 @@
 internal import MillraceBase
 internal import MillraceNet
+package import Server
 internal import Settings
 internal import Storage
 

@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import Server
 
 /// The scripts that create and install a cluster on Google Compute Engine.
 extension GoogleCloud {

@@ -1,3 +1,5 @@
+internal import Server
+
 /// One worker of a local cluster: its files and its process.
 struct LocalWorker {
     /// Absolute.

@@ -1,4 +1,5 @@
 internal import Glibc
+package import Server
 internal import Storage
 
 extension LocalCluster {

@@ -1,6 +1,7 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceNet
+package import Server
 internal import Settings
 internal import Storage
 
@@ -189,11 +190,11 @@ package struct LocalExpansion {
     ) throws(CommandError) {
         let folder = "\(cluster.directory)/\(owner)"
         for suffix in ["crt", "key"] { unlink("\(folder)/\(file).\(suffix)") }
-        try NodeProcess.net { () throws(NetError) in
+        do throws(NetError) {
             try CertificateAuthority(directory: ca)
                 .issue(commonName: owner, names: names, usage: usage, days: 825)
                 .write(to: folder, name: file)
-        }
+        } catch { throw CommandError(error.description) }
     }
 
     /// Throws if a node would reject these settings.

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceNet
+internal import Server
 internal import Settings
 
 /// The listeners and credentials of a cluster from `local up --secure`.

@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import Server
 
 /// A properties file that is edited in place: comments, order and other settings are kept.
 struct PropertiesFile {

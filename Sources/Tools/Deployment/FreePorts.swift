@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceNet
+internal import Server
 
 /// Ports of the loopback address that nobody listens on.
 enum FreePorts {

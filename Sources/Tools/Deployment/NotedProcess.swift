@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Server
 
 /// A process whose id stands in a file.
 struct NotedProcess {

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceNet
+package import Server
 internal import Settings
 
 /// Secures the directory that `cluster init` wrote: `cluster secure` and `cluster init --secure`.

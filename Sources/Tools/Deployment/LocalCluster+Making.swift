@@ -2,6 +2,7 @@ internal import Metadata
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceNet
+package import Server
 internal import Settings
 internal import Storage
 

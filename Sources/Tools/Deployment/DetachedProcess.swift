@@ -1,6 +1,7 @@
 internal import CMillrace
 internal import Glibc
 internal import MillraceNet
+internal import Server
 
 /// A process that goes on without its parent, and what can be learnt of it by its id.
 enum DetachedProcess {

@@ -1,4 +1,5 @@
 internal import Glibc
+package import Server
 
 /// Workers of a local cluster. They live and die beside its nodes, and are named `worker-N`.
 extension LocalCluster {

@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import Server
 internal import Settings
 
 /// Adds authentication and authorization to the server.properties of a `cluster init` node.

@@ -1,4 +1,5 @@
 internal import Glibc
+package import Server
 
 /// The web console of a local cluster: a `millrace console` process with files in `DIR/console`.
 extension LocalCluster {

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceBase
+internal import Server
 internal import Settings
 internal import Storage
 

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceBase
+package import Server
 internal import Storage
 internal import MillraceNet
 internal import Settings

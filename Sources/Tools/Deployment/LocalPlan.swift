@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import Server
 internal import Settings
 
 /// The settings of each node of a new local cluster.

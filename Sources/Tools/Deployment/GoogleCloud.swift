@@ -1,4 +1,5 @@
 internal import Glibc
+package import Server
 
 /// The VMs of a cluster on Google Compute Engine: `gcp-hosts.txt`, which `gcp.sh` reads.
 package struct GoogleCloud {

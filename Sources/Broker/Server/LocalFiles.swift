@@ -1,10 +1,10 @@
 internal import Glibc
 internal import MillraceNet
 
-/// The few operations on files that a local cluster needs.
-enum LocalFiles {
+/// File operations that report a failure as a `CommandError`.
+package enum LocalFiles {
     /// Makes a directory with its parents.
-    static func makeDirectory(_ path: String) throws(CommandError) {
+    package static func makeDirectory(_ path: String) throws(CommandError) {
         var partial = path.hasPrefix("/") ? "/" : ""
         for part in path.split(separator: "/") {
             partial += (partial.isEmpty || partial.hasSuffix("/") ? "" : "/") + part
@@ -15,7 +15,7 @@ enum LocalFiles {
     }
 
     /// The path without links and dots.
-    static func absolute(_ path: String) throws(CommandError) -> String {
+    package static func absolute(_ path: String) throws(CommandError) -> String {
         guard let found = realpath(path, nil) else {
             throw CommandError("\(path): \(NetError.text(of: errno))")
         }
@@ -24,12 +24,12 @@ enum LocalFiles {
     }
 
     /// One name in the directory, nil if there is none.
-    static func firstEntry(of directory: String) throws(CommandError) -> String? {
+    package static func firstEntry(of directory: String) throws(CommandError) -> String? {
         try entries(of: directory).first
     }
 
     /// The sorted names in a directory.
-    static func entries(of directory: String) throws(CommandError) -> [String] {
+    package static func entries(of directory: String) throws(CommandError) -> [String] {
         guard let stream = opendir(directory) else {
             throw CommandError("\(directory): \(NetError.text(of: errno))")
         }
@@ -46,7 +46,7 @@ enum LocalFiles {
 
     /// Writes a file through a temporary one, so that nobody reads a half.
     /// - Parameter isSecret: whether only the owner can read the file.
-    static func write(
+    package static func write(
         _ text: String, to path: String, isSecret: Bool = false
     ) throws(CommandError) {
         let temporary = "\(path).new"
@@ -65,7 +65,7 @@ enum LocalFiles {
     }
 
     /// Writes a file and keeps its mode.
-    static func replace(_ path: String, with text: String) throws(CommandError) {
+    package static func replace(_ path: String, with text: String) throws(CommandError) {
         var previous = stat()
         let exists = stat(path, &previous) == 0
         try write(text, to: path, isSecret: exists)
@@ -73,7 +73,7 @@ enum LocalFiles {
     }
 
     /// The file's text; nil if it is not there.
-    static func text(of path: String, max: Int = 1 << 20) -> String? {
+    package static func text(of path: String, max: Int = 1 << 20) -> String? {
         guard let file = fopen(path, "re") else { return nil }
         defer { fclose(file) }
         var bytes: [UInt8] = []
@@ -87,7 +87,7 @@ enum LocalFiles {
     }
 
     /// The last line of a file that is not empty.
-    static func lastLine(of path: String) -> String? {
+    package static func lastLine(of path: String) -> String? {
         guard let file = fopen(path, "re") else { return nil }
         defer { fclose(file) }
         if fseek(file, -4096, SEEK_END) != 0 { rewind(file) }
