@@ -75,13 +75,16 @@ let targets: [Target] = [
     program("SQL/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime", .unoptimized),
 
     // Workers and tools
-    library("Streams/Workers", "CMillrace @client @lanes MillraceHTTP Settings"),
+    library("Streams/Workers", "CMillrace @client @lanes MillraceConfig MillraceHTTP Settings", .unoptimized),
     library("Tools/Deployment", "CMillrace MillraceProtocol MillraceAuth MillraceNet Storage Metadata Settings Server", .unoptimized),
-    library("Tools/Operations", "@client @lanes Metadata Settings Workers"),
-    library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers Operations", .assets),
+    library("Tools/OperationsCore", "@client MillraceConfig MillraceStreams"),
+    library("Tools/Operations", "@client @lanes Workers OperationsCore", .unoptimized),
+    library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers @operations", .assets, .unoptimized),
+    library("Tools/CommandIO", "@client Storage Metadata Settings OperationsCore"),
     program(
         "Tools/CLI", named: "millrace",
-        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Deployment Operations Console", .version),
+        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Deployment @operations Console CommandIO",
+        .version, .unoptimized),
 
     // Jobs, with what each needs in addition to the Millrace product
     job("Examples/WordCount"),
@@ -130,8 +133,8 @@ let targets: [Target] = [
     tests("SimulatorTests", "Broker Simulator"),
     tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server Deployment"),
     tests("SQLTests", "MillraceClientCore MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime", exclude: ["Cases"]),
-    tests("WorkersTests", "MillraceAuth MillraceNet Settings Server Workers Deployment"),
-    tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Operations Console"),
+    tests("WorkersTests", "MillraceAuth MillraceConfig MillraceNet Settings Server Workers Deployment"),
+    tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore @operations Console"),
     tests("ExecutableTests", "@client BrokerProtocol"),
 ]
 
@@ -174,6 +177,7 @@ func expand(_ list: String) -> [String] {
         "@lanes": "MillraceStreams MillraceStreamCore MillraceRuntime",
         "@sql": "SQLValues SQLEngine SQLLanguage",
         "@job": "Millrace MillraceStreams MillraceConnectors MillraceFormats MillraceBase",
+        "@operations": "OperationsCore Operations",
         "@testKit": "MillraceRecords MillraceClientCore MillraceStreams MillraceStreamCore Millrace MillraceTestKit",
     ]
     return list.split(separator: " ").map(String.init).flatMap { groups[$0].map(expand) ?? [$0] }

@@ -1,4 +1,5 @@
 import Foundation
+import MillraceConfig
 import TestSupport
 import Testing
 import Workers
@@ -103,7 +104,9 @@ struct URLPasswordTests {
     ])
     func passwordIsRefusedAndHidden(url: String) {
         for arguments in [["--param", "database=\(url)"], ["--param=database=\(url)"], [url]] {
-            let error = #expect(throws: PoolError.self) { try URLPassword.refuse(in: arguments) }
+            let error = #expect(throws: PoolError.self) {
+                try JobRecord.refusePasswords(in: arguments)
+            }
             let subject = arguments == [url] ? "job argument 1" : "'database'"
             #expect(error?.description.hasPrefix("\(subject) contains a URL") == true)
             #expect(error?.description.contains("hunter2") == false)
@@ -117,7 +120,7 @@ struct URLPasswordTests {
         "postgresql://a:1,b:2/sales?user=app@corp", "postgresql://db/sales?password=&user=app", "",
     ])
     func otherTextIsAccepted(text: String) throws {
-        try URLPassword.refuse(in: ["--param", "database=\(text)"])
+        try JobRecord.refusePasswords(in: ["--param", "database=\(text)"])
         #expect(URLPassword.redacted(text) == text)
     }
 }

@@ -28,7 +28,7 @@ extension JobPool {
             submitted: time, worker: worker ?? current.worker)
         (next.deployment, next.isBundle) = (time, executable.isBundle)
         if let problem = next.problem { throw PoolError(problem) }
-        try URLPassword.refuse(in: next.arguments)
+        try JobRecord.refusePasswords(in: next.arguments)
         // Any client can write a record, so its unverified parts must not get a signature.
         let inheritsWorker = worker == nil && current.worker != nil
         let inherits = inheritsWorker || arguments == nil && !current.arguments.isEmpty

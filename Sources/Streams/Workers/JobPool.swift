@@ -148,7 +148,7 @@ package struct JobPool: Sendable {
         if let problem = record.problem { return PoolError(problem) }
         let bytes: [UInt8]
         do throws(PoolError) {
-            try URLPassword.refuse(in: record.arguments)
+            try JobRecord.refusePasswords(in: record.arguments)
             bytes = try PoolJSON.bytes(record)
         } catch { return error }
         try await PoolTopics.make(admin)

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Synchronization
 
 /// The last lines that the processes of a job have written on one worker.
@@ -30,16 +31,26 @@ final class LogTail: Sendable {
     func add(_ bytes: [UInt8], of process: Int) {
         state.withLock { state in
             var rest = state.pending.removeValue(forKey: process) ?? []
-            for byte in bytes {
-                if byte != UInt8(ascii: "\n") {
-                    // What goes beyond the longest line is left out.
-                    if rest.count < Self.longLineBytesMax { rest.append(byte) }
-                    continue
-                }
+            var start = 0
+            while start < bytes.count {
+                let end = Self.endOfLine(in: bytes, from: start)
+                // What goes beyond the longest line is left out.
+                rest += bytes[start..<min(end, start + Self.longLineBytesMax - rest.count)]
+                guard end < bytes.count else { break }
                 take(rest, of: process, &state)
-                rest = []
+                (rest, start) = ([], end + 1)
             }
             if !rest.isEmpty { state.pending[process] = rest }
+        }
+    }
+
+    /// The index of the next LF, or the count. A Swift loop is slow in this unoptimized module.
+    private static func endOfLine(in bytes: [UInt8], from start: Int) -> Int {
+        bytes.withUnsafeBytes { all in
+            guard let base = all.baseAddress,
+                let match = memchr(base + start, 0x0A, all.count - start)
+            else { return all.count }
+            return UnsafeRawPointer(match) - base
         }
     }
 

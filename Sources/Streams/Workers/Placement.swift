@@ -1,7 +1,7 @@
 /// Decides how many processes of a job each worker runs. Every worker computes it independently.
 ///
 /// A job's processes are interchangeable, so only their number matters. The workers are ordered by
-/// rendezvous hashing and get the processes in turn. When one joins or leaves, only its share moves.
+/// rendezvous hashing and get the processes in turn. If one joins or leaves, only its share moves.
 package enum Placement {
     /// The name of one run of a worker in the workers' group: `NAME@RUN.START`.
     /// - Parameter start: Milliseconds since 1970.

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Glibc
 
 /// The program: its commands, and how one of them is run.

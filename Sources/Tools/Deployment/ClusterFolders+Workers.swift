@@ -1,5 +1,5 @@
 internal import MillraceNet
-package import Server
+internal import Server
 internal import Settings
 
 /// The folders of hosts that run jobs.

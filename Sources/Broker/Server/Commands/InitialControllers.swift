@@ -13,6 +13,10 @@ package struct InitialVoter: Sendable, Hashable {
     package struct Endpoint: Sendable, Hashable {
         package var listener: String
         package var address: NodeSettings.Address
+
+        package init(listener: String, address: NodeSettings.Address) {
+            (self.listener, self.address) = (listener, address)
+        }
     }
 
     package init(id: NodeID, directoryID: Uuid, endpoints: [Endpoint]) {

@@ -15,7 +15,7 @@ package struct DecommissionMark {
 
     package var exists: Bool { access(path, F_OK) == 0 }
 
-    package var message: String {
+    var message: String {
         "node \(node) was decommissioned and cannot run on \(directory) again: to reuse the host, "
             + "give it an empty data directory and a new node.id"
     }

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import MillraceAuth
 
 /// The flags with which `millrace acl` selects principals, operations and a resource.

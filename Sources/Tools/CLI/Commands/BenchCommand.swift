@@ -1,9 +1,9 @@
+internal import CommandIO
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceRecords
 internal import Operations
-internal import Synchronization
 
 /// `millrace bench`: load on a cluster, and what it took.
 enum BenchCommand {
@@ -21,10 +21,6 @@ enum BenchCommand {
     ]
     private static let topicName = Argument(
         "topic", optional: true, "Topic name (default: millrace-bench)")
-
-    /// Records that are handed to the producer at once.
-    private static let handedOver = 1000
-    private static let pollMax = 10_000
 
     static let all: [Command] = [
         Command(
@@ -71,9 +67,7 @@ enum BenchCommand {
     }
 
     private static func value(_ invocation: Invocation) -> [UInt8] {
-        var generator = SeededGenerator(seed: 1)
-        let size = invocation.integer("size") ?? 100
-        return (0..<size).map { _ in UInt8.random(in: 0x20...0x7E, using: &generator) }
+        Bench.value(size: invocation.integer("size") ?? 100)
     }
 
     private static func produce(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -82,27 +76,12 @@ enum BenchCommand {
         let value = value(invocation)
         let record = ProducerRecord(topic: topic(invocation), value: value)
         let count = invocation.integer("records") ?? 100_000
-        let latencies = BatchLatencies()
-        let took = try blocking { () async throws(ClientError) in
-            let producer = try await Producer.open(client, settings) { latencies.record($0) }
-            var progress = Progress("sent")
-            let began = ContinuousClock.now
-            let gathered = Array(repeating: record, count: handedOver)
-            for index in stride(from: 0, to: count, by: handedOver) {
-                let left = count - index
-                try await producer.enqueue(
-                    left < handedOver ? Array(gathered.prefix(left)) : gathered)
-                progress.update(index)
-            }
-            let summary = await producer.close()
-            let took = ContinuousClock.now - began
-            progress.end()
-            if let error = summary.firstError { throw error }
-            return took
+        let (took, latencies) = try blocking { () async throws(ClientError) in
+            try await Bench.send(record, count: count, client, settings)
         }
         show(
             invocation, "produce", count: count, bytes: count * value.count, took: took,
-            latencies.histogram, what: "batch")
+            latencies, what: "batch")
         return .done
     }
 
@@ -122,7 +101,7 @@ enum BenchCommand {
         let (count, bytes) = try blocking { () async throws(ClientError) in
             let consumer = try await Consumer.open(client, wanted)
             try await consumer.assign(assigned.mapValues { .offset(Offset($0)) })
-            let found = try await read(
+            let found = try await Bench.read(
                 consumer, until: ends.filter { assigned[$0.key] != nil }, limit, timeout)
             await consumer.close()
             return found
@@ -131,31 +110,6 @@ enum BenchCommand {
             invocation, "consume", count: count, bytes: bytes, took: ContinuousClock.now - began,
             LogLinearHistogram(), what: "")
         return .done
-    }
-
-    /// Reads to the ends, or `limit` records.
-    /// - Returns: records and the bytes of their keys and values.
-    private static func read(
-        _ consumer: Consumer, until ends: [NamedPartition: Int64], _ limit: Int,
-        _ timeout: Duration
-    ) async throws(ClientError) -> (Int, Int) {
-        var (count, bytes) = (0, 0)
-        var progress = Progress("read")
-        defer { progress.end() }
-        var last = ContinuousClock.now
-        while count < limit, !ends.allSatisfy({ $1 <= consumer.positions[$0]?.rawValue ?? -1 }) {
-            let records = try await consumer.poll(max: min(limit - count, pollMax))
-            for record in records {
-                bytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
-            }
-            count += records.count
-            if !records.isEmpty { last = .now }
-            guard .now - last < timeout else {
-                throw .timedOut("records after the first \(count)")
-            }
-            progress.update(count)
-        }
-        return (count, bytes)
     }
 
     private static func endToEnd(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -169,7 +123,7 @@ enum BenchCommand {
         let run = EndToEndRun(
             topic: topic(invocation), value: value(invocation),
             count: invocation.integer("records") ?? 10_000,
-            rate: invocation.integer("rate") ?? 1000, began: .now)
+            rate: invocation.integer("rate") ?? 1000)
         let wanted = settings
         let latencies = try blocking { () async throws(ClientError) in
             let producer = try await Producer.open(client, wanted)
@@ -227,76 +181,5 @@ enum BenchCommand {
                                     + [("max", JSONValue(latencies.max))]) : .null
                     ),
                 ])))
-    }
-}
-
-/// How long the batches of a producer took.
-private final class BatchLatencies: Sendable {
-    private let latencies = Mutex(LogLinearHistogram())
-
-    var histogram: LogLinearHistogram { latencies.withLock { $0 } }
-
-    func record(_ delivery: Delivery) {
-        guard case .success = delivery.result else { return }
-        latencies.withLock { $0.record(delivery.latency.microseconds) }
-    }
-}
-
-/// Sends at a rate, whatever comes back (open loop), and reads what was sent: the key of each
-/// record is the time at which it was handed over.
-private struct EndToEndRun: Sendable {
-    let topic: String
-    let value: [UInt8]
-    let count: Int
-    /// Records a second.
-    let rate: Int
-    let began: ContinuousClock.Instant
-
-    private var elapsed: UInt64 { (ContinuousClock.now - began).microseconds }
-
-    func send(_ producer: Producer) async throws(ClientError) {
-        var sent = 0
-        while sent < count {
-            let now = elapsed
-            let due = min(count, Int(now) * rate / 1_000_000 + 1)
-            if due > sent {
-                let record = ProducerRecord(topic: topic, key: Array("\(now)".utf8), value: value)
-                try await producer.enqueue(Array(repeating: record, count: due - sent))
-                sent = due
-            }
-            // Cancelled when nobody reads any more.
-            guard (try? await Task.sleep(for: .milliseconds(1))) != nil else { return }
-        }
-    }
-
-    /// - Throws: when records are missing after `timeout` without a new one.
-    func receive(
-        _ consumer: Consumer, timeout: Duration
-    ) async throws(ClientError) -> LogLinearHistogram {
-        var latencies = LogLinearHistogram()
-        var received = 0
-        var last = ContinuousClock.now
-        while received < count {
-            let records = try await consumer.poll(max: 1000)
-            let now = elapsed
-            for record in records {
-                let sent = record.key.flatMap { UInt64(String(decoding: $0, as: UTF8.self)) } ?? 0
-                latencies.record(now > sent ? now - sent : 0)
-            }
-            received += records.count
-            if !records.isEmpty { last = .now }
-            guard .now - last < timeout else {
-                throw .timedOut("\(count - received) sent records to arrive")
-            }
-        }
-        return latencies
-    }
-}
-
-extension Duration {
-    /// Whole microseconds; none if negative.
-    var microseconds: UInt64 {
-        UInt64(
-            clamping: components.seconds * 1_000_000 + components.attoseconds / 1_000_000_000_000)
     }
 }

@@ -1,7 +1,7 @@
+internal import CommandIO
 internal import Deployment
 internal import MillraceClientCore
 internal import Operations
-internal import Server
 
 /// `millrace cluster grow`: uses new nodes for the controller quorum and the internal topics.
 enum ClusterGrowCommand {

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Operations
 
 /// `millrace completion`: a shell's script.

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Operations
 
 /// `millrace config`: settings of topics, brokers and groups.

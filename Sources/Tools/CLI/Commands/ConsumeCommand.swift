@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
@@ -51,7 +52,8 @@ enum ConsumeCommand {
         }
         try range.check(inGroup: invocation.has("group"))
         let cluster = try invocation.operations()
-        let printer = RecordPrinter(invocation, format)
+        let printer = RecordPrinter(
+            format, isJSON: invocation.output == .json, limit: invocation.integer("count") ?? .max)
         let run = ConsumeRun(invocation, cluster, printer, range)
         if let group = invocation.text("group") {
             try run.follow(group: group)
@@ -98,50 +100,6 @@ extension OffsetRange {
             guard inGroup, end != nil else { return }
             throw .usage("--offset @TIME:@TIME cannot be used with --group")
         }
-    }
-}
-
-/// Prints records until there are enough.
-final class RecordPrinter {
-    private let format: RecordFormat
-    private let isJSON: Bool
-    private let limit: Int
-    private var output: [UInt8] = []
-    private var progress = Progress("read")
-    private(set) var count = 0
-
-    init(_ invocation: Invocation, _ format: RecordFormat) {
-        self.format = format
-        isJSON = invocation.output == .json
-        limit = invocation.integer("count") ?? .max
-    }
-
-    var isFull: Bool { count >= limit }
-    /// How many more are wanted.
-    var remaining: Int { limit - count }
-
-    /// - Returns: whether more is wanted.
-    func take(_ record: ConsumerRecord) -> Bool {
-        count += 1
-        if isJSON {
-            output += (record.json.text(indented: false) + "\n").utf8
-        } else {
-            format.write(record, into: &output)
-        }
-        if output.count > 64 << 10 { flush() }
-        return !isFull
-    }
-
-    func flush() {
-        guard !output.isEmpty else { return }
-        Terminal.write(output)
-        output.removeAll(keepingCapacity: true)
-        if !Terminal.outputIsTerminal { progress.update(count) }
-    }
-
-    func finish() {
-        flush()
-        progress.end()
     }
 }
 
@@ -214,10 +172,7 @@ struct ConsumeRun {
         let records = try blocking { () async throws(ClientError) in
             try await consumer.poll(max: limit, timeout: .milliseconds(200))
         }
-        for record in records where record.offset.rawValue < ends[record.partition] ?? .max {
-            guard printer.take(record) else { break }
-        }
-        printer.flush()
+        printer.print(records, before: ends)
         return !records.isEmpty
     }
 

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Deployment
 internal import Server
 

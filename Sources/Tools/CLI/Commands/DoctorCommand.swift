@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Dispatch
 internal import Glibc
 internal import MillraceClient

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Glibc
 
 /// Where the package that `millrace job new` creates finds Millrace.

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
@@ -84,7 +85,7 @@ enum JobPoolCommand {
     private static func submit(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.argument(0) ?? ""
         let arguments = Array(invocation.arguments.dropFirst())
-        do throws(PoolError) { try URLPassword.refuse(in: arguments) } catch {
+        do throws(PoolError) { try JobRecord.refusePasswords(in: arguments) } catch {
             throw CLIError(error.description)
         }
         let file = try JobFile(path, invocation)

@@ -1,6 +1,6 @@
+internal import CommandIO
 internal import Deployment
 internal import Operations
-internal import Server
 
 /// The output that `millrace local` adds for a secure cluster.
 extension LocalCommand {

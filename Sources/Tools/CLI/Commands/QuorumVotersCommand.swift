@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol

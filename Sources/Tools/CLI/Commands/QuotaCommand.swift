@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Operations
 
 /// `millrace quota`: quotas of users, client ids and IP addresses.

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Glibc
 
 /// `millrace sql`: replaces this process with `millrace-sql`, so that brokers do not link the

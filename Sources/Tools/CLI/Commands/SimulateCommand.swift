@@ -1,4 +1,5 @@
 internal import Broker
+internal import CommandIO
 internal import Glibc
 internal import MillraceNet
 internal import Simulator

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
@@ -168,12 +169,5 @@ enum TopicCommand {
             try await cluster.addPartitions(to: name, count: count, dryRun: isDry)
         }
         return Results.show(changes, invocation, done: isDry ? "would change" : "changed")
-    }
-}
-
-extension Duration {
-    /// Whole milliseconds.
-    var milliseconds: Int64 {
-        components.seconds * 1000 + components.attoseconds / 1_000_000_000_000_000
     }
 }

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Operations
 
 /// What a command line asks for.

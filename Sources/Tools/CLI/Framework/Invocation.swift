@@ -1,3 +1,5 @@
+internal import CommandIO
+
 /// A command line that was read and checked: the command with its values.
 struct Invocation {
     let command: Command

@@ -1,3 +1,5 @@
+internal import CommandIO
+
 /// Manual pages (roff, man macros), from the table of commands: one of the program, one for each
 /// noun with its verbs, and one for each command at the top.
 enum ManualPages {

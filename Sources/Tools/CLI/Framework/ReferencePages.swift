@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Settings
 
 /// The pages of docs/reference/, from the tables that the program itself goes by.

@@ -85,12 +85,6 @@ extension ClusterOperations {
         }
     }
 
-    /// Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
-    func seesAllTopics(_ admin: Admin) async -> Bool {
-        let probe = try? await admin.describeTopics(["millrace-health-check"])
-        return probe?.first?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
-    }
-
     private func reports(of brokers: [Int32], except down: [Int32]) async -> [HealthFindings.Broker]
     {
         await withTaskGroup(of: HealthFindings.Broker.self) { group in

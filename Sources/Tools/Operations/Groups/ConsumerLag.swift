@@ -5,9 +5,8 @@ internal import MillraceClientCore
 internal import MillraceProtocol
 
 extension ClusterOperations {
-    /// The limits of the search for the oldest unconsumed records of one group.
+    /// The time limit of the search for the oldest unconsumed records of one group.
     private static let lagSearchTime = Duration.seconds(2)
-    private static let lagSearchBytes = 256 << 20
 
     /// Fills in the start and end offsets and, on request, the lag in seconds. The values of a
     /// partition whose leader does not respond within a few seconds stay nil.
@@ -22,7 +21,7 @@ extension ClusterOperations {
         let deleted = topics.filter {
             ErrorCode(rawValue: $0.errorCode) == .unknownTopicOrPartition
         }
-        let reader = PartitionReader(admin, topics: topics, timeout: RecordScanner.leaderTimeout)
+        let reader = PartitionReader(admin, topics: topics, timeout: FirstRecord.leaderTimeout)
         async let pendingStarts = reader.offsets(partitions, at: .earliest)
         async let pendingEnds = reader.offsets(partitions, at: .latest)
         async let pendingStable = reader.offsets(
@@ -57,42 +56,5 @@ extension ClusterOperations {
             positions[index].lagSeconds = oldest[partition]?.seconds(before: milliseconds)
         }
         return positions
-    }
-
-    /// Finds the first record of each range. A partition has no entry if the search failed.
-    private func firstTimestamps(
-        in ranges: [NamedPartition: Range<Int64>], _ isolation: IsolationLevel,
-        _ reader: PartitionReader, _ deadline: ContinuousClock.Instant
-    ) async -> [NamedPartition: FirstRecord] {
-        var scanner = RecordScanner(
-            ranges.map { PartitionScan($0.key, $0.value) }, reader: reader, isolation: isolation,
-            bytes: Self.lagSearchBytes, deadline: deadline)
-        var found: [NamedPartition: FirstRecord] = [:]
-        while true {
-            for scan in scanner.scans {
-                if let head = scan.head {
-                    found[scan.partition] = .at(head.record.timestamp.rawValue)
-                } else if scan.isFinished {
-                    found[scan.partition] = .noRecord
-                }
-            }
-            scanner.scans.removeAll { !$0.needsFetch }
-            guard !scanner.scans.isEmpty, !scanner.isAtLimit, !Task.isCancelled else {
-                return found
-            }
-            await scanner.fetch(Array(scanner.scans.indices), limit: 1)
-        }
-    }
-}
-
-/// The result of the search for the first record of an offset range.
-private enum FirstRecord: Equatable {
-    case noRecord
-    /// Its timestamp, which is negative if the producer set none.
-    case at(Int64)
-
-    func seconds(before now: Int64) -> Int64? {
-        guard case .at(let timestamp) = self else { return 0 }
-        return timestamp < 0 ? nil : max(0, now - timestamp) / 1000
     }
 }

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import Operations
 
 /// Shows the progress of moves: a bar on a terminal, and otherwise a line every five seconds.

@@ -1,7 +1,7 @@
 /// Parses the backslash escapes in delimiters and format strings.
-enum Escapes {
+package enum Escapes {
     /// The bytes of a flag's value. A value that is a single backslash stands for itself.
-    static func bytes(of text: String, flag: String) throws(CLIError) -> [UInt8] {
+    package static func bytes(of text: String, flag: String) throws(CLIError) -> [UInt8] {
         guard text != "\\" else { return [0x5C] }
         var bytes: [UInt8] = []
         var rest = text[...]

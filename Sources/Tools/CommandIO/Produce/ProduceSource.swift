@@ -2,14 +2,14 @@ internal import Glibc
 internal import MillraceNet
 
 /// One input of `millrace produce`: a file, or standard input for `-`.
-struct ProduceSource {
+package struct ProduceSource {
     let path: String
 
     var isStandardInput: Bool { path == "-" }
     var name: String { isStandardInput ? "standard input" : path }
 
     /// The inputs that the arguments name, after checking that each can be read.
-    static func checked(_ paths: [String]) throws(CLIError) -> [ProduceSource] {
+    package static func checked(_ paths: [String]) throws(CLIError) -> [ProduceSource] {
         let sources = (paths.isEmpty ? ["-"] : paths).map { ProduceSource(path: $0) }
         guard sources.count(where: \.isStandardInput) <= 1 else {
             throw .usage("- (standard input) was given more than once")

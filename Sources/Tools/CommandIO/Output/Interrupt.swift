@@ -2,13 +2,13 @@ internal import Glibc
 internal import Synchronization
 
 /// Ctrl-C as a mark that loops look at, so that they end in good order.
-enum Interrupt {
+package enum Interrupt {
     private static let mark = Atomic<Bool>(false)
 
-    static var isSet: Bool { mark.load(ordering: .relaxed) }
+    package static var isSet: Bool { mark.load(ordering: .relaxed) }
 
     /// From here on SIGINT and SIGTERM set the mark; a second one ends the process.
-    static func watch() {
+    package static func watch() {
         for number in [SIGINT, SIGTERM] {
             signal(number) { number in
                 Interrupt.mark.store(true, ordering: .relaxed)

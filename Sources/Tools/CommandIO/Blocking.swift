@@ -1,7 +1,7 @@
 internal import Dispatch
 internal import MillraceClient
-internal import MillraceClientCore
-internal import Operations
+package import MillraceClientCore
+package import OperationsCore
 internal import Synchronization
 
 /// The result of a task, for the thread that waits for it.
@@ -21,7 +21,7 @@ private final class Outcome<R: Sendable>: Sendable {
 }
 
 /// Runs an operation, blocks until it is complete and maps its error to an exit code.
-func perform<R: Sendable>(
+package func perform<R: Sendable>(
     _ body: @escaping @Sendable () async throws(OperationError) -> R
 ) throws(CLIError) -> R {
     let outcome = Outcome<R>()
@@ -41,7 +41,7 @@ func perform<R: Sendable>(
 
 /// Runs a client call like `perform`.
 /// - Parameter what: The subject of an error message, such as `topic clicks`.
-func blocking<R: Sendable>(
+package func blocking<R: Sendable>(
     _ what: String? = nil,
     _ body: @escaping @Sendable () async throws(ClientError) -> R
 ) throws(CLIError) -> R {
@@ -49,7 +49,9 @@ func blocking<R: Sendable>(
 }
 
 extension CLIError {
-    init(_ error: ClientError, about what: String? = nil) {
+    package init(_ error: OperationError) { self.init(error.message, ExitCode(error.kind)) }
+
+    package init(_ error: ClientError, about what: String? = nil) {
         self.init(OperationError(error, about: what))
     }
 }

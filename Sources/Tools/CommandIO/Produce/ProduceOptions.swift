@@ -1,9 +1,9 @@
 internal import MillraceClientCore
-internal import MillraceRecords
+package import MillraceRecords
 
 /// The flags of `millrace produce` that turn input into records.
-struct ProduceOptions {
-    let topic: String
+package struct ProduceOptions {
+    package let topic: String
     let framing: RecordFraming
     let keyDelimiter: [UInt8]?
     let limit: Int
@@ -12,22 +12,13 @@ struct ProduceOptions {
     private let headers: [RecordHeader]
     private let isEmptyNull: Bool
 
-    init(_ invocation: Invocation) throws(CLIError) {
-        func delimiter(_ name: String) throws(CLIError) -> [UInt8]? {
-            guard let text = invocation.text(name), !text.isEmpty else { return nil }
-            return try Escapes.bytes(of: text, flag: "--\(name)")
-        }
-        topic = invocation.argument(0) ?? ""
-        let delimited = try delimiter("delimiter").map(RecordFraming.delimited)
-        framing = invocation.has("whole-files") ? .wholeFiles : delimited ?? .lines
-        keyDelimiter = try delimiter("key-delimiter")
-        limit = invocation.integer("count") ?? .max
-        key = invocation.text("message-key").map { Array($0.utf8) }
-        partition = invocation.integer("partition").map { Int32(clamping: $0) }
-        headers = try invocation.pairs("header").map {
-            RecordHeader(key: $0.key, value: Array($0.value.utf8))
-        }
-        isEmptyNull = invocation.has("null")
+    package init(
+        topic: String, framing: RecordFraming, keyDelimiter: [UInt8]?, limit: Int, key: [UInt8]?,
+        partition: Int32?, headers: [RecordHeader], isEmptyNull: Bool
+    ) {
+        (self.topic, self.framing, self.keyDelimiter) = (topic, framing, keyDelimiter)
+        (self.limit, self.key, self.partition) = (limit, key, partition)
+        (self.headers, self.isEmptyNull) = (headers, isEmptyNull)
     }
 
     /// The record for one line, and whether the line lacks the key delimiter that `-K` names.

@@ -2,22 +2,8 @@
 package enum URLPassword {
     private static let queryKeys = ["password=", "sslpassword=", "passwd=", "pwd="]
 
-    /// Refuses job arguments that contain a URL with a password. The error does not show the URL.
-    package static func refuse(in arguments: [String]) throws(PoolError) {
-        guard let index = arguments.firstIndex(where: { start(in: Array($0.utf8)) != nil }) else {
-            return
-        }
-        let text = arguments[index].utf8
-        let setting = text.starts(with: "--param=".utf8) ? text.dropFirst(8) : text[...]
-        let key = setting.prefix { $0 != UInt8(ascii: "=") }
-        let isKey = key.count < setting.count && !key.contains(UInt8(ascii: ":"))
-        let subject =
-            isKey ? "'\(String(decoding: key, as: UTF8.self))'" : "job argument \(index + 1)"
-        throw PoolError(
-            "\(subject) contains a URL with a password, which every client of the cluster could "
-                + "read; give the job's arguments without it, and store the password as a secret "
-                + "in /etc/millrace/secrets/JOB on the workers")
-    }
+    /// Whether the text contains a URL with a password.
+    package static func occurs(in text: String) -> Bool { start(in: Array(text.utf8)) != nil }
 
     /// Replaces everything from the first password of a URL to the end of the text, because an
     /// unescaped password has no certain end.

@@ -1,4 +1,4 @@
-internal import Workers
+internal import MillraceConfig
 
 /// Keeps private keys and passwords out of error messages.
 package enum Secrets {

@@ -5,13 +5,13 @@ internal import Settings
 internal import Synchronization
 
 /// Standard output and error of the process.
-enum Terminal {
-    static var outputIsTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
-    static var errorIsTerminal: Bool { isatty(STDERR_FILENO) == 1 }
-    static var inputIsTerminal: Bool { isatty(STDIN_FILENO) == 1 }
+package enum Terminal {
+    package static var outputIsTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
+    package static var errorIsTerminal: Bool { isatty(STDERR_FILENO) == 1 }
+    package static var inputIsTerminal: Bool { isatty(STDIN_FILENO) == 1 }
 
     /// Whether standard error takes colours: a terminal, and `NO_COLOR` is not set (no-color.org).
-    static var hasColor: Bool {
+    package static var hasColor: Bool {
         errorIsTerminal && (getenv("NO_COLOR").map { $0.pointee == 0 } ?? true)
     }
 
@@ -20,10 +20,10 @@ enum Terminal {
 
     /// Writes results with their control characters escaped, except line feeds and tabs. The
     /// escapes are valid in JSON strings, so a JSON document keeps its values.
-    static func write(_ text: String) { write(displayed(text)) }
+    package static func write(_ text: String) { write(displayed(text)) }
 
     /// Writes results unchanged, such as records or shell code.
-    static func write(_ bytes: [UInt8]) {
+    package static func write(_ bytes: [UInt8]) {
         let isHeld = heldBack.withLock { held in
             held?.append(contentsOf: bytes)
             return held != nil
@@ -32,7 +32,7 @@ enum Terminal {
     }
 
     /// What `body` writes as results, instead of its being written.
-    static func held(_ body: () -> Void) -> String {
+    package static func held(_ body: () -> Void) -> String {
         heldBack.withLock { $0 = [] }
         body()
         return heldBack.withLock { held in
@@ -42,7 +42,7 @@ enum Terminal {
     }
 
     /// Lines and columns of the terminal that standard output is.
-    static var size: (lines: Int, columns: Int) {
+    package static var size: (lines: Int, columns: Int) {
         var size = winsize()
         let isKnown =
             ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0 && size.ws_row > 0
@@ -51,14 +51,14 @@ enum Terminal {
     }
 
     /// Prose, for people.
-    static func note(_ text: String) { write(displayed(text + "\n"), to: STDERR_FILENO) }
+    package static func note(_ text: String) { write(displayed(text + "\n"), to: STDERR_FILENO) }
 
     /// A line over the last one, on a terminal.
-    static func progress(_ text: String) {
+    package static func progress(_ text: String) {
         write(Array("\r\u{1B}[K\(text.escapedForDisplay())".utf8), to: STDERR_FILENO)
     }
 
-    static func error(_ text: String) {
+    package static func error(_ text: String) {
         let name = hasColor ? "\u{1B}[31mmillrace:\u{1B}[0m" : "millrace:"
         // Only the items of a list of problems get lines of their own.
         let separator = ConfigError.itemSeparator
@@ -66,19 +66,19 @@ enum Terminal {
         write(Array("\(name) \(lines.joined(separator: separator))\n".utf8), to: STDERR_FILENO)
     }
 
-    static func warning(_ text: String) {
+    package static func warning(_ text: String) {
         note("millrace: warning: \(oneLine(text))")
     }
 
     /// Asks before something is destroyed. Without a terminal the answer is no.
-    static func confirm(_ question: String) -> Bool {
+    package static func confirm(_ question: String) -> Bool {
         guard inputIsTerminal, errorIsTerminal else { return false }
         write(displayed("\(question) [y/N] "), to: STDERR_FILENO)
         return ["y", "yes"].contains((readLine() ?? "").lowercased())
     }
 
     /// The text of an error or warning: one line without control characters.
-    static func oneLine(_ text: String) -> String {
+    package static func oneLine(_ text: String) -> String {
         text.replacing("\n", with: " ").escapedForDisplay()
     }
 
@@ -109,14 +109,6 @@ enum Terminal {
 }
 
 /// `1 record`, `2 records`.
-func counted(_ count: Int, _ thing: String) -> String {
+package func counted(_ count: Int, _ thing: String) -> String {
     "\(count) \(thing)\(count == 1 ? "" : "s")"
-}
-
-extension Invocation {
-    /// Asks before something destructive, unless `--yes` is there.
-    func confirm(_ question: String) throws(CLIError) {
-        guard !has("yes"), !Terminal.confirm(question) else { return }
-        throw .usage("\(question) Not confirmed; pass --yes to proceed")
-    }
 }

@@ -3,7 +3,7 @@ internal import MillraceClientCore
 internal import MillraceNet
 
 /// How the input of `millrace produce` is divided into records.
-enum RecordFraming: Equatable {
+package enum RecordFraming: Equatable {
     /// Text lines that end in LF or CRLF.
     case lines
     /// Unchanged bytes between delimiters.

@@ -1,23 +1,19 @@
-internal import Operations
+package import OperationsCore
 
 /// Why a command ends without having done what was asked: one line, and the exit code.
-struct CLIError: Error {
-    var message: String
-    var exitCode: ExitCode
+package struct CLIError: Error {
+    package var message: String
+    package var exitCode: ExitCode
 
-    init(_ message: String, _ exitCode: ExitCode = .failed) {
+    package init(_ message: String, _ exitCode: ExitCode = .failed) {
         (self.message, self.exitCode) = (Secrets.redacted(message), exitCode)
     }
 
-    static func usage(_ message: String) -> CLIError { CLIError(message, .usage) }
-}
-
-extension CLIError {
-    init(_ error: OperationError) { self.init(error.message, ExitCode(error.kind)) }
+    package static func usage(_ message: String) -> CLIError { CLIError(message, .usage) }
 }
 
 extension ExitCode {
-    init(_ kind: OperationError.Kind) {
+    package init(_ kind: OperationError.Kind) {
         switch kind {
         case .invalid: self = .usage
         case .notFound, .rejected, .failed: self = .failed

@@ -1,3 +1,4 @@
+internal import CommandIO
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
@@ -57,7 +58,7 @@ enum ProduceCommand {
     private static let batchHeaderBytes = 128
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let options = try ProduceOptions(invocation)
+        let options = try options(invocation)
         let sources = try ProduceSource.checked(Array(invocation.arguments.dropFirst()))
         let topic = options.topic
         let admin = try invocation.connect()
@@ -77,6 +78,25 @@ enum ProduceCommand {
             "sent \(counted(count, "record")) to \(topic)",
             json: ProduceReport(topic: topic, count: count).json)
         return .done
+    }
+
+    private static func options(_ invocation: Invocation) throws(CLIError) -> ProduceOptions {
+        func delimiter(_ name: String) throws(CLIError) -> [UInt8]? {
+            guard let text = invocation.text(name), !text.isEmpty else { return nil }
+            return try Escapes.bytes(of: text, flag: "--\(name)")
+        }
+        let delimited = try delimiter("delimiter").map(RecordFraming.delimited)
+        let keyDelimiter = try delimiter("key-delimiter")
+        let headers = try invocation.pairs("header").map {
+            RecordHeader(key: $0.key, value: Array($0.value.utf8))
+        }
+        return ProduceOptions(
+            topic: invocation.argument(0) ?? "",
+            framing: invocation.has("whole-files") ? .wholeFiles : delimited ?? .lines,
+            keyDelimiter: keyDelimiter, limit: invocation.integer("count") ?? .max,
+            key: invocation.text("message-key").map { Array($0.utf8) },
+            partition: invocation.integer("partition").map { Int32(clamping: $0) },
+            headers: headers, isEmptyNull: invocation.has("null"))
     }
 
     private static func producerSettings(_ invocation: Invocation) -> ProducerSettings {

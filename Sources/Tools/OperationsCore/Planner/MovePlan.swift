@@ -11,7 +11,7 @@ package struct Move: Sendable, Equatable {
     package var isRunning: Bool
     /// The replica sets for which the move is valid: the one it was planned from, and the result
     /// of the move that was running then.
-    let expectedReplicas: [Set<Int32>]
+    package let expectedReplicas: [Set<Int32>]
 
     init(_ partition: ClusterLayout.Partition, to target: [Int32]) {
         let origin = partition.origin
@@ -41,7 +41,7 @@ package struct MovePlan: Sendable {
     /// The partitions whose preferred leader is elected after the moves.
     package var elections: [NamedPartition] = []
     /// If false, the controller rejects a move that was planned from an outdated replica count.
-    var changesReplicationFactor = true
+    package var changesReplicationFactor = true
 
     package init() {}
 

@@ -1,11 +1,11 @@
-internal import MillraceClient
-internal import MillraceClientCore
+package import MillraceClient
+package import MillraceClientCore
 internal import MillraceRecords
 
 /// Sends the records of one `millrace produce` and reports each failure with its location.
 ///
 /// A record that the topic cannot accept does not stop the run. Any other failure does.
-final class ProduceRun {
+package final class ProduceRun {
     private static let failuresShownMax = 10
     private static let handOverRecords = 500
     private static let handOverBytes = 256 << 10
@@ -35,7 +35,7 @@ final class ProduceRun {
     private var withoutDelimiter = 0
     private var skipped = 0
 
-    init(
+    package init(
         _ options: ProduceOptions, isCompacted: Bool, batchBytesMax: Int?, client: ClientSettings,
         settings: ProducerSettings
     ) throws(CLIError) {
@@ -51,7 +51,7 @@ final class ProduceRun {
     /// Sends all inputs and closes the producer.
     /// - Returns: the number of records stored.
     /// - Throws: a summary with that number, unless every record was stored.
-    func send(_ sources: [ProduceSource]) throws(CLIError) -> Int {
+    package func send(_ sources: [ProduceSource]) throws(CLIError) -> Int {
         var stop: CLIError?
         do throws(CLIError) {
             for source in sources where wantsMore { try read(source) }

@@ -1,4 +1,4 @@
-internal import MillraceClient
+package import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 
@@ -44,6 +44,12 @@ package struct TopicList: Sendable {
 }
 
 extension ClusterOperations {
+    /// Brokers omit denied topics from a listing, but deny a request for an arbitrary name.
+    package func seesAllTopics(_ admin: Admin) async -> Bool {
+        let probe = try? await admin.describeTopics(["millrace-health-check"])
+        return probe?.first?.errorCode != ErrorCode.topicAuthorizationFailed.rawValue
+    }
+
     /// Lists the topics with one Metadata request, so no partition leader is contacted.
     package func listTopics(
         includingInternal: Bool = false

@@ -4,7 +4,7 @@ internal import MillraceClientCore
 internal import MillraceRecords
 
 /// A format as kcat has it: `%t %p %o %k %v\n`.
-struct RecordFormat {
+package struct RecordFormat {
     private enum Part {
         case bytes([UInt8])
         case field(Character)
@@ -16,7 +16,7 @@ struct RecordFormat {
     private var parts: [Part] = []
 
     /// Parses `%` fields and backslash escapes.
-    init(_ text: String) throws(CLIError) {
+    package init(_ text: String) throws(CLIError) {
         var rest = text[...]
         while let character = rest.popFirst() {
             if character == "%" {

@@ -1,32 +1,31 @@
 internal import MillraceBase
-internal import Operations
-
-/// The form of results on standard output.
-enum OutputForm: String {
-    case text, wide, json
-}
+package import OperationsCore
 
 /// A column of a table.
-struct Column {
+package struct Column: Sendable {
     var title: String
     /// Shown with `-o wide` only.
     var isWide = false
     /// Numbers stand at the right.
     var alignsRight = false
 
-    init(_ title: String, wide: Bool = false, right: Bool = false) {
+    package init(_ title: String, wide: Bool = false, right: Bool = false) {
         (self.title, isWide, alignsRight) = (title, wide, right)
     }
 }
 
 /// A result: rows for people, a document for programs.
-struct Listing {
-    var columns: [Column]
-    var rows: [[String]]
-    var json: JSONValue
+package struct Listing {
+    package var columns: [Column]
+    package var rows: [[String]]
+    package var json: JSONValue
+
+    package init(columns: [Column], rows: [[String]], json: JSONValue) {
+        (self.columns, self.rows, self.json) = (columns, rows, json)
+    }
 
     /// The table, ready to print; unknown values are `-`.
-    func table(wide: Bool, headers: Bool) -> String {
+    package func table(wide: Bool, headers: Bool) -> String {
         let shown = columns.indices.filter { wide || !columns[$0].isWide }
         var lines = rows.map { row in
             shown.map { row[$0].isEmpty ? "-" : row[$0].escapedForDisplay() }
@@ -48,31 +47,5 @@ struct Listing {
             }
             return text + "\n"
         }.joined()
-    }
-}
-
-extension Invocation {
-    /// Prints a result in the form that was asked for.
-    func show(_ listing: Listing) {
-        switch output {
-        case .json: write(listing.json)
-        case .text, .wide:
-            Terminal.write(
-                listing.table(wide: output == .wide, headers: !has("no-headers")))
-        }
-    }
-
-    /// Prints a document; one of many stands on one line.
-    func write(_ document: JSONValue) {
-        Terminal.write(document.text(indented: watchInterval == nil) + "\n")
-    }
-
-    /// Prints what was done: a sentence on standard error for people, a document for programs.
-    func report(_ sentence: String, json: JSONValue) {
-        if output == .json {
-            write(json)
-        } else {
-            Terminal.note(sentence)
-        }
     }
 }

@@ -1,5 +1,5 @@
-internal import MillraceClient
-internal import MillraceClientCore
+package import MillraceClient
+package import MillraceClientCore
 internal import MillraceProtocol
 
 extension ClusterOperations {
@@ -8,7 +8,7 @@ extension ClusterOperations {
 
     /// The settings for a new client, with all current brokers as bootstrap servers. The original
     /// bootstrap servers of a long-running process may be down.
-    func readerSettings() async throws(ClientError) -> ClientSettings {
+    package func readerSettings() async throws(ClientError) -> ClientSettings {
         var settings = settings
         for broker in try await admin.describeCluster().brokers where !broker.isFenced {
             guard let port = UInt16(exactly: broker.port) else { continue }
@@ -20,7 +20,7 @@ extension ClusterOperations {
 
     /// Opens another connection, on which a broker that hangs delays a list only briefly. The
     /// caller closes it.
-    func openWithShortTimeout() async throws(OperationError) -> ClusterOperations {
+    package func openWithShortTimeout() async throws(OperationError) -> ClusterOperations {
         do throws(ClientError) {
             var settings = try await readerSettings()
             settings.requestTimeout = min(settings.requestTimeout, .seconds(3))
@@ -30,7 +30,7 @@ extension ClusterOperations {
 
     /// Reads something for each job, a few jobs at a time.
     /// - Returns: The results in the order of `jobs`.
-    static func readConcurrently<Value: Sendable>(
+    package static func readConcurrently<Value: Sendable>(
         _ jobs: [String],
         _ read: @escaping @Sendable (String) async throws(OperationError) -> Value
     ) async -> [Result<Value, OperationError>] {

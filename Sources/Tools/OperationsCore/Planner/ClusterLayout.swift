@@ -1,7 +1,7 @@
-internal import MillraceBase
+package import MillraceBase
 internal import MillraceClient
 package import MillraceClientCore
-internal import MillraceProtocol
+package import MillraceProtocol
 
 /// A snapshot of the brokers and replicas of a cluster. It is the planner's only input.
 package struct ClusterLayout: Sendable {
@@ -65,11 +65,11 @@ package struct ClusterLayout: Sendable {
 }
 
 /// The disk usage of one broker.
-struct BrokerUsage: Sendable {
-    var sizes: [NamedPartition: Int64] = [:]
+package struct BrokerUsage: Sendable {
+    package var sizes: [NamedPartition: Int64] = [:]
     var space: (usable: Int64, total: Int64)?
 
-    init(_ directories: [DescribeLogDirsResponse.Result]) {
+    package init(_ directories: [DescribeLogDirsResponse.Result]) {
         for directory in directories {
             if directory.errorCode != 0 {
                 space = space ?? (0, 0)
@@ -89,7 +89,7 @@ struct BrokerUsage: Sendable {
 
 extension ClusterOperations {
     /// How long one broker may take to report its usage or settings before it counts as down.
-    static let brokerTimeout = Duration.seconds(5)
+    package static let brokerTimeout = Duration.seconds(5)
 
     /// Reads the cluster's current layout. Waits up to the request timeout for a controller.
     package func layout() async throws(OperationError) -> ClusterLayout {
@@ -147,7 +147,7 @@ extension ClusterOperations {
     }
 
     /// Queries brokers concurrently. The result omits those that do not respond.
-    func collect<Value: Sendable>(
+    package func collect<Value: Sendable>(
         from brokers: some Sequence<Int32>,
         _ query: @escaping @Sendable (NodeID) async throws(ClientError) -> Value
     ) async throws(ClientError) -> [Int32: Value] {
@@ -174,7 +174,7 @@ extension ClusterOperations {
     }
 
     /// Repeats an idempotent call after a retriable error, for up to the request timeout.
-    func retrying<Value>(
+    package func retrying<Value>(
         _ what: String, _ body: () async throws(ClientError) -> Value
     ) async throws(OperationError) -> Value {
         let deadline = ContinuousClock.now + settings.requestTimeout

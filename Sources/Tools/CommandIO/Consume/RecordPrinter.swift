@@ -1,0 +1,54 @@
+internal import MillraceBase
+package import MillraceClient
+package import MillraceClientCore
+internal import OperationsCore
+
+/// Prints records until there are enough.
+package final class RecordPrinter {
+    private let format: RecordFormat
+    private let isJSON: Bool
+    private let limit: Int
+    private var output: [UInt8] = []
+    private var progress = Progress("read")
+    private var count = 0
+
+    package init(_ format: RecordFormat, isJSON: Bool, limit: Int) {
+        (self.format, self.isJSON, self.limit) = (format, isJSON, limit)
+    }
+
+    package var isFull: Bool { count >= limit }
+    /// How many more are wanted.
+    package var remaining: Int { limit - count }
+
+    /// Prints the records that precede the end offsets of their partitions.
+    package func print(_ records: [ConsumerRecord], before ends: [NamedPartition: Int64]) {
+        for record in records where record.offset.rawValue < ends[record.partition] ?? .max {
+            guard take(record) else { break }
+        }
+        flush()
+    }
+
+    /// - Returns: whether more is wanted.
+    private func take(_ record: ConsumerRecord) -> Bool {
+        count += 1
+        if isJSON {
+            output += (record.json.text(indented: false) + "\n").utf8
+        } else {
+            format.write(record, into: &output)
+        }
+        if output.count > 64 << 10 { flush() }
+        return !isFull
+    }
+
+    private func flush() {
+        guard !output.isEmpty else { return }
+        Terminal.write(output)
+        output.removeAll(keepingCapacity: true)
+        if !Terminal.outputIsTerminal { progress.update(count) }
+    }
+
+    package func finish() {
+        flush()
+        progress.end()
+    }
+}
