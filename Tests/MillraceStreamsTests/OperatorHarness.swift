@@ -4,15 +4,18 @@ import MillraceClientCore
 import MillraceRocksDB
 import MillraceStreamCore
 import MillraceStreams
+import TestSupport
 
 /// A lane count and a store. `Setup.all` is the matrix on which every operator is tested.
 struct Setup: Sendable, CustomStringConvertible {
     var lanes: Int32
     var isOnDisk: Bool
 
-    static let all = [1, 2, 5].flatMap { lanes in
-        [false, true].map { Setup(lanes: lanes, isOnDisk: $0) }
-    }
+    /// A debug build is many times slower, so it takes one setup of each store.
+    static let all =
+        isDebug
+        ? [Setup(lanes: 1, isOnDisk: true), Setup(lanes: 2, isOnDisk: false)]
+        : [1, 2, 5].flatMap { lanes in [false, true].map { Setup(lanes: lanes, isOnDisk: $0) } }
 
     var description: String { "\(lanes) lanes, \(isOnDisk ? "RocksDB" : "memory")" }
 }
