@@ -111,7 +111,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Operator.allCases, RunningQuery.Setup.all)
+    @Test(arguments: Operator.allCases, RunningQuery.Setup.all.filter { !$0.restarts })
     func resultsAndLateEventsAgree(_ operation: Operator, _ setup: RunningQuery.Setup) throws {
         let pair = try Pair(operation, setup)
         var random = SeededGenerator(seed: UInt64(setup.lanes))

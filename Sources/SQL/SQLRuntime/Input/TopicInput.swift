@@ -170,6 +170,11 @@ struct TopicInput: Sendable {
                         + "table's start offset does not exist")
             }
             guard !failure.isFinal, failure.duration < timeout else {
+                if case .refused(.unknownTopicOrPartition, _) = failure.error {
+                    let cause = ClientError.refused(
+                        .unknownTopicOrPartition, "the topic was deleted")
+                    throw ShellError("cannot read \(partition.topic): \(cause)")
+                }
                 throw ShellError("\(start): \(failure.error)")
             }
             if !hasWarned { queues.warn("\(start): \(failure.error); retrying") }
