@@ -1,4 +1,5 @@
 """moto's S3 and Kinesis on a loopback port, with dummy credentials."""
+import io
 import logging
 import os
 import socket
@@ -13,6 +14,7 @@ from moto.core import DEFAULT_ACCOUNT_ID  # noqa: E402
 from moto.moto_server.werkzeug_app import DomainDispatcherApplication, create_backend_app  # noqa: E402
 from moto.s3.models import s3_backends  # noqa: E402
 from werkzeug.serving import make_server  # noqa: E402
+from werkzeug.wsgi import get_input_stream  # noqa: E402
 
 REGION = "us-east-1"
 CREDENTIALS = {"aws-access-key-id": "DUMMYKEYID4TESTS0001", "aws-secret-access-key": "dummy/secret+for/tests0123456789abcdefgh"}
@@ -26,6 +28,19 @@ def refusing_socket(port=0):
     return reserved
 
 
+def one_at_a_time(application):
+    """moto is not thread-safe: concurrent puts to a Kinesis shard can get one sequence number and overwrite each other."""
+    lock = threading.Lock()
+
+    def serve(environ, start_response):
+        # Read the body first, so that a suspended client does not hold the lock.
+        environ["wsgi.input"] = io.BytesIO(get_input_stream(environ).read())
+        with lock:
+            return list(application(environ, start_response))
+
+    return serve
+
+
 class Moto:
     """The server runs in this process. Its data survives `stop` and `start`.
 
@@ -34,7 +49,7 @@ class Moto:
 
     def __init__(self, wrap=lambda application: application):
         logging.getLogger("werkzeug").setLevel(logging.ERROR)
-        self.application = wrap(DomainDispatcherApplication(create_backend_app))
+        self.application = wrap(one_at_a_time(DomainDispatcherApplication(create_backend_app)))
         self.port, self.server, self.reserved = 0, None, None
 
     def __enter__(self):
