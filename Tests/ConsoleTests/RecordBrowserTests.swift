@@ -26,7 +26,7 @@ private func browsed(
         #expect(fields(browsed(value: nil)) == Array(",,,,,false\r\n".utf8))
     }
 
-    @Test(arguments: ["=1", "+1", "-1", "@A1", "\t1", "\r1", "\r\n=1", "=\u{301}1"])
+    @Test(arguments: ["=1", "+1", "-1", "@A1", "\t1", "\r1", "\r\n=1", "=\u{301}1", " =1", "＝1"])
     func guardsFormulas(_ text: String) {
         let record = browsed(key: Array(text.utf8), value: Array(text.utf8))
         #expect(fields(record) == Array("\"'\(text)\",\"'\(text)\",,,,false\r\n".utf8))

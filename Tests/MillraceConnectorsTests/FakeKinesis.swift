@@ -35,6 +35,7 @@ final class FakeKinesis: AWSTransport, KinesisClock {
     var created: Int64 = 0
     var arn = "arn:aws:kinesis:us-east-1:123456789012:stream/s"
     var recordKiBMax = 1024
+    var strategy = "USER_PARTITION_KEY"
     var pageMax = 10_000
     /// Whether an "empty" fault also delays the end of a shard that has just closed.
     var delaysEveryEnd = false
@@ -130,6 +131,7 @@ final class FakeKinesis: AWSTransport, KinesisClock {
         let summary: [String: Any] = [
             "StreamARN": arn, "RetentionPeriodHours": 24, "MaxRecordSizeInKiB": recordKiBMax,
             "StreamCreationTimestamp": Double(created) / 1000,
+            "RecordDistributionStrategy": strategy,
         ]
         return ["StreamDescriptionSummary": summary]
     }
@@ -239,6 +241,8 @@ final class KinesisConsumer {
     private let start: KinesisStart
     private var source: KinesisSource
 
+    var misrouted = KinesisMisroutedAggregates.drop
+
     init(_ server: FakeKinesis, from start: KinesisStart = .earliest) {
         (self.server, self.start) = (server, start)
         source = KinesisSource(stream: "s", aws: FakeKinesis.settings, start: start)
@@ -249,7 +253,8 @@ final class KinesisConsumer {
     /// Keeps only what was committed.
     func restart() {
         reader = nil
-        source = KinesisSource(stream: "s", aws: FakeKinesis.settings, start: start)
+        source = KinesisSource(
+            stream: "s", aws: FakeKinesis.settings, start: start, misrouted: misrouted)
     }
 
     @discardableResult

@@ -10,18 +10,22 @@ final class FileSourceFixture {
             var files: [[UInt8]: (content: [UInt8], version: Int)] = [:]
             var (writes, listings, bytesRead) = (0, 0, 0)
             var warnings: [String] = []
+            /// Of all files, in Unix milliseconds.
+            var modified: Int64?
         }
         let state = Mutex(State())
 
         func list(_ visit: (FileEntry) throws -> Void) throws {
-            let files = state.withLock { state in
+            let (files, modified) = state.withLock { state in
                 state.listings += 1
-                return state.files
+                return (state.files, state.modified)
             }
             for (name, file) in files {
                 let path = String(decoding: name, as: UTF8.self)
                 let size = Int64(file.content.count)
-                try visit(FileEntry(path: path, size: size, version: "v \(file.version)"))
+                var entry = FileEntry(path: path, size: size, version: "v \(file.version)")
+                entry.modified = modified
+                try visit(entry)
             }
         }
 
@@ -47,6 +51,7 @@ final class FileSourceFixture {
     let store = Store()
     var source: FileSource
     var lostRecords = LostRecords.stop
+    var isContinuous = false
     private(set) var records: [SourceBatch.Record] = []
     private(set) var checkpoint: [String: [UInt8]] = [:]
 
@@ -62,7 +67,7 @@ final class FileSourceFixture {
         source = FileSource(
             FileLocation("/in") { [store] _ in store }, syntax, matching: matching,
             encoding: encoding, readsAppendedLines: readsAppendedLines,
-            continuesPastBadFiles: continuesPastBadFiles)
+            continuesPastBadFiles: continuesPastBadFiles, lastLineDelay: .seconds(3600))
         source.settleTime = .zero
     }
 
@@ -75,8 +80,11 @@ final class FileSourceFixture {
     func remove(_ path: String) { store.state.withLock { $0.files[Array(path.utf8)] = nil } }
 
     func open() throws -> FileReader {
+        var runner = ConnectorContext.Runner()
+        runner.isContinuous = isContinuous
         let context = ConnectorContext(
-            job: "j", name: "files", lostRecords: lostRecords,
+            job: "j", name: "files", schema: nil, lostRecords: lostRecords, runner: runner,
+            secrets: { _ in nil },
             warn: { [store] text in store.state.withLock { $0.warnings.append(text) } })
         return try source.open(context, checkpoint: checkpoint)
     }

@@ -1,4 +1,5 @@
 import Foundation
+import MillraceAWS
 import MillraceStreams
 import Testing
 
@@ -7,15 +8,17 @@ import Testing
     /// Key a with x and a tag; key b with y and the explicit hash key 5; an unknown field.
     private let valid = "84mawgoBYQoBYhIBNRoKCAAaAXgiAwoBdBoHCAEQABoBeUgBKFBW66Gd1mbey8HfLL5nLA=="
 
-    private func read(_ base64: String, change: (inout [UInt8]) -> Void = { _ in }) throws
-        -> KinesisConsumer
-    {
+    private func read(
+        _ base64: String, misrouted: KinesisMisroutedAggregates = .drop,
+        change: (inout [UInt8]) -> Void = { _ in }
+    ) throws -> KinesisConsumer {
         var data = Array(try #require(Data(base64Encoded: base64)))
         change(&data)
         let server = FakeKinesis(shards: 2)
         server.put(data)
         server.put("next")
         let consumer = KinesisConsumer(server)
+        consumer.misrouted = misrouted
         try consumer.readToEnd()
         return consumer
     }
@@ -34,7 +37,10 @@ import Testing
 
     /// The MD5 of key b is in the upper half of the hash keys.
     @Test func anAggregateWithAKeyOfAnotherShardIsDropped() throws {
-        let consumer = try read("84mawgoBYQoBYhoFCAAaAXgaBQgBGgF5sAMZCa51iRypSs7C7M4xJQ==")
+        let aggregate = "84mawgoBYQoBYhoFCAAaAXgaBQgBGgF5sAMZCa51iRypSs7C7M4xJQ=="
+        #expect(try read(aggregate, misrouted: .keep).values == ["x", "y", "next"])
+        #expect(try read(aggregate, misrouted: .reject).records.first?.rejection != nil)
+        let consumer = try read(aggregate)
         #expect(consumer.values == ["next"])
         #expect(consumer.context.counters["misrouted_aggregates"] == 1)
     }

@@ -37,6 +37,15 @@ import Testing
         #expect(server.puts.allSatisfy { Set($0.map(\.key)).count == $0.count })
     }
 
+    @Test func aStreamThatIgnoresKeysGetsAWarning() throws {
+        try write([("k", "1")])
+        server.strategy = "AUTO"
+        try write([(nil, "2")])
+        #expect(context.conditions.isEmpty)
+        try write([("k", "3")])
+        #expect(context.conditions.first?.contains("AUTO") == true && stored.count == 3)
+    }
+
     @Test func requestsStayWithinTheLimits() throws {
         try write((0..<1200).map { (nil, "\($0)") })
         #expect(server.puts.map(\.count) == [500, 500, 200])

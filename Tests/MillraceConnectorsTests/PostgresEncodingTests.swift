@@ -29,6 +29,24 @@ import Testing
         #expect(try line("5.0", .double, into: "text") == "5.0")
     }
 
+    @Test func arraysAreWrittenInPostgresNotation() throws {
+        struct Row: Codable { var a: [String?] }
+        let schema = try RowSchema(Row.self)
+        let layout = try TableLayout(
+            table: "t", columns: [DatabaseColumn(name: "a", type: "text[]")], schema: schema,
+            key: []
+        ) { "\($0)" }
+        let (encoder, row) = (
+            try PostgresRowEncoder(layout, schema: schema), #"{"a":["x,\"]",null]}"#
+        )
+        var output = ByteWriter()
+        try SinkBatch(partition: .init(topicID: "0", index: 0), from: 0, [(nil, row)]).forEach {
+            try encoder.read($0)
+            encoder.writeLine(to: &output)
+        }
+        #expect(String(decoding: output.array(), as: UTF8.self) == #"{"x,\\"]",NULL}"# + "\n")
+    }
+
     @Test func dataIsNotStoredAsBase64InAByteaColumn() throws {
         struct Row: Codable { var a: Data? }
         let schema = try RowSchema(Row.self)

@@ -65,6 +65,41 @@ import Testing
         #expect(script.requests[1].query.contains { $0 == ("prefix", "in/") })
     }
 
+    @Test func aURLCanNameOneObject() throws {
+        let store = try store("s3://logs/one/a.json")
+        script.addPage([])
+        script.addPage(["one/a.json"], next: "t")
+        var files: [FileEntry] = []
+        try store.list { files.append($0) }
+        script.add(206, "0123", ["content-range": "bytes 0-3/10"])
+        #expect(try store.read(try #require(files.first), at: 0, count: 4) == Array("0123".utf8))
+        #expect(files.count == 1 && script.requests.last?.path == "/logs/one/a.json")
+        #expect(script.requests.last?.unsignedHeaders == ["accept-encoding": "gzip"])
+    }
+
+    @Test func anErrorInASuccessfulResponseAndABadDigestAreRetried() throws {
+        script.addError(200, "InternalError")
+        script.addError(400, "BadDigest")
+        script.add(200)
+        try store().write("a", contents: [1])
+        #expect(script.requests.count == 3)
+        for _ in 0..<4 { script.addError(200, "InternalError") }
+        expectError("InternalError") { try store().write("a", contents: [1]) }
+    }
+
+    @Test func anArchivedObjectIsABadFile() throws {
+        script.addError(403, "InvalidObjectState")
+        let fault = #expect(throws: BadFile.self) { try store().read(file, at: 0, count: 4) }
+        #expect(fault?.text.contains("archived; restore it") == true)
+    }
+
+    @Test func cloudStorageURLsHaveGooglesEndpoint() throws {
+        let address = try S3Address("gs://logs/in")
+        #expect(address.description == "gs://logs/in")
+        #expect(address.settings(from: AWSSettings()).endpoint == "https://storage.googleapis.com")
+        #expect(FileLocation.directoryOrS3("gs://logs/in").problem == nil)
+    }
+
     @Test func anIncompleteListingIsAnError() throws {
         let root = { "<ListBucketResult>\($0 as String)</ListBucketResult>" }
         for body in [

@@ -4,12 +4,12 @@ import Testing
 
 @Suite struct CSVTests {
     private func write(
-        _ field: String, _ quoting: CSVWriter.Quoting, _ formulas: CSVWriter.FormulaGuard? = nil,
+        _ field: String, _ quoting: CSVWriter.Quoting, guards: Bool = false,
         with writer: CSVWriter = CSVWriter()
     ) -> String {
         var output: [UInt8] = []
         Array(field.utf8).withUnsafeBufferPointer { bytes in
-            writer.write(bytes, quoting: quoting, formulas: formulas) { output += $0 }
+            writer.write(bytes, quoting: quoting, guardsFormulas: guards) { output += $0 }
         }
         return String(decoding: output, as: UTF8.self)
     }
@@ -78,14 +78,10 @@ import Testing
     }
 
     @Test func guardsAgainstFormulas() {
-        for field in ["=1", "+1", "-1", "@a", "\ta", "\r\n", "=\u{301}"] {
-            #expect(write(field, .whitespace, .firstByte) == "\"'" + field + "\"")
-            #expect(write(field, .whitespace, .extended) == "\"'" + field + "\"")
+        let others = [" =1", "\n1", "\u{FF1D}1"]
+        for field in ["=1", "+1", "-1", "@a", "\ta", "\r\n", "=\u{301}"] + others {
+            #expect(write(field, .whitespace, guards: true) == "\"'" + field + "\"")
         }
-        for field in [" =1", "\n1", "\u{FF1D}1"] {
-            #expect(write(field, .whitespace, .firstByte) == "\"" + field + "\"")
-            #expect(write(field, .whitespace, .extended) == "\"'" + field + "\"")
-        }
-        #expect(write("a=1", .whitespace, .extended) == "\"a=1\"")
+        #expect(write("a=1", .whitespace, guards: true) == "\"a=1\"")
     }
 }

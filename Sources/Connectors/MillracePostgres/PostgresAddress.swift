@@ -72,11 +72,29 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         return all
     }
 
-    /// The limit for connecting. libpq tries the next host only after the TCP timeout.
+    /// The limit for connecting to one server.
     var connectTimeout: Duration {
         let seconds = given["connect_timeout"].flatMap { Int($0) } ?? 0
-        let earlierHosts = max(hosts.count - 1, 0)
-        return .seconds((seconds > 0 ? seconds : 10) + earlierHosts * Self.tcpTimeoutSeconds)
+        return .seconds(seconds > 0 ? seconds : 10)
+    }
+
+    /// The parameters for each attempt to connect, with one host in each. libpq would wait for a
+    /// silent host without a limit.
+    package var attempts: [[String: String]] {
+        let all = parameters
+        guard hosts.count > 1 else { return [all] }
+        let wanted = all["target_session_attrs"]
+        return (wanted == "prefer-standby" ? ["standby", "any"] : [wanted]).flatMap { role in
+            hosts.indices.map { index in
+                var own = all
+                own["target_session_attrs"] = role
+                for keyword in ["host", "hostaddr", "port"] {
+                    let values = list(keyword)
+                    if values.count == hosts.count { own[keyword] = values[index] }
+                }
+                return own
+            }
+        }
     }
 
     private var hosts: [String] { given["host"] == nil ? list("hostaddr") : list("host") }

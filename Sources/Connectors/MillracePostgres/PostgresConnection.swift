@@ -22,7 +22,22 @@ final class PostgresConnection {
         _ address: PostgresAddress, password: Secret?, timeout: Duration, context: ConnectorContext
     ) throws {
         (self.address, self.timeout, self.context) = (address, timeout, context)
-        var parameters = address.parameters
+        var failures: [String] = []
+        for parameters in address.attempts {
+            do {
+                try connect(parameters, password: password)
+                return
+            } catch let error as ConnectorError where !error.needsAction {
+                close()
+                try checkCancellation()
+                if !failures.contains(error.description) { failures.append(error.description) }
+            }
+        }
+        throw ConnectorError(failures.joined(separator: "; "))
+    }
+
+    private func connect(_ given: [String: String], password: Secret?) throws {
+        var parameters = given
         parameters["password"] = try password.flatMap(context.valueIfPresent)
         handle = Self.withCStrings(parameters.map(\.key)) { keywords in
             Self.withCStrings(parameters.map(\.value)) { PQconnectStartParams(keywords, $0, 0) }

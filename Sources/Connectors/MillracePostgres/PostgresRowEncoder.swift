@@ -9,49 +9,60 @@ package struct PostgresRowEncoder {
         /// A floating-point number, without the `.0` that integer columns reject.
         case wholeNumber
         case string, nested, boolAsNumber, timestamp
+        /// A JSON array.
+        case array
+        /// A string that `rewrites` changes.
+        case rewritten
     }
 
     private let reader: RowReader
     private let layout: TableLayout
     private let fields: [(index: Int, conversion: Conversion)]
+    /// By position.
+    private let rewrites: [PostgresConversion]
+    private let arrays = PostgresArrayText()
 
+    /// - Parameter rule: for fields that are strings in place of other types.
     /// - Throws: if a column's type cannot store its field.
-    package init(_ layout: TableLayout, schema: RowSchema) throws {
+    package init(
+        _ layout: TableLayout, schema: RowSchema, rule: PostgresConversion.Rule? = nil
+    ) throws {
         (reader, self.layout) = (RowReader(schema), layout)
-        fields = try layout.pairs.map { pair in
-            // PostgreSQL would store the base64 text of `Data`, not its bytes.
-            if !(pair.field.isBase64 && pair.column.type == "bytea"),
-                let conversion = Self.conversion(from: pair.field.type, to: pair.column.type)
-            {
-                return (pair.index, conversion)
+        rewrites = layout.pairs.map { rule?($0.index, $0.column.type) ?? .unchanged }
+        fields = try zip(layout.pairs, rewrites).map { pair, rewrite in
+            var detail = ""
+            switch rewrite {
+            case .converted, .array: return (pair.index, .rewritten)
+            case .unfit(let type): detail = " (\(type))"
+            case .unchanged:
+                if let conversion = Self.conversion(from: pair.field, to: pair.column.type) {
+                    return (pair.index, conversion)
+                }
             }
             let alternative =
                 pair.field.type == .int64 ? ", or declare the field as Timestamp" : ""
             throw ConnectorError(
                 "column \(TableLayout.quoted(pair.column.name)) of table \(layout.table) has the "
                     + "type \(pair.column.type), which cannot store the field "
-                    + "'\(pair.field.name)'; change the type to "
-                    + PostgresTable.sqlType(pair.field.type) + alternative, needsAction: true)
+                    + "'\(pair.field.name)'\(detail); change the type to "
+                    + (pair.field.databaseType ?? PostgresTable.sqlType(pair.field.type))
+                    + alternative, needsAction: true)
         }
     }
 
-    private static func conversion(from field: RowSchema.ColumnType, to column: String)
-        -> Conversion?
-    {
-        let isInteger = ["smallint", "integer", "bigint"].contains(column)
-        let isNumber = isInteger || ["numeric", "real", "double precision"].contains(column)
-        let isTime = ["date", "timestamp with time zone", "timestamp without time zone"]
-            .contains(column)
-        switch field {
-        case .string: return .string
-        case .timestamp: return isNumber || column.hasPrefix("json") ? .literal : .timestamp
-        case .json:
-            let isUnfit = column.hasSuffix("[]") || column == "bytea" || column == "boolean"
-            return isUnfit || isNumber || isTime ? nil : .nested
-        case .bool: return isTime ? nil : isNumber ? .boolAsNumber : .literal
-        case .float where isInteger, .double where isInteger: return .wholeNumber
+    private static func conversion(from field: RowSchema.Column, to type: String) -> Conversion? {
+        let column = PostgresTypeClass(type)
+        if case .array = column, field.type != .string { return field.isArray ? .array : nil }
+        switch field.type {
+        // PostgreSQL would store the base64 text of `Data`, not its bytes.
+        case .string: return field.isBase64 && column == .bytes ? nil : .string
+        case .timestamp: return column.isNumber || type.hasPrefix("json") ? .literal : .timestamp
+        case .json: return column == .other ? .nested : nil
+        case .bool: return column.isTime ? nil : column.isNumber ? .boolAsNumber : .literal
+        case .float where column == .integer, .double where column == .integer: return .wholeNumber
         // PostgreSQL would read some numbers as YYYYMMDD and reject the others.
-        case .int32, .int64, .uint64, .float, .double, .decimal: return isTime ? nil : .literal
+        case .int32, .int64, .uint64, .float, .double, .decimal:
+            return column.isTime ? nil : .literal
         }
     }
 
@@ -91,6 +102,9 @@ package struct PostgresRowEncoder {
         case .string:
             guard case .string(let text) = reader[index] else { return false }
             Self.write(text, escaping: escaping, to: &output)
+        case .array, .rewritten:
+            guard let text = rewritten(position) else { return false }
+            text.withUnsafeBufferPointer { Self.write($0, escaping: escaping, to: &output) }
         case .boolAsNumber:
             guard case .bool(let value) = reader[index] else { return false }
             output.writeInteger(UInt8(ascii: value ? "1" : "0"))
@@ -99,6 +113,21 @@ package struct PostgresRowEncoder {
             output.writeSQLTimestamp(milliseconds, zone: "+00")
         }
         return true
+    }
+
+    /// - Returns: nil if the field is null.
+    private func rewritten(_ position: Int) -> [UInt8]? {
+        let (index, conversion) = fields[position]
+        guard conversion == .rewritten else {
+            return reader.json(at: index).map { arrays.literal($0) { $0 } }
+        }
+        guard case .string(let text) = reader[index] else { return nil }
+        switch rewrites[position] {
+        case .converted(let convert):
+            return Array(convert(String(decoding: text, as: UTF8.self)).utf8)
+        case .array(let element): return arrays.literal(text, element: element)
+        case .unchanged, .unfit: return Array(text)
+        }
     }
 
     @inline(__always)

@@ -27,6 +27,8 @@ public struct PostgresSink: SinkConnector {
     private let password: Secret?
     private let mode: DatabaseWriteMode
     private let timeout: Duration
+    /// Converts the strings that stand for the values of a SQL table.
+    package var rule: PostgresConversion.Rule?
 
     /// Creates the connector. `Sink.postgres` describes the parameters.
     public init(
@@ -68,7 +70,7 @@ public struct PostgresSink: SinkConnector {
         do {
             let table = try PostgresTable(
                 PostgresTableName(table), schema: context.schema, key: mode.key, on: connection)
-            return try PostgresWriter(table, on: connection, context: context)
+            return try PostgresWriter(table, rule: rule, on: connection, context: context)
         } catch let error as PostgresError {
             throw error.connectorError("cannot open table \(table)")
         }

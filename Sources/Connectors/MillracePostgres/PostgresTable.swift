@@ -42,47 +42,20 @@ struct PostgresTable {
     /// The quoted name of the table's schema.
     let schemaName: String
     let layout: TableLayout
-    /// Whether rows are written with `COPY`, which supports neither views nor row-level security.
+    /// Whether rows are written with `COPY`.
     let usesCopy: Bool
-
-    private static let tableQuery = """
-        SELECT c.oid, n.nspname, c.relname, c.relkind = 'v' OR c.relrowsecurity
-        FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-        WHERE c.oid = coalesce(to_regclass($1), to_regclass($2))
-        """
-
-    /// Returns base types without length limits, because an explicit cast to `varchar(5)` would
-    /// truncate a value that the column must reject. A trigger may fill any column.
-    private static let columnQuery = """
-        WITH RECURSIVE columns AS (
-            SELECT attnum, attname, atttypid AS type,
-                attnotnull AND NOT atthasdef AND attidentity = '' AS required
-            FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped
-            UNION ALL
-            SELECT attnum, attname, t.typbasetype, required AND t.typdefault IS NULL
-            FROM columns JOIN pg_type t ON t.oid = type AND t.typtype = 'd')
-        SELECT attname, format_type(type, -1), required AND NOT EXISTS (
-            SELECT FROM pg_trigger WHERE tgrelid = $1::oid AND NOT tgisinternal)
-        FROM columns JOIN pg_type t ON t.oid = type AND t.typtype <> 'd' ORDER BY attnum
-        """
+    let isUnlogged: Bool
 
     init(
         _ name: PostgresTableName, schema: RowSchema?, key: [String],
         on connection: PostgresConnection
     ) throws {
-        let found = try connection.execute(Self.tableQuery, [name.exact, name.folded]).rows.first?
-            .map { $0 ?? "" }
-        let columns = try found.map { table in
-            try connection.execute(Self.columnQuery, [table[0]]).rows.map {
-                DatabaseColumn(name: $0[0] ?? "", type: $0[1] ?? "", isRequired: $0[2] == "t")
-            }
-        }
-        let schemaName = TableLayout.quoted(found?[1] ?? "")
-        self.schemaName = schemaName
+        let found = try PostgresRelation(name, on: connection)
+        (schemaName, isUnlogged) = (found?.schemaName ?? "", found?.isUnlogged == true)
         layout = try TableLayout(
-            table: found.map { "\(schemaName).\(TableLayout.quoted($0[2]))" } ?? name.folded,
-            columns: columns, schema: schema, key: key, sqlType: Self.sqlType)
-        usesCopy = key.isEmpty && found?[3] == "f"
+            table: found?.name ?? name.folded, columns: found?.columns, schema: schema, key: key,
+            sqlType: Self.sqlType)
+        usesCopy = key.isEmpty && found?.supportsCopy == true
         guard !key.isEmpty else { return }
         do {
             try connection.execute("EXPLAIN " + insert, layout.pairs.map { _ in "{}" })
@@ -106,6 +79,11 @@ struct PostgresTable {
         let conditions = layout.keyNames.enumerated().map { "target.\($1) = \(value($0))" }
         return "DELETE FROM \(layout.table) AS target USING \(arrays(layout.keyCount)) "
             + "WHERE \(conditions.joined(separator: " AND "))"
+    }
+
+    /// Only converts the values of the first columns. The parameters are as for `insert`.
+    func conversion(columns: Int) -> String {
+        "SELECT \((0..<columns).map(value).joined(separator: ", ")) FROM \(arrays(columns))"
     }
 
     private func value(_ position: Int) -> String {

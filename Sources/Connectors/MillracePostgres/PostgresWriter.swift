@@ -11,15 +11,24 @@ final class PostgresWriter: SinkWriter {
     private let encoder: PostgresRowEncoder
     private let statements: (copy: String, insert: String, delete: String)
 
-    init(_ table: PostgresTable, on connection: PostgresConnection, context: ConnectorContext)
-        throws
-    {
+    init(
+        _ table: PostgresTable, rule: PostgresConversion.Rule?, on connection: PostgresConnection,
+        context: ConnectorContext
+    ) throws {
         (self.table, self.connection) = (table, connection)
         statements = (table.copy, table.insert, table.delete)
         encoder = try PostgresRowEncoder(
-            table.layout, schema: context.schema ?? RowSchema(columns: []))
+            table.layout, schema: context.schema ?? RowSchema(columns: []), rule: rule)
         offsets = try PostgresOffsets(
             schemaName: table.schemaName, on: connection, context: context)
+        guard table.isUnlogged else {
+            context.resolve("unlogged")
+            return
+        }
+        context.report(
+            "table \(table.layout.table) is UNLOGGED, so a crash of the server empties it and its "
+                + "rows are not written again; run: ALTER TABLE \(table.layout.table) SET LOGGED",
+            about: "unlogged")
     }
 
     func position(of partition: OutboxPartition) throws -> Int64? {
@@ -34,7 +43,7 @@ final class PostgresWriter: SinkWriter {
             var rejections: [Int64: String]
             do {
                 rejections = try table.usesCopy ? stream(batch) : writeAtOnce(batch)
-            } catch let error as PostgresError where error.isCausedByRow || error.isRepeatedKey {
+            } catch let error as PostgresError where error.mayBeIsolated {
                 try connection.execute("ROLLBACK")
                 try offsets.begin(batch)
                 rejections = try writeInParts(batch)
@@ -100,13 +109,33 @@ final class PostgresWriter: SinkWriter {
                 }
                 search.advance(succeeded: true)
                 preamble = "RELEASE part; SAVEPOINT part"
-            } catch let error as PostgresError where error.isCausedByRow || error.isRepeatedKey {
-                if range.count == 1 { rejections[changes.offsets[range.lowerBound]] = "\(error)" }
+            } catch let error as PostgresError where error.mayBeIsolated {
+                if range.count == 1 {
+                    guard try isFault(of: range, in: changes, error) else { throw error }
+                    rejections[changes.offsets[range.lowerBound]] = "\(error)"
+                }
                 search.advance(succeeded: false)
                 preamble = "ROLLBACK TO part"
             }
         }
         return rejections
+    }
+
+    /// Whether one row, and not the table or the server, has caused an error.
+    private func isFault(
+        of row: Range<Int>, in changes: borrowing EncodedChanges, _ error: PostgresError
+    ) throws -> Bool {
+        guard error.mayBeInvalidText else { return true }
+        guard !table.usesCopy else { return error.isInCopiedValue }
+        try connection.execute("ROLLBACK TO part")
+        let isDeletion = changes.latest(in: row).1.isEmpty
+        let columns = isDeletion ? table.layout.keyCount : table.layout.pairs.count
+        do {
+            try changes.withArrays(of: Array(row), columns: columns) {
+                try connection.execute(table.conversion(columns: columns), binary: $0, of: $1)
+            }
+            return false
+        } catch let repeated as PostgresError { return repeated.state == error.state }
     }
 
     private func writeArrays(_ range: Range<Int>, of changes: borrowing EncodedChanges) throws {

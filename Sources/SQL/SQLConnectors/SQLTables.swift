@@ -12,6 +12,7 @@ package final class SQLTables: TableConnectors {
     package private(set) var bootstrapServers: [String] = []
     let print: (@Sendable (Bytes) -> Void)?
     private let secrets: @Sendable (Secret) throws -> String?
+    private let secretsPlace: String?
     /// The journal of each table that a source connector reads.
     private var journals: [TableDefinition: String] = [:]
 
@@ -19,9 +20,9 @@ package final class SQLTables: TableConnectors {
     ///   - print: gets whole lines of `print` tables. With nil, they go to a `ConsoleSink`.
     ///   - secrets: reads the passwords of lookup joins.
     package init(
-        print: (@Sendable (Bytes) -> Void)? = nil,
+        print: (@Sendable (Bytes) -> Void)? = nil, secretsPlace: String? = nil,
         secrets: @escaping @Sendable (Secret) throws -> String? = { _ in nil }
-    ) { (self.print, self.secrets) = (print, secrets) }
+    ) { (self.print, self.secretsPlace, self.secrets) = (print, secretsPlace, secrets) }
 
     /// Checks a table's connector, format, options and metadata.
     /// - Returns: warnings.
@@ -47,9 +48,10 @@ package final class SQLTables: TableConnectors {
         guard case .scan(let table, let columns) = relation.kind else {
             throw ScriptError("the relation is not a table")
         }
-        func journal(of source: any SourceConnector) -> [String] {
+        func journal(of source: any SourceConnector, partitions: Int = 1) -> [String] {
             let name = Self.name(for: table, among: builder.job.connectors.sources.map(\.name))
-            let topic = journals[table] ?? builder.job.addSource(source, name: name, partitions: 1)
+            let topic =
+                journals[table] ?? builder.job.addSource(source, name: name, partitions: partitions)
             journals[table] = topic
             return [topic]
         }
@@ -60,11 +62,12 @@ package final class SQLTables: TableConnectors {
             (topics, layout) = (topic.topics, topic.layout)
         case .files(let files):
             let (source, records) = try files.source()
-            (topics, layout) = (journal(of: source), records)
+            (topics, layout) = (journal(of: source, partitions: files.partitions), records)
         case .kinesis(let kinesis):
             let source = KinesisSource(
-                stream: kinesis.stream, aws: kinesis.aws, start: kinesis.start)
-            (topics, layout) = (journal(of: source), kinesis.layout)
+                stream: kinesis.stream, aws: kinesis.aws, start: kinesis.start,
+                misrouted: kinesis.misrouted)
+            (topics, layout) = (journal(of: source, partitions: kinesis.partitions), kinesis.layout)
         case .socket(let socket): (topics, layout) = (journal(of: socket.source), socket.layout)
         case .jdbc:
             throw ScriptError(
@@ -102,7 +105,14 @@ package final class SQLTables: TableConnectors {
     package func addLookupJoin(
         _ relation: Relation, _ join: JoinSpec, to builder: QueryBuilder
     ) throws(ScriptError) -> RowStream {
-        try LookupJoin.add(relation, join, to: builder, secrets: secrets)
+        var runner = ConnectorContext.Runner()
+        (runner.vocabulary, runner.secretsPlace) = (.sql, secretsPlace)
+        return try LookupJoin.add(relation, join, to: builder) {
+            [job = builder.job.name, runner, secrets] in
+            ConnectorContext(
+                job: job, name: $0, schema: nil, lostRecords: .stop, runner: runner,
+                secrets: secrets, warn: { _ in })
+        }
     }
 
     /// A valid connector name that is not taken: the table's, with a number if necessary.

@@ -8,9 +8,11 @@ package enum SchemaInference {
     package static let recordsPerEnd = 1000
 
     /// The `CREATE TABLE` statement for a topic.
-    /// - Parameter values: the sampled values, without tombstones.
+    /// - Parameters:
+    ///   - values: the sampled values, without tombstones.
+    ///   - isCompacted: makes it a table with the last row of each key.
     package static func declaration(
-        ofTopic topic: String, values: [[UInt8]]
+        ofTopic topic: String, values: [[UInt8]], isCompacted: Bool = false
     ) throws(ScriptError) -> String {
         guard !values.isEmpty else {
             throw ScriptError(
@@ -31,7 +33,7 @@ package enum SchemaInference {
         }
         // A few malformed records must not hide the columns; the query reports them.
         var fields = 2 * objects >= values.count ? root.fields : []
-        fields.removeAll { $0.name == Catalog.hiddenColumn }
+        fields.removeAll { Catalog.isHidden($0.name) }
         guard fields.count < SQLLimits.columns else {
             throw ScriptError(
                 "the records of topic '\(topic)' have more than \(SQLLimits.columns - 1) fields; "
@@ -39,15 +41,19 @@ package enum SchemaInference {
         }
         let format = fields.isEmpty ? "raw" : "json"
         if fields.isEmpty { fields = [SQLField("value", isText ? .string : .bytes)] }
-        let time = Catalog.hiddenColumn.quotedName
+        let (time, key) = (Catalog.timeColumn.quotedName, Catalog.keyColumn.quotedName)
+        let keyColumn = "  \(key) BYTES,\n  PRIMARY KEY (\(key)) NOT ENFORCED,\n"
+        let keyOptions = "  'key.format' = 'raw',\n  'value.fields-include' = 'EXCEPT_KEY',\n"
         return """
             CREATE TABLE \(topic.quotedName) (
             \(fields.map { "  \($0.name.quotedName) \($0.type),\n" }.joined())\
+            \(isCompacted ? keyColumn : "")\
               \(time) TIMESTAMP_LTZ(3) METADATA FROM 'timestamp' VIRTUAL,
               WATERMARK FOR \(time) AS \(time) - INTERVAL '5' SECOND
             ) WITH (
-              'connector' = 'kafka',
+              'connector' = '\(isCompacted ? "upsert-kafka" : "kafka")',
               'topic' = \(topic.quotedLiteral),
+            \(isCompacted ? keyOptions : "")\
               'format' = '\(format)'
             )
             """

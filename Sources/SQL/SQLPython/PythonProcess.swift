@@ -78,11 +78,12 @@ final class PythonProcess {
         let copies = descriptors.map { fcntl($0, F_DUPFD_CLOEXEC, 5) }
         let words = [runtime.executable, "-c", loader, runtime.directory] + runtime.files
         let arguments = words.map { strdup($0) }
+        let variables = environment.map { strdup($0) }
         defer {
             posix_spawn_file_actions_destroy(&actions)
             posix_spawnattr_destroy(&attributes)
             for copy in copies { close(copy) }
-            for argument in arguments { free(argument) }
+            for text in arguments + variables { free(text) }
         }
         guard !copies.contains(-1) else { return EMFILE }
         posix_spawn_file_actions_adddup2(&actions, copies[0], 3)
@@ -94,7 +95,20 @@ final class PythonProcess {
         posix_spawnattr_setsigmask(&attributes, &unblocked)
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK))
         return posix_spawnp(
-            &process, runtime.executable, &actions, &attributes, arguments + [nil], environ)
+            &process, runtime.executable, &actions, &attributes, arguments + [nil],
+            variables + [nil])
+    }
+
+    /// Python gives strings other hashes in each process unless it has a seed.
+    private static var environment: [String] {
+        var (variables, next) = (
+            getenv("PYTHONHASHSEED") == nil ? ["PYTHONHASHSEED=0"] : [], environ
+        )
+        while let variable = next.pointee {
+            variables.append(String(cString: variable))
+            next += 1
+        }
+        return variables
     }
 
     /// Imports a function. Requests refer to the loaded functions by number, starting at 0.

@@ -14,6 +14,7 @@ struct JobUpkeep: Sendable {
         /// Nil: nobody could say.
         var inputs: JobInputs?
         var outputLimits: [String: TopicLimits]?
+        var blockingTransactions: [BlockingTransaction] = []
         /// Why the job must stop: an internal topic was deleted or has an unsafe policy.
         var failure: String?
         /// What failed last; it is tried again in the next round.
@@ -24,6 +25,8 @@ struct JobUpkeep: Sendable {
 
     let setup: JobSetup
     let layout: JobLayout
+    /// The lanes that this process runs.
+    let lanes: [Int32]
 
     /// - Parameter used: below these offsets each lane has used up what was moved to it.
     func run(_ used: [Int32: Offset]) async -> Findings {
@@ -47,6 +50,12 @@ struct JobUpkeep: Sendable {
         } catch .settings(let why) {
             findings.failure = why
         } catch { findings.trouble = error }
+        let inputs = lanes.flatMap(layout.partitions).filter {
+            setup.plan.connectors.source(of: $0.topic) == nil
+        }
+        // The diagnosis is optional, so a failure is not reported.
+        let blocking = try? await setup.admin.blockingTransactions(in: inputs)
+        findings.blockingTransactions = blocking ?? []
         return findings
     }
 }

@@ -17,6 +17,9 @@ struct RunningJob {
     /// With `--until-end`, the part of the job that must reach its end next.
     private enum Stage { case sources, lanes, sinks, otherSinks }
 
+    /// A transaction in the input is reported from this age on.
+    private static let blockingAge = Duration.seconds(5)
+
     private let setup: JobSetup
     private let watch: JobWatch
     private let log: Log
@@ -34,6 +37,7 @@ struct RunningJob {
     private var told: [Int32: LaneStatus] = [:]
     /// The warnings that are already in the log.
     private var warned: Set<String>
+    private var blockingTransactions: [BlockingTransaction] = []
     /// Lanes that have stopped and have not got on since.
     private var stopped: Set<Int32> = []
     /// Nil: a round of upkeep is under way.
@@ -100,11 +104,12 @@ struct RunningJob {
             lanes.tellStatus()
             guard let time = tendAt, .now >= time else { return nil }
             tendAt = nil
-            let upkeep = JobUpkeep(setup: setup, layout: layout)
+            let upkeep = JobUpkeep(setup: setup, layout: layout, lanes: granted)
             Task { [post, used = lanes.used] in post(.tended(await upkeep.run(used))) }
         case .tended(let findings):
             tendAt = .now + JobUpkeep.interval
             lanes.wereDeleted(findings.deleted)
+            blockingTransactions = findings.blockingTransactions
             if let trouble = findings.trouble {
                 log.warn(
                     "topic maintenance failed and will be retried", about: "upkeep",
@@ -160,11 +165,13 @@ struct RunningJob {
             if lane.stoppedBy == nil, stopped.remove(lane.lane) != nil {
                 log.info("lane \(lane.lane) resumed")
             }
-            told[lane.lane] = lane
-            await status.write(lane)
             for warning in lane.warnings ?? [] where warned.insert(warning).inserted {
                 log.warn(warning)
             }
+            let others = warnings(besides: lane)
+            if !others.isEmpty { lane.warnings = (lane.warnings ?? []) + others }
+            told[lane.lane] = lane
+            await status.write(lane)
             return try await advanceToEnd()
         case .interrupted(let lane, let error):
             log.warn("lane \(lane) is restarting from its checkpoint", ["cause": "\(error)"])
@@ -195,16 +202,31 @@ struct RunningJob {
         return nil
     }
 
+    /// The warnings of a lane's connectors, and about the transactions that block its input.
+    private func warnings(besides lane: LaneStatus) -> [String] {
+        let blocking = blockingTransactions.filter {
+            $0.partition.index % layout.lanes == lane.lane
+                && $0.age ?? Self.blockingAge >= Self.blockingAge
+        }
+        return blocking.map(\.description)
+            + (lane.connectors ?? []).flatMap { connector in
+                (connector.warnings ?? []).map {
+                    "\(connector.direction.rawValue) \(connector.name): \($0)"
+                }
+            }
+    }
+
     /// A lane that cannot go on stops alone, and tries again by itself. The process ends if that
     /// was the job's last one: where others run lanes, its end would only move theirs about.
     private mutating func stop(_ lane: Int32, _ why: LaneFailure) -> End? {
         stopped.insert(lane)
         // Of another plan no lane may run: those that have no state yet would begin one of its own.
-        if case .client(.settings) = why { return End(failure: "\(why)") }
-        guard stopped.count < Int(layout.lanes) else { return End(failure: "\(why)") }
+        let cause = setup.plan.vocabulary.translate("\(why)")
+        if case .client(.settings) = why { return End(failure: cause) }
+        guard stopped.count < Int(layout.lanes) else { return End(failure: cause) }
         log.error(
             "lane \(lane) stopped and will retry with backoff; the other lanes continue",
-            code: "job.lane", about: "\(lane): \(why)", ["cause": "\(why)"])
+            code: "job.lane", about: "\(lane): \(cause)", ["cause": "\(cause)"])
         return nil
     }
 

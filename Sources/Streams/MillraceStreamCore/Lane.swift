@@ -250,7 +250,8 @@ package final class Lane {
             phase = .pausing(until: now + pause.delay(attempt: setbacks.restarts, random: &random))
             out.append(.interrupted(error))
         } else {
-            (history.failure, setbacks.stops) = ("\(failure)", setbacks.stops + 1)
+            history.failure = scope.plan.vocabulary.translate("\(failure)")
+            setbacks.stops += 1
             let pause = settings.stoppedBackoff.delay(attempt: setbacks.stops, random: &random)
             phase = .stopped(until: now + pause)
             out.append(.stopped(failure))

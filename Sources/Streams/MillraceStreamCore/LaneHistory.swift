@@ -46,7 +46,8 @@ struct LaneHistory {
         (status.lastBatch.bytes, status.lastBatch.records) = (lastBatch.bytes, lastBatch.records)
         status.stoppedBy = failure ?? sinkFailure
         let warnings =
-            task.scope.plan.warnings + task.wiring.warnings + [sinkFailure].compactMap(\.self)
+            task.scope.plan.warnings + task.wiring.warnings + task.wiring.currentConditions
+            + [sinkFailure].compactMap(\.self)
         status.warnings = warnings.isEmpty ? nil : warnings
         status.waitingFor =
             task.isBehind

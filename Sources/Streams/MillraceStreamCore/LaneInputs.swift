@@ -44,6 +44,7 @@ final class LaneInputs {
         reading.reset = .earliest
         (consumer, bufferBytes) = (ConsumerCore(reading, seed: seed), settings.batchBytes)
         idleness = IdleDetector(timeout: mode == .draining ? nil : scope.plan.idleTimeout)
+        task.progress.awaitJournalMarks()
     }
 
     var deadline: Instant { consumer.deadline }

@@ -69,7 +69,7 @@ final class Rejections {
         guard chunk.all.contains(where: { $0.value == nil }) else { return }
         chunk.records.forEachWithDetails { raw, details in
             guard raw.value == nil, let cause = Journal.cause(in: details.headers) else { return }
-            reject(node, ConnectorError(cause))
+            reject(node, ConnectorError(scope.plan.vocabulary.translate(cause)))
         }
     }
 

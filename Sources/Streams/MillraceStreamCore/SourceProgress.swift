@@ -4,12 +4,17 @@ internal import MillraceStreams
 
 /// The milestones of a lane's sources: where they start, and whether all lanes have loaded the
 /// tables. Both are stored, so each applies once in a job's life.
+///
+/// A table is loaded in rounds. A lane announces round 0 when it has read its partitions, and each
+/// later round when it has passed on what all lanes sent before they announced the previous one.
 final class SourceProgress {
     private let scope: LaneScope
     private let control: ControlRecords
     /// The milestones that are reached, by name, with the lanes that reached them.
     private var reached: [String: Set<Int64>] = [:]
     private var unstored: [(name: String, lane: Int64)] = []
+    /// The journal partitions whose sources have not yet marked that they have caught up.
+    private var unmarked: Set<NamedPartition> = []
 
     init(_ scope: LaneScope, _ control: ControlRecords) {
         (self.scope, self.control) = (scope, control)
@@ -17,6 +22,21 @@ final class SourceProgress {
 
     private static func started(_ topic: String) -> String { "/start/\(topic)" }
     private static func loaded(_ topic: String) -> String { "/table/\(topic)" }
+
+    private static func loaded(_ topic: String, round: Int) -> String {
+        loaded(topic) + (round == 0 ? "" : "#\(round)")
+    }
+
+    /// Makes a table from a source connector wait for the mark in its journal, whose end is only
+    /// as far as the source has come. A source that cannot replay has no existing records.
+    func awaitJournalMarks() {
+        unmarked = Set(
+            scope.partitions.filter {
+                scope.plan.connectors.source(of: $0.topic)?.connector.isReplayable == true
+            })
+    }
+
+    func didReadMark(in partition: NamedPartition) { unmarked.remove(partition) }
 
     /// Applies a stored milestone, or one that another lane has announced.
     /// - Returns: whether the key is a milestone's.
@@ -41,29 +61,47 @@ final class SourceProgress {
         }
     }
 
+    private func haveAllLanes(reached name: String) -> Bool {
+        reached[name]?.isSuperset(of: (scope.otherLanes + [scope.lane]).map { Int64($0) }) == true
+    }
+
     /// The table topics that some lane has not loaded yet.
     var loadingTables: [String] {
-        let lanes = (scope.otherLanes + [scope.lane]).map { Int64($0) }
-        return scope.plan.tableTopics.filter { topic in
-            reached[Self.loaded(topic)]?.isSuperset(of: lanes) != true
+        scope.plan.tableTopics.filter {
+            !haveAllLanes(reached: Self.loaded($0, round: scope.plan.tableShuffles))
         }.sorted()
     }
 
-    /// The table topics that this lane has loaded without having announced it.
-    func newlyLoaded(caughtUp: Set<NamedPartition>) -> [String] {
-        scope.plan.tableTopics.filter { topic in
-            reached[Self.loaded(topic)]?.contains(Int64(scope.lane)) != true
-                && scope.partitions.allSatisfy { $0.topic != topic || caughtUp.contains($0) }
-        }.sorted()
+    /// Whether this lane has finished a round of loading a table without having announced it.
+    private func isDue(_ topic: String, round: Int, _ caughtUp: Set<NamedPartition>) -> Bool {
+        guard reached[Self.loaded(topic, round: round)]?.contains(Int64(scope.lane)) != true else {
+            return false
+        }
+        guard round == 0 else { return haveAllLanes(reached: Self.loaded(topic, round: round - 1)) }
+        return scope.partitions.allSatisfy {
+            $0.topic != topic || caughtUp.contains($0) && !unmarked.contains($0)
+        }
+    }
+
+    func hasAnnouncement(caughtUp: Set<NamedPartition>) -> Bool {
+        scope.plan.tableTopics.contains { topic in
+            (0...scope.plan.tableShuffles).contains { isDue(topic, round: $0, caughtUp) }
+        }
     }
 
     /// Stores and announces the milestones that this batch reaches. Call it after all elements of
     /// the batch were sent.
-    func flush(positions: [NamedPartition: Position], caughtUp: Set<NamedPartition>) {
-        for topic in newlyLoaded(caughtUp: caughtUp) {
-            let key = LaneKey(kind: .time, name: Self.loaded(topic), slice: Int64(scope.lane))
-            note(key, isStored: false)
-            control.announce(key.name, slice: key.slice, number: 1)
+    /// - Parameter isBehind: whether operators still hold elements in their backlogs.
+    func flush(
+        positions: [NamedPartition: Position], caughtUp: Set<NamedPartition>, isBehind: Bool
+    ) {
+        for topic in scope.plan.tableTopics.sorted() {
+            for round in 0...(isBehind ? 0 : scope.plan.tableShuffles)
+            where isDue(topic, round: round, caughtUp) {
+                let name = Self.loaded(topic, round: round)
+                note(LaneKey(kind: .time, name: name, slice: Int64(scope.lane)), isStored: false)
+                control.announce(name, slice: Int64(scope.lane), number: 1)
+            }
         }
         for topic in scope.plan.startingPoints.keys.sorted()
         where scope.plan.startingPoints[topic] != .earliest

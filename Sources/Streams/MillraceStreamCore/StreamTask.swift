@@ -70,7 +70,7 @@ package final class StreamTask {
         wiring = Wiring(
             lane: Int(scope.lane), partitions: scope.partitions.count,
             timedSources: plan.timedSources, seed: seed)
-        wiring.laneCount = Int(scope.lanes)
+        (wiring.laneCount, wiring.vocabulary) = (Int(scope.lanes), plan.vocabulary)
         control = ControlRecords(scope)
         changelog = Changelog(scope, wiring, control, copy: copy)
         exchange = Exchange(scope, wiring, control)
@@ -184,10 +184,12 @@ package final class StreamTask {
         var bytes = 0
         try forEachChunk(of: fetched) {
             if isJournal, let node = nodes.first { rejections.rejectJournaled(node) }
-            counts.recordsIn += chunk.count
+            let marks = isJournal ? Journal.markCount(in: chunk) : 0
+            if marks > 0 { progress.didReadMark(in: partition) }
+            counts.recordsIn += chunk.count - marks
             if hasBuffers { for record in chunk.all { bytes += Int(record.valueCount) } }
             for node in nodes {
-                sourceCounts[node, default: 0] += chunk.count
+                sourceCounts[node, default: 0] += chunk.count - marks
                 wiring.sources[node]?(chunk.records)
             }
             if let last = chunk.all.last { lastTimes[partition] = Timestamp(last.time) }
@@ -213,7 +215,8 @@ package final class StreamTask {
         }
         guard let number = LaneKey.time(record), !watermarks.note(key, number) else { return }
         if key.name == Backpressure.name { backpressure.note(position: number, of: key.slice) }
-        progress.note(key, isStored: false)
+        guard progress.note(key, isStored: false) else { return }
+        if progress.hasAnnouncement(caughtUp: caughtUp) { isDirty = true }
     }
 
     /// Records that a partition was read up to where it ended when the lane started.
@@ -222,7 +225,7 @@ package final class StreamTask {
             caughtUp.insert(partition).inserted
         else { return }
         if mode == .untilEnd { endTime(ofPartition: index) }
-        if !progress.newlyLoaded(caughtUp: caughtUp).isEmpty { isDirty = true }
+        if progress.hasAnnouncement(caughtUp: caughtUp) { isDirty = true }
     }
 
     package func endTime(ofPartition index: Int) {
@@ -327,7 +330,7 @@ package final class StreamTask {
             counts.late = wiring.lateCount.pointee
             control.store(Self.lateCountName, number: Int64(counts.late))
         }
-        progress.flush(positions: changelog.positions, caughtUp: caughtUp)
+        progress.flush(positions: changelog.positions, caughtUp: caughtUp, isBehind: isBehind)
         backpressure.flush(
             shufflePosition: scope.shuffle.flatMap(position), peers: wiring.peers, into: control)
         let isQuiet = isQuiet

@@ -82,6 +82,7 @@ struct JobLauncher {
         // Executables of older versions reject flags that they do not know.
         plan.environment["MILLRACE_STATE_DIR"] = state
         plan.environment["MILLRACE_SECRETS_DIR"] = secrets?.path
+        plan.environment["MILLRACE_SECRETS_ORIGIN"] = "\(settings.secretsDirectory)/\(record.name)"
         if let copy = login?.copy, let jobLogin = JobLogin(settings) {
             let file = "\(copy.path)/\(LaunchedProcess.tokenFileName)"
             plan.environment.merge(jobLogin.environment(tokenFile: file)) { $1 }

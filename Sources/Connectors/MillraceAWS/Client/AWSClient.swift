@@ -128,10 +128,10 @@ package final class AWSClient: AWSTransport {
         case CURLE_PEER_FAILED_VERIFICATION:
             return ConnectorError(
                 "the TLS certificate of \(endpoint) is not trusted: \(cause); check the host name, "
-                    + "or set caFile to the CA that issued it", needsAction: true)
+                    + "or set caFile: to the CA that issued it", needsAction: true)
         case CURLE_SSL_CACERT_BADFILE:
             return ConnectorError(
-                "cannot load the CA certificates: \(cause); set caFile to a readable PEM file",
+                "cannot load the CA certificates: \(cause); set caFile: to a readable PEM file",
                 needsAction: true)
         case CURLE_SSL_CONNECT_ERROR:
             return ConnectorError(

@@ -89,7 +89,7 @@ package struct AWSFailure {
         "SlowDown", "RequestTimeout", "OperationAborted", "ConditionalRequestConflict",
         "Throttling", "ThrottlingException", "RequestLimitExceeded", "LimitExceededException",
         "ProvisionedThroughputExceededException", "KMSThrottlingException",
-        "KMS.ThrottlingException", "InternalFailure", "InternalFailureException",
+        "KMS.ThrottlingException", "InternalFailure", "InternalFailureException", "BadDigest",
     ]
 
     /// The string value of a key in a flat JSON object.

@@ -74,7 +74,7 @@ struct AWSSigner: Sendable {
             + "SignedHeaders=\(names), Signature=\(signature)"
         return (
             query.isEmpty ? path : "\(path)?\(query)",
-            headers.map { "\($0.key): \($0.value)" } + [authorization]
+            (headers + request.unsignedHeaders).map { "\($0.key): \($0.value)" } + [authorization]
         )
     }
 

@@ -9,6 +9,8 @@ package struct AWSRequest: Sendable {
     /// Not percent-encoded.
     package var query: [(name: String, value: String)]
     package var headers: [String: String]
+    /// Headers that are left out of the signature, because a proxy may change them.
+    package var unsignedHeaders: [String: String] = [:]
     package var body: [UInt8]
     /// A successful response with a larger body is an error.
     package var responseBytesMax: Int

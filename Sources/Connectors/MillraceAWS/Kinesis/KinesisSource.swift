@@ -12,6 +12,16 @@ public enum KinesisStart: Hashable, Sendable {
     case time(Timestamp)
 }
 
+/// What a Kinesis source does with a KPL aggregate that has a hash key outside its shard's range.
+public enum KinesisMisroutedAggregates: Hashable, Sendable {
+    /// Drops it with a warning, because the KPL sends such records again.
+    case drop
+    /// Reads it. Use this if the stream's distribution strategy was `AUTO` when it was written.
+    case keep
+    /// Makes it a bad record.
+    case reject
+}
+
 extension Job {
     /// Reads a Kinesis data stream, exactly once. Shards are merged by arrival time, and the
     /// records of a partition key stay in order.
@@ -19,18 +29,22 @@ extension Job {
     ///   - stream: a name or an ARN.
     ///   - partitions: of a new journal, among which the partition keys are distributed.
     ///   - name: identifies the source's checkpoint. The default is the stream's name.
+    ///   - misroutedAggregates: what to do with a KPL aggregate that is in the wrong shard.
     @inlinable
     public func kinesis<Element: ~Escapable>(
         _ stream: String, as format: Format<Element>, aws: AWSSettings,
-        from start: KinesisStart = .earliest, partitions: Int = 1, name: String? = nil
+        from start: KinesisStart = .earliest, partitions: Int = 1, name: String? = nil,
+        misroutedAggregates: KinesisMisroutedAggregates = .drop
     ) -> DataStream<Element> {
-        let (connector, name) = kinesisSource(stream, aws: aws, from: start, name: name)
+        let (connector, name) = kinesisSource(
+            stream, aws: aws, from: start, name: name, misrouted: misroutedAggregates)
         return source(connector, name: name, as: format, partitions: partitions)
     }
 
     @usableFromInline
     func kinesisSource(
-        _ stream: String, aws: AWSSettings, from start: KinesisStart, name: String?
+        _ stream: String, aws: AWSSettings, from start: KinesisStart, name: String?,
+        misrouted: KinesisMisroutedAggregates
     ) -> (connector: any SourceConnector, name: String) {
         let stream = KinesisStreamName(stream)
         let problem = stream.problem(with: aws)
@@ -40,7 +54,9 @@ extension Job {
         if case .time(let time) = start, time.rawValue < 0 {
             refuse("source \(name): the start time must not be before 1970")
         }
-        return (KinesisSource(stream: stream.description, aws: aws, start: start), name)
+        let source = KinesisSource(
+            stream: stream.description, aws: aws, start: start, misrouted: misrouted)
+        return (source, name)
     }
 }
 
@@ -48,11 +64,16 @@ extension Job {
 package final class KinesisSource: SourceConnector {
     let stream: KinesisStreamName
     let aws: AWSSettings
+    let misrouted: KinesisMisroutedAggregates
     private let start: KinesisStart
     /// Keeps `.latest` at the same time if the reader fails before its first commit.
     private let latest = Mutex<Int64?>(nil)
 
-    package init(stream: String, aws: AWSSettings, start: KinesisStart) {
+    package init(
+        stream: String, aws: AWSSettings, start: KinesisStart,
+        misrouted: KinesisMisroutedAggregates = .drop
+    ) {
+        self.misrouted = misrouted
         (self.stream, self.aws, self.start) = (KinesisStreamName(stream), aws, start)
     }
 
@@ -97,7 +118,8 @@ package final class KinesisReader: SourceReader {
             stream: source.stream, settings: source.aws, transport: transport, clock: clock)
         let shards = ShardSet(
             stream: source.stream, checkpoint: try KinesisCheckpoint(checkpoint), context: context)
-        merger = ShardMerger(shards, context: context, bufferBytesMax: bufferBytesMax)
+        merger = ShardMerger(
+            shards, context: context, bufferBytesMax: bufferBytesMax, misrouted: source.misrouted)
     }
 
     package var bufferedBytes: Int { merger.bufferedBytes }

@@ -28,6 +28,7 @@ package final class KinesisWriter: SinkWriter {
     private let api: KinesisAPI
     private let context: ConnectorContext
     private let hasEnvelope: Bool
+    private var hasCheckedStrategy = false
 
     package init(
         stream: String, aws: AWSSettings, hasEnvelope: Bool, transport: any AWSTransport,
@@ -40,6 +41,7 @@ package final class KinesisWriter: SinkWriter {
 
     package func write(_ batch: SinkBatch) throws {
         var entries = try validEntries(of: batch)
+        try checkStrategy(for: batch)
         var firstOfKey: [String: Int] = [:]
         for index in entries.indices.reversed() {
             entries[index].next = firstOfKey.updateValue(index, forKey: entries[index].key)
@@ -65,6 +67,20 @@ package final class KinesisWriter: SinkWriter {
             if stalls % 200 == 40 { context.warn("\(failure.error); add shards to the stream") }
             try api.clock.sleep(for: .milliseconds(50 << min(stalls - 1, 5)))
         }
+    }
+
+    /// Warns if the stream ignores the partition keys that the records have.
+    private func checkStrategy(for batch: SinkBatch) throws {
+        guard !hasCheckedStrategy else { return }
+        var hasKeys = false
+        try batch.forEach { if $0.key != nil { hasKeys = true } }
+        hasCheckedStrategy = hasKeys
+        // Writing does not require the permission to describe the stream.
+        guard hasKeys, (try? api.describe())?.usesHashKeys == false else { return }
+        context.report(
+            "stream \(api.stream) has the RecordDistributionStrategy AUTO, which ignores partition "
+                + "keys, so the records of a key are not in order; change it to USER_PARTITION_KEY",
+            about: "strategy")
     }
 
     private func takeRequest(from ready: inout Heap<Int>, of entries: [Entry]) -> [Int] {

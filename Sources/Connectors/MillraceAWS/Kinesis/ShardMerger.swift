@@ -34,9 +34,13 @@ final class ShardMerger {
     private var lastRefresh: Instant?
     private var nextRefreshAttempt = Instant.zero
     private var refreshFailures = 0
-    private var hasReportedMisrouted = false
+    private let misrouted: KinesisMisroutedAggregates
 
-    init(_ shards: ShardSet, context: ConnectorContext, bufferBytesMax: Int) {
+    init(
+        _ shards: ShardSet, context: ConnectorContext, bufferBytesMax: Int,
+        misrouted: KinesisMisroutedAggregates
+    ) {
+        self.misrouted = misrouted
         (self.shards, self.context, self.bufferBytesMax) = (shards, context, bufferBytesMax)
     }
 
@@ -208,7 +212,8 @@ final class ShardMerger {
         _ record: KinesisRecord, of cursor: ShardCursor, to batch: inout SourceBatch
     ) throws {
         let (location, time) = (cursor.id + ":" + record.sequence, Timestamp(record.arrival))
-        let hashKeys = shards.summary?.usesHashKeys == true ? cursor.listing?.hashKeys : nil
+        let checksRange = shards.summary?.usesHashKeys == true && misrouted != .keep
+        let hashKeys = checksRange ? cursor.listing?.hashKeys : nil
         switch try KPLAggregate.unpack(record.data, hashKeys: hashKeys ?? 0...UInt128.max) {
         case .plain:
             let key = record.key.map { Array($0.utf8) }
@@ -220,11 +225,14 @@ final class ShardMerger {
             }
         case .misrouted:
             context.count("misrouted_aggregates")
-            if hasReportedMisrouted { return }
-            hasReportedMisrouted = true
-            context.warn(
-                "dropped the KPL aggregate \(location), which has a hash key outside its shard's "
-                    + "range; the KPL sends such records again")
+            let cause =
+                "the KPL aggregate \(location), which has a hash key outside its shard's range; "
+                + "the KPL sends such records again, unless it wrote them while the stream's "
+                + "RecordDistributionStrategy was AUTO; in that case set misroutedAggregates: .keep"
+            guard misrouted == .drop else {
+                return batch.reject(record.data, location: location, cause: "rejected \(cause)")
+            }
+            context.report("dropped \(cause)", about: "misrouted")
         case .malformed(let cause):
             batch.reject(record.data, location: location, cause: "invalid KPL aggregate: \(cause)")
         }

@@ -3,10 +3,13 @@ package import MillraceStreams
 
 extension FileLocation {
     /// The objects under `s3://BUCKET/PREFIX`. The prefix is a directory: `logs` and `logs/` both
-    /// contain `logs/a`, but not `logs2/a`.
+    /// contain `logs/a`, but not `logs2/a`. A source can also name one object.
+    ///
+    /// `gs://BUCKET/PREFIX` is in Google Cloud Storage, and the credentials are an HMAC key.
     public static func s3(_ url: String, _ aws: AWSSettings = AWSSettings()) -> FileLocation {
         do throws(ConnectorError) {
             let address = try S3Address(url)
+            let aws = address.settings(from: aws)
             return FileLocation(address.description, problem: aws.problem) { context in
                 let client = try AWSClient(
                     aws, service: "s3", bucket: address.isInHostName(aws) ? address.bucket : nil,
@@ -25,27 +28,33 @@ extension FileLocation {
         // A mistyped URL such as s3:/bucket must not become a local directory.
         let scheme = text.prefix { $0.isLetter || $0.isNumber }
         let rest = text.dropFirst(scheme.count)
-        let isURL = rest.hasPrefix(scheme.lowercased() == "s3" ? ":" : "://")
+        let isURL = rest.hasPrefix(["s3", "gs"].contains(scheme.lowercased()) ? ":" : "://")
         return isURL ? s3(text, aws) : directory(text)
     }
 }
 
 /// A bucket and a prefix.
 package struct S3Address: Sendable, CustomStringConvertible {
+    /// `s3` or `gs`.
+    private let scheme: String
     package let bucket: String
     /// Empty, or ends with a slash.
-    package let prefix: String
+    package private(set) var prefix: String
 
     package var description: String {
-        "s3://\(bucket)" + (prefix.isEmpty ? "" : "/\(prefix.dropLast())")
+        "\(scheme)://\(bucket)" + (prefix.isEmpty ? "" : "/\(prefix.dropLast())")
     }
 
-    /// Parses an `s3://` or `s3a://` URL. As in the AWS CLI, the prefix is not percent-decoded.
+    /// Parses an `s3://`, `s3a://` or `gs://` URL. The prefix is not percent-decoded.
     package init(_ url: String) throws(ConnectorError) {
         let slash = UInt8(ascii: "/")
-        guard let scheme = ["s3://", "s3a://"].first(where: url.lowercased().hasPrefix) else {
-            throw ConnectorError("an S3 URL must have the form s3://BUCKET/PREFIX")
+        guard let scheme = ["s3://", "s3a://", "gs://"].first(where: url.lowercased().hasPrefix)
+        else {
+            throw ConnectorError(
+                "an S3 URL must have the form s3://BUCKET/PREFIX, or gs://BUCKET/PREFIX for Google "
+                    + "Cloud Storage")
         }
+        self.scheme = String(scheme.prefix(2))
         let rest = Array(url.utf8.dropFirst(scheme.count))
         let name = rest.prefix { $0 != slash }
         // Errors do not repeat the URL, which can contain keys.
@@ -65,6 +74,25 @@ package struct S3Address: Sendable, CustomStringConvertible {
         while path.last == slash { path.removeLast() }
         bucket = String(decoding: name, as: UTF8.self)
         prefix = path.isEmpty ? "" : String(decoding: path + [slash], as: UTF8.self)
+    }
+
+    /// The settings with the default endpoint of the URL's service.
+    package func settings(from given: AWSSettings) -> AWSSettings {
+        var settings = given
+        if scheme == "gs", !given.hasEndpoint {
+            settings.endpoint = "https://storage.googleapis.com"
+        }
+        return settings
+    }
+
+    /// The directory of the object that the URL may name, and the object's name in it.
+    var asObject: (directory: S3Address, name: String)? {
+        guard !prefix.isEmpty else { return nil }
+        let key = prefix.utf8.dropLast()
+        let start = key.lastIndex(of: UInt8(ascii: "/")).map(key.index(after:)) ?? key.startIndex
+        var directory = self
+        directory.prefix = String(decoding: key[..<start], as: UTF8.self)
+        return (directory, String(decoding: key[start...], as: UTF8.self))
     }
 
     /// Whether requests are virtual-hosted. The certificates of AWS do not cover names with dots.

@@ -13,7 +13,9 @@ package final class S3Store: FileStore {
     private static let keyBytesMax = 1024
     private static let attemptsMax = 4
 
-    private let address: S3Address
+    /// The directory that paths are relative to.
+    private var address: S3Address
+    private let location: S3Address
     private let settings: AWSSettings
     private let transport: any AWSTransport
     private let context: ConnectorContext
@@ -27,17 +29,41 @@ package final class S3Store: FileStore {
         retryDelay: Duration = .milliseconds(100)
     ) {
         (self.address, self.settings, self.transport) = (address, settings, transport)
+        location = address
         (self.context, self.partBytes, self.retryDelay) = (context, partBytes, retryDelay)
     }
 
     package func list(_ visit: (FileEntry) throws -> Void) throws {
+        address = location
+        var isEmpty = true
+        try list(prefix: address.prefix, onlyFirst: false) { object in
+            isEmpty = false
+            guard let path = visiblePath(ofKey: object.path) else { return }
+            try visit(FileEntry(path: path, size: object.size, version: object.version))
+        }
+        guard isEmpty, let (directory, name) = location.asObject else { return }
+        let key = directory.prefix + name
+        do {
+            try list(prefix: key, onlyFirst: true) { object in
+                guard object.path.utf8.elementsEqual(key.utf8) else { return }
+                address = directory
+                try visit(FileEntry(path: name, size: object.size, version: object.version))
+            }
+        } catch let error as ConnectorError where error.needsAction {
+            // A policy may allow listing only the prefix with its slash.
+        }
+    }
+
+    /// - Parameter visit: gets entries whose paths are whole keys.
+    private func list(prefix: String, onlyFirst: Bool, _ visit: (FileEntry) throws -> Void) throws {
         let action = "s3:ListBucket on \(address)"
         let path = address.isInHostName(settings) ? "/" : "/\(address.bucket)"
         var (token, tokens) = (String?.none, Set<String>())
         repeat {
             var request = AWSRequest(method: "GET", path: path, responseBytesMax: 8 << 20)
             request.query = [("list-type", "2"), ("encoding-type", "url")]
-            request.query.append(("prefix", address.prefix))
+            request.query.append(("prefix", prefix))
+            if onlyFirst { request.query.append(("max-keys", "1")) }
             if let token { request.query.append(("continuation-token", token)) }
             let response = try send(request)
             guard response.status == 200 else { throw AWSFailure(response).error(action, settings) }
@@ -48,13 +74,9 @@ package final class S3Store: FileStore {
                     "\(action) failed: the response is not a valid ListObjectsV2 result; check "
                         + "that the endpoint is an S3 service")
             }
-            for var object in page.objects {
-                guard let path = visiblePath(ofKey: object.path) else { continue }
-                object.path = path
-                try visit(object)
-            }
+            try page.objects.forEach(visit)
             token = page.continuationToken
-        } while token != nil
+        } while token != nil && !onlyFirst
     }
 
     package func read(_ file: FileEntry, at offset: Int64, count: Int) throws -> [UInt8]? {
@@ -112,6 +134,9 @@ package final class S3Store: FileStore {
         var request = try request("GET", file.path)
         request.responseBytesMax = partBytes
         request.headers["range"] = "bytes=\(range)"
+        // Otherwise Cloud Storage decompresses an object with `Content-Encoding: gzip`, and ignores
+        // the range.
+        request.unsignedHeaders["accept-encoding"] = "gzip"
         if !file.version.isEmpty { request.headers["if-match"] = file.version }
         let response = try send(request)
         // No action is needed yet: the retry compares the new version with what was read.
@@ -121,6 +146,11 @@ package final class S3Store: FileStore {
         guard response.status == 200 || response.status == 206 else {
             let failure = AWSFailure(response)
             if failure.code == "NoSuchKey" { return nil }
+            guard failure.code != "InvalidObjectState" else {
+                throw BadFile(
+                    "the object is archived; restore it with `aws s3api restore-object`, or "
+                        + "exclude it with matching:", mayEnd: true)
+            }
             throw failure.error("s3:GetObject on \(name)", settings)
         }
         // A compatible server or a proxy may ignore If-Match or Range.
@@ -169,7 +199,13 @@ package final class S3Store: FileStore {
     private func send(_ request: AWSRequest) throws -> AWSResponse {
         var attempt = 1
         while true {
-            let response = try transport.send(request)
+            var response = try transport.send(request)
+            // S3 can fail after it has sent the status.
+            if request.method == "PUT", (200..<300).contains(response.status),
+                !AWSFailure(response).code.isEmpty
+            {
+                response.status = 500
+            }
             guard response.status >= 400, attempt < Self.attemptsMax,
                 AWSFailure(response).isTransient
             else { return response }

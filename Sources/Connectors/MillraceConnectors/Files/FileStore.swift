@@ -26,11 +26,22 @@ public struct FileEntry: Hashable, Sendable {
     public var size: Int64
     /// Changes when the content does: a modification time or an ETag.
     public var version: String
+    /// The time of the last change in Unix milliseconds; nil if files appear only when complete.
+    package var modified: Int64?
 
     /// Creates an entry.
     public init(path: String, size: Int64, version: String) {
         (self.path, self.size, self.version) = (path, size, version)
     }
+}
+
+/// Thrown by a store if a file is no longer the listed version.
+package struct FileChanged: Error, CustomStringConvertible {
+    package let path: String
+
+    package init(path: String) { self.path = path }
+
+    package var description: String { "\(path) changed while it was being read" }
 }
 
 /// The files under a location. Paths are relative to it. All calls come from one thread.

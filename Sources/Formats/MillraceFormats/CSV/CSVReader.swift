@@ -6,7 +6,7 @@ package struct CSVField {
     @usableFromInline package var end: Int
     @usableFromInline package var isQuoted = false
     /// Whether the content needs `CSVReader.unescape`.
-    @usableFromInline package var hasDoubledQuotes = false
+    @usableFromInline package var hasEscapes = false
 
     @inlinable init(start: Int, end: Int) { (self.start, self.end) = (start, end) }
 }
@@ -32,12 +32,16 @@ package struct CSVReader {
 
     @usableFromInline let separator: UInt8
     @usableFromInline let quote: UInt8?
+    @usableFromInline let escape: UInt8?
     @usableFromInline let framing: Framing
 
-    /// - Parameter quote: nil disables quoting.
+    /// - Parameters:
+    ///   - quote: nil disables quoting.
+    ///   - escape: in a quoted field, makes a following quote or escape literal.
     @inlinable
-    package init(separator: UInt8, quote: UInt8?, framing: Framing) {
+    package init(separator: UInt8, quote: UInt8?, escape: UInt8? = nil, framing: Framing) {
         (self.separator, self.quote, self.framing) = (separator, quote, framing)
+        self.escape = escape
     }
 
     /// Reads the field at `index`.
@@ -63,7 +67,9 @@ package struct CSVReader {
             index &+= 1
             if byte == quote {
                 guard index < text.count, text[index] == byte else { break }
-                (index, field.hasDoubledQuotes) = (index &+ 1, true)
+                (index, field.hasEscapes) = (index &+ 1, true)
+            } else if isEscape(byte, before: index, in: text) {
+                (index, field.hasEscapes) = (index &+ 1, true)
             } else if endsLine(byte) {
                 // CRLF is counted at its LF.
                 if byte == 0x0A || index == text.count || text[index] != 0x0A { lines &+= 1 }
@@ -75,7 +81,7 @@ package struct CSVReader {
         return field
     }
 
-    /// Copies a quoted field's content with each doubled quote as one.
+    /// Copies a quoted field's content without its escapes, and with each doubled quote as one.
     /// - Parameter target: has room for `content.count` bytes.
     @inlinable
     package func unescape(
@@ -83,10 +89,20 @@ package struct CSVReader {
     ) -> UnsafeBufferPointer<UInt8> {
         var (index, count) = (0, 0)
         while index < content.count {
-            target[count] = content[index]
-            (index, count) = (index &+ (content[index] == quote ? 2 : 1), count &+ 1)
+            if isEscape(content[index], before: index &+ 1, in: content) {
+                (target[count], index) = (content[index &+ 1], index &+ 2)
+            } else {
+                target[count] = content[index]
+                index &+= content[index] == quote ? 2 : 1
+            }
+            count &+= 1
         }
         return UnsafeBufferPointer(start: target, count: count)
+    }
+
+    @inlinable @inline(__always)
+    func isEscape(_ byte: UInt8, before next: Int, in text: UnsafeBufferPointer<UInt8>) -> Bool {
+        byte == escape && next < text.count && (text[next] == quote || text[next] == byte)
     }
 
     @inlinable @inline(__always) var readsLines: Bool {

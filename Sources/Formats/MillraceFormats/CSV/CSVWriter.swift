@@ -13,16 +13,6 @@ package struct CSVWriter {
         case whitespace
     }
 
-    /// Which text gets an apostrophe in front, so that a spreadsheet does not run it as a formula.
-    /// A guard quotes every field, because a spreadsheet may split at another separator.
-    @usableFromInline
-    package enum FormulaGuard {
-        /// Text that starts with `=`, `+`, `-`, `@`, a tab or CR.
-        case firstByte
-        /// Also LF and the full-width forms of the four signs, and any of these after spaces.
-        case extended
-    }
-
     @usableFromInline let separator: UInt8
     @usableFromInline let quote: UInt8
 
@@ -32,14 +22,16 @@ package struct CSVWriter {
     }
 
     /// Passes the encoded field to `append` in pieces.
+    /// - Parameter guardsFormulas: puts an apostrophe before text that a spreadsheet would run, and
+    ///   quotes every field, because a spreadsheet may split at another separator.
     @inlinable @inline(__always)
     package func write(
-        _ field: UnsafeBufferPointer<UInt8>, quoting: Quoting, formulas: FormulaGuard? = nil,
+        _ field: UnsafeBufferPointer<UInt8>, quoting: Quoting, guardsFormulas: Bool = false,
         append: (UnsafeBufferPointer<UInt8>) -> Void
     ) {
-        if let formulas {
+        if guardsFormulas {
             Self.write(quote, append)
-            if Self.isFormula(field, formulas) { Self.write(UInt8(ascii: "'"), append) }
+            if Self.isFormula(field) { Self.write(UInt8(ascii: "'"), append) }
         } else {
             guard needsQuotes(field, quoting) else { return append(field) }
             Self.write(quote, append)
@@ -73,18 +65,17 @@ package struct CSVWriter {
         }
     }
 
+    /// Whether the text starts, after any spaces, with `=`, `+`, `-`, `@`, a tab or a line break.
     /// Compares bytes, because a `Character` would hide `=` before a combining mark.
     @usableFromInline
-    static func isFormula(_ field: UnsafeBufferPointer<UInt8>, _ formulas: FormulaGuard) -> Bool {
-        let isExtended = formulas == .extended
-        let text = field.drop { isExtended && $0 == UInt8(ascii: " ") }
+    static func isFormula(_ field: UnsafeBufferPointer<UInt8>) -> Bool {
+        let text = field.drop { $0 == UInt8(ascii: " ") }
         guard let first = text.first else { return false }
         switch Unicode.Scalar(first) {
-        case "=", "+", "-", "@", "\t", "\r": return true
-        case "\n": return isExtended
+        case "=", "+", "-", "@", "\t", "\r", "\n": return true
         default:
             // The full-width forms of = + - @, which East Asian spreadsheets accept.
-            guard isExtended, first == 0xEF, text.count >= 3, text[text.startIndex + 1] == 0xBC
+            guard first == 0xEF, text.count >= 3, text[text.startIndex + 1] == 0xBC
             else { return false }
             let last = text[text.startIndex + 2]
             return last == 0x9D || last == 0x8B || last == 0x8D || last == 0xA0

@@ -8,7 +8,7 @@ enum LookupJoin {
     /// Files are read into the job's state first. PostgreSQL is queried for each batch.
     static func add(
         _ relation: Relation, _ join: JoinSpec, to builder: QueryBuilder,
-        secrets: @escaping @Sendable (Secret) throws -> String?
+        context: @escaping @Sendable (_ table: String) -> ConnectorContext
     ) throws(ScriptError) -> RowStream {
         let right = relation.inputs[1]
         guard case .scan(let table, let scanned) = right.kind, table[option: "connector"] == "jdbc"
@@ -19,37 +19,27 @@ enum LookupJoin {
         }
         let columns = try scanned.map { column throws(ScriptError) in
             guard case .path(let path) = column, path.count == 1,
-                let type = postgresType(table.columns[path[0]].type)
+                case let field = table.columns[path[0]], !field.type.isNested, field.type != .bytes,
+                !field.type.isInterval
             else {
                 throw ScriptError(
                     "a lookup join cannot read BYTES, ROW, ARRAY or MAP columns; declare them as "
                         + "STRING"
                 )
             }
-            return (name: table.columns[path[0]].name, type: type)
+            return field
         }
-        let (jdbc, job, zone) = (
-            try JDBCTable(table), builder.job.name, builder.query.settings.timeZone
-        )
+        let fields = columns.map {
+            PostgresLookup.Field(
+                $0.name, $0.type.isTemporal ? .time : $0.type.isNumeric ? .number : .other)
+        }
+        let (jdbc, query) = (try JDBCTable(table), builder.query)
         return try builder.addLookup(relation, join) {
             PostgresLookup(
-                jdbc.url, table: jdbc.tableName, password: jdbc.password, timeZone: zone,
-                keys: join.keys.map { columns[$0.right] }, columns: columns,
-                context: ConnectorContext(job: job, name: table.name.text, secrets: secrets))
-        }
-    }
-
-    private static func postgresType(_ type: SQLType) -> String? {
-        switch type {
-        case .boolean: "boolean"
-        case .tinyint, .smallint, .int, .bigint: "bigint"
-        case .float: "real"
-        case .double: "float8"
-        case .decimal: "numeric"
-        case .string: "text"
-        case .date: "date"
-        case .timestamp, .timestampLTZ: "timestamp"
-        default: nil
+                jdbc.url, table: jdbc.tableName, password: jdbc.password,
+                timeZone: query.settings.timeZone, fields: fields, keys: join.keys.map(\.right),
+                rule: PostgresTypes(zone: query.zone).rule(for: columns),
+                context: context(table.name.text))
         }
     }
 }

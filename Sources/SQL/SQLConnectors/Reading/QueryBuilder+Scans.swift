@@ -10,7 +10,7 @@ extension QueryBuilder {
         layout: RecordLayout
     ) -> RowStream {
         var (scanned, scannedFields) = (columns, fields)
-        let keys = (layout.isUpsert ? table.primaryKey : []).map { key in
+        let keys = (layout.isUpdating ? table.primaryKey : []).map { key in
             if let index = scanned.firstIndex(of: .path([key])) { return index }
             scanned.append(.path([key]))
             scannedFields.append(table.columns[key])
@@ -36,7 +36,7 @@ extension QueryBuilder {
             }
             rows.node = node
         }
-        return layout.isUpsert ? addNormalization(rows, keys: keys, fields: fields) : rows
+        return layout.isUpdating ? addNormalization(rows, keys: keys, fields: fields) : rows
     }
 
     /// Keeps the last row of each key, and turns upserts and deletions (with a negative weight)

@@ -3,8 +3,8 @@ internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
 
-/// Fills the columns that are not in a record's key or value: METADATA columns, and the partition
-/// columns of files.
+/// Fills the columns that are not in a record's key or value: METADATA columns, and those that the
+/// directories of a file name.
 final class RecordExtras {
     private enum Source {
         case milliseconds, instant, wallTime
@@ -13,18 +13,27 @@ final class RecordExtras {
         case directory(name: String, FieldText)
     }
 
-    /// The journal header with a record's `PATH:LINE`.
-    private static let locationHeader = "source"
-
     private let targets: [(source: Source, column: Column)]
+    /// Columns of files that a directory fills if the file does not.
+    private let stored: [(name: String, text: FieldText, column: Column)]
     private let topic: [UInt8]
     private let zone: ZoneRules
     private let writer = ValueWriter()
+    private let base: String
+    private var (path, pathBytes) = (FilePath("", under: ""), [UInt8]())
+    /// The indices of `stored` that the current path has values for.
+    private var filledByPath: [(index: Int, value: [UInt8])] = []
+    /// The names of the stored columns that some path has filled.
+    private(set) var namesInPaths: Set<String> = []
+    /// By partition column.
+    private var absent: [String: String] = [:]
 
     init(
-        _ columns: [(ScanColumn, Column)], of table: TableDefinition, topic: String, zone: ZoneRules
+        _ columns: [(ScanColumn, Column)], stored: [(name: String, column: Column)],
+        of table: TableDefinition, topic: String, zone: ZoneRules
     ) {
-        (self.topic, self.zone) = (Array(topic.utf8), zone)
+        (self.topic, self.zone, base) = (Array(topic.utf8), zone, table[option: "path"] ?? "")
+        self.stored = stored.map { ($0.name, FieldText($0.column.type), $0.column) }
         targets = columns.map { scanned, column in
             switch (scanned, column.type) {
             case (.path(let path), let type):
@@ -37,6 +46,8 @@ final class RecordExtras {
             }
         }
     }
+
+    var warnings: [String] { absent.values.sorted() }
 
     func read(_ record: RawRecord, _ details: RecordDetails, into row: Int) throws(DataError) {
         // Kafka stores -1 for a record without a timestamp.
@@ -55,16 +66,47 @@ final class RecordExtras {
             case .other(.topic): topic.withUnsafeBufferPointer { column.set(row, copying: $0) }
             case .other(.headers): readHeaders(details, into: column, at: row)
             case .other(let key):
-                let path = Self.path(in: details)
-                let name = path.split(separator: "/").last ?? ""
-                column[row] = .string(String(key == .fileName ? name : path))
+                updatePath(details)
+                column[row] = .string(key == .fileName ? path.name : path.text)
             case .directory(let name, let text):
-                guard let value = Self.value(of: name, in: Self.path(in: details)) else { continue }
-                guard !value.withUnsafeBufferPointer({ text.parse($0, into: column, at: row) })
-                else { continue }
-                throw DataError("the directory for '\(name)' does not name a valid \(column.type)")
+                updatePath(details)
+                if let value = path.value(of: name) {
+                    try set(column, named: name, to: value, text, row: row)
+                } else if absent[name] == nil {
+                    absent[name] =
+                        "the path \(path.text) has no directory \(name)=VALUE, so the column "
+                        + "'\(name)' is NULL; rename the directories, or take the value from the "
+                        + "metadata 'file.path'"
+                }
             }
         }
+        guard stored.contains(where: { $0.column.nulls[row] }) else { return }
+        updatePath(details)
+        for (index, value) in filledByPath where stored[index].column.nulls[row] {
+            let (name, text, column) = stored[index]
+            try set(column, named: name, to: value, text, row: row)
+        }
+    }
+
+    private func updatePath(_ details: RecordDetails) {
+        let bytes = FilePath.bytes(in: details)
+        guard !bytes.elementsEqual(pathBytes) else { return }
+        (path, pathBytes) = (
+            FilePath(String(decoding: bytes, as: UTF8.self), under: base), .init(bytes)
+        )
+        filledByPath = stored.indices.compactMap { index in
+            path.value(of: stored[index].name).map { (index, $0) }
+        }
+        namesInPaths.formUnion(filledByPath.map { stored[$0.index].name })
+    }
+
+    private func set(
+        _ column: Column, named name: String, to value: [UInt8], _ text: FieldText, row: Int
+    ) throws(DataError) {
+        guard !FilePath.standsForNull(value),
+            !value.withUnsafeBufferPointer({ text.parse($0, into: column, at: row) })
+        else { return }
+        throw DataError("the directory for '\(name)' does not name a valid \(column.type)")
     }
 
     /// If a header name repeats, its last value is used.
@@ -81,32 +123,5 @@ final class RecordExtras {
                     ?? .null)
         }
         column.set(row, copying: writer.bytes)
-    }
-
-    private static func path(in details: RecordDetails) -> Substring {
-        let location = details.headers.first { $0.name == locationHeader }?.text ?? ""
-        return location[..<(location.lastIndex(of: ":") ?? location.endIndex)]
-    }
-
-    /// The decoded value of a Hive-style directory; nil if it is absent or stands for NULL.
-    private static func value(of name: String, in path: Substring) -> [UInt8]? {
-        for directory in path.utf8.split(separator: UInt8(ascii: "/")).dropLast() {
-            let parts = directory.split(separator: UInt8(ascii: "="), maxSplits: 1).map(unescaped)
-            guard parts.count == 2, parts[0].elementsEqual(name.utf8) else { continue }
-            return parts[1].elementsEqual("__HIVE_DEFAULT_PARTITION__".utf8) ? nil : parts[1]
-        }
-        return nil
-    }
-
-    private static func unescaped(_ text: Substring.UTF8View) -> [UInt8] {
-        var (bytes, rest) = ([UInt8](), text)
-        while let byte = rest.popFirst() {
-            let escaped =
-                byte == UInt8(ascii: "%") && rest.count >= 2
-                ? UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) : nil
-            bytes.append(escaped ?? byte)
-            if escaped != nil { rest = rest.dropFirst(2) }
-        }
-        return bytes
     }
 }

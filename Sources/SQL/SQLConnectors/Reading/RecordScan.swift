@@ -10,6 +10,11 @@ final class RecordScan {
     private let (key, value): ((any RowDecoder)?, any RowDecoder)
     private let (keyColumns, valueColumns): ([Column], [Column])
     private let extras: RecordExtras?
+    /// Splits the records of a `debezium-json` table, and reads the key of a deleted row.
+    private let changes: (events: ChangeEvents, key: any RowDecoder)?
+    /// The columns of the primary key, if it identifies the rows that records replace.
+    private let primaryKey: [(name: String, column: Column)]
+    private let tableName: String
     private let layout: RecordLayout
     private let topicHash: UInt32
     /// Whether a record without a value is a row.
@@ -42,12 +47,38 @@ final class RecordScan {
                 others.append((scanned, column))
             }
         }
-        key = keys.isEmpty ? nil : layout.key.map { $0.format.decoder($0.fields, into: keys) }
-        value = layout.value.format.decoder(layout.value.fields, into: values)
+        func decoder(_ part: RecordLayout.Part, _ targets: [FieldTarget]) -> any RowDecoder {
+            part.format.decoder(
+                part.fields, into: targets, spelling: LocalSpelling(part.format),
+                isInferred: table.isInferred)
+        }
+        key = keys.isEmpty ? nil : layout.key.map { decoder($0, keys) }
+        (value, tableName) = (decoder(layout.value, values), table.name.text)
+        primaryKey = zip(columns, output.columns).compactMap { scanned, column in
+            guard layout.isUpdating, case .path(let path) = scanned, path.count == 1,
+                table.primaryKey.contains(path[0])
+            else { return nil }
+            return (table.columns[path[0]].name, column)
+        }
+        let keyTargets = values.filter {
+            table.primaryKey.contains(layout.value.columns[$0.path[0]])
+        }
+        changes =
+            layout.value.format.isDebezium
+            ? (
+                ChangeEvents(layout.value.fields, key: table.primaryKey.map { table.columns[$0] }),
+                decoder(layout.value, keyTargets)
+            ) : nil
         (keyColumns, valueColumns) = (keys.map(\.column), values.map(\.column))
+        let stored = values.filter {
+            table[option: "connector"] == "filesystem" && $0.path.count == 1
+                && !$0.column.type.isNested
+        }.map { (layout.value.fields[$0.path[0]].name, $0.column) }
         extras =
-            others.isEmpty
-            ? nil : RecordExtras(others, of: table, topic: topic, zone: context.query.zone)
+            others.isEmpty && stored.isEmpty
+            ? nil
+            : RecordExtras(
+                others, stored: stored, of: table, topic: topic, zone: context.query.zone)
         readsTombstones = layout.isUpsert || layout.value.format.kind == .raw && !isJournal
         clock = context.wiring.isTimed(context.node) ? context.wiring.clock(context.node) : nil
     }
@@ -55,35 +86,31 @@ final class RecordScan {
     func install() {
         context.wiring.source(context.node) { self.read($0) }
         context.wiring.afterRead.append(output.flush)
+        context.wiring.conditions.append { self.warnings }
+    }
+
+    private var warnings: [String] {
+        let ofValue = value.warnings.filter { extras?.namesInPaths.contains($0.field) != true }
+        let all =
+            (key?.warnings ?? []).map { "in the keys, \($0.text)" } + ofValue.map(\.text)
+            + (extras?.warnings ?? [])
+        return all.map { "table \(tableName): \($0)" }
     }
 
     private func read(_ records: borrowing Records) {
-        let (output, value, key, extras) = (output, value, key, extras)
+        let (value, hasChanges) = (value, changes != nil)
         for index in 0..<records.count {
             let (record, details) = (records.start[index], records.details?[index] ?? .none)
             guard record.value != nil || readsTombstones else { continue }
-            let row = output.addRow(
-                RowDetails(
-                    weight: record.value == nil && layout.isUpsert ? -1 : 1,
-                    origin: Origin(
-                        topic: topicHash, partition: details.partition, offset: details.offset)))
-            var isInKey = true
+            var isInKey = false
             do throws(DataError) {
-                let keyResult = key == nil ? .row : try readKey(record.keyBytes, into: row)
-                isInKey = false
-                var result = DecodedRecord.row
-                if let bytes = record.valueBytes {
-                    result = try value.decode(bytes, into: row)
+                if hasChanges {
+                    try readChange(record, details, &isInKey)
                 } else {
-                    for column in valueColumns { column.nulls[row] = true }
+                    let weight: Int64 = record.value == nil && layout.isUpsert ? -1 : 1
+                    try addRow(record.valueBytes, by: value, weight, record, details, &isInKey)
                 }
-                try extras?.read(record, details, into: row)
-                if result == .repairedRow || keyResult == .repairedRow {
-                    context.lane.skippedRecords += 1
-                }
-                if result == .nothing || keyResult == .nothing { output.removeLastRow() }
             } catch {
-                output.removeLastRow()
                 // The cursor is set only here: it would hide the origins of the rows of a batch.
                 records.cursor.pointee = records.start + index
                 reject(error, isInKey: isInKey)
@@ -94,6 +121,59 @@ final class RecordScan {
         for index in 0..<records.count where Timestamp(records.start[index].time).isSupported {
             mark.pointee = max(mark.pointee, records.start[index].time)
         }
+    }
+
+    /// An update deletes its old key first, because the key may have changed.
+    private func readChange(
+        _ record: RawRecord, _ details: RecordDetails, _ isInKey: inout Bool
+    ) throws(DataError) {
+        guard let changes, let bytes = record.valueBytes else { return }
+        let (old, new) = try changes.events.rows(in: bytes)
+        // Both rows go into one batch, so that the deletion can be taken back.
+        if old != nil, new != nil { output.makeRoom(for: 2) }
+        let before = output.count
+        if let old { try addRow(old, by: changes.key, -1, record, details, &isInKey) }
+        guard let new else { return }
+        do { try addRow(new, by: value, 1, record, details, &isInKey) } catch {
+            if old != nil, output.count > before { output.removeLastRow() }
+            throw error
+        }
+    }
+
+    @inline(__always)
+    private func addRow(
+        _ bytes: Bytes?, by decoder: any RowDecoder, _ weight: Int64, _ record: RawRecord,
+        _ details: RecordDetails, _ isInKey: inout Bool
+    ) throws(DataError) {
+        let origin = Origin(topic: topicHash, partition: details.partition, offset: details.offset)
+        var rowDetails = RowDetails(weight: weight, origin: origin)
+        rowDetails.recordTime = record.time
+        let row = output.addRow(rowDetails)
+        do throws(DataError) {
+            isInKey = true
+            let keyResult = key == nil ? .row : try readKey(record.keyBytes, into: row)
+            isInKey = false
+            if weight < 0 || bytes == nil {
+                for column in valueColumns { column.nulls[row] = true }
+            }
+            var result = DecodedRecord.row
+            if let bytes { result = try decoder.decode(bytes, into: row) }
+            guard result != .nothing, keyResult != .nothing else { return output.removeLastRow() }
+            try extras?.read(record, details, into: row)
+            if !primaryKey.isEmpty { try checkPrimaryKey(at: row) }
+            if result == .repairedRow || keyResult == .repairedRow {
+                context.lane.skippedRecords += 1
+            }
+        } catch {
+            output.removeLastRow()
+            throw error
+        }
+    }
+
+    private func checkPrimaryKey(at row: Int) throws(DataError) {
+        guard let (name, _) = primaryKey.first(where: { $0.column.nulls[row] }) else { return }
+        let cause = (key ?? value).warnings.first { $0.field == name }.map { ": \($0.text)" }
+        throw DataError("the PRIMARY KEY column '\(name)' is NULL\(cause ?? "")")
     }
 
     private func readKey(_ bytes: Bytes?, into row: Int) throws(DataError) -> DecodedRecord {
@@ -109,7 +189,9 @@ final class RecordScan {
         guard !format.ignoresErrors, !layout.value.format.ignoresErrors else {
             return context.lane.skippedRecords += 1
         }
-        let advice = format.ignoreOption.map { "; to ignore such errors, set '\($0)' = 'true'" }
+        let advice = format.optionPrefix.map {
+            "; to ignore such errors, set '\($0)ignore-parse-errors' = 'true'"
+        }
         context.wiring.reject(
             context.node, DataError((isInKey ? "invalid key: " : "") + "\(error)\(advice ?? "")"))
     }

@@ -111,6 +111,9 @@ struct RecordLayout: Sendable {
     var value: Part
     /// Whether the key identifies a row, and a record without a value deletes it.
     var isUpsert = false
+
+    /// Whether records replace and delete the rows with their primary key.
+    var isUpdating: Bool { isUpsert || value.format.isDebezium }
 }
 
 extension RecordLayout {

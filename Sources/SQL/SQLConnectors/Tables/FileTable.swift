@@ -14,10 +14,14 @@ struct FileTable {
     /// The columns that are in the files and not in the directory names.
     let storedColumns: [Int]
     private var parquet = ParquetOptions()
-    private var hasHeader: Bool?
+    private var csv = CSVTableOptions()
+    private var (skipLines, columnNames): (Int?, [String]?) = (nil, nil)
     private let pattern: String?
     private let encoding: FileEncoding
-    private let (pollInterval, roll): (Duration, Duration)
+    private let (pollInterval, lastLineDelay, roll): (Duration, Duration, Duration)
+    private let (readsAppendedLines, continuesPastBadFiles): (Bool, Bool)
+    /// Of a new journal.
+    let partitions: Int
     private let rollBytes: Int
 
     init(_ options: TableOptions) throws(ScriptError) {
@@ -38,7 +42,16 @@ struct FileTable {
             let fields = storedColumns.map { table.columns[$0] }
             format = options.require(try options.format(["format"], of: fields), "'format' = 'csv'")
         }
-        if format?.kind == .csv { hasHeader = try options.flag("csv.header") }
+        if format?.kind == .csv {
+            csv.hasHeader = try options.flag("csv.header")
+            csv.skipsEmptyRows = try options.flag("csv.skip-empty-rows")
+            skipLines = try options.number("csv.skip-lines", in: 0...1_000_000)
+            columnNames = try options.list("csv.column-names")
+        }
+        readsAppendedLines = try options.flag("source.read-appended-lines") ?? true
+        continuesPastBadFiles = try options.flag("source.continue-past-bad-files") ?? false
+        lastLineDelay = try options.duration("source.last-line-delay") ?? .seconds(10)
+        partitions = try options.number("source.partitions", in: 1...1000) ?? 1
         aws = try options.awsSettings()
         pattern = try options.text("source.path.glob-pattern")
         let charset = try options.choice("source.encoding", ["UTF-8", "windows-1252"])
@@ -54,7 +67,20 @@ struct FileTable {
             "source.report-statistics",
         ])
         try options.finish()
-        if let problem = location.problem { throw options.error("path", problem) }
+        try check(options)
+    }
+
+    private func check(_ options: TableOptions) throws(ScriptError) {
+        if let problem = location.problem {
+            throw options.error("path", Vocabulary.sql.translate(problem))
+        }
+        if columnNames != nil, csv.hasHeader == nil {
+            throw options.error(
+                "csv.column-names", "'csv.column-names' requires 'csv.header' = 'true' or 'false'")
+        }
+        if pattern != nil, path.contains("*") {
+            throw options.error("path", "use * in 'path' or 'source.path.glob-pattern', not both")
+        }
         if let field = table.partitionColumns.map({ table.columns[$0] }).first(
             where: \.type.isNested)
         {
@@ -79,22 +105,24 @@ struct FileTable {
         let fields = storedColumns.map { table.columns[$0] }
         var syntax = format.kind == .raw ? FileSyntax.text : .jsonObjects
         if format.kind == .csv {
-            let csv = CSVReadOptions(
-                separator: format.delimiter.map { Character(Unicode.Scalar($0)) },
-                quote: format.quote.map { Character(Unicode.Scalar($0)) },
-                nullValues: format.nullLiteral.isEmpty ? [] : [format.nullLiteral])
-            syntax = .csv(
-                columns: fields.map(\.name), csv, hasHeader: hasHeader,
-                comment: format.allowsComments ? UInt8(ascii: "#") : nil,
-                skipsBadRows: format.ignoresErrors)
+            var (options, csv) = (format.readOptions, csv)
+            (options.skipLines, options.columnNames) = (skipLines, columnNames)
+            csv.comment = format.allowsComments ? UInt8(ascii: "#") : nil
+            csv.isInPath = { [path] in FilePath($1, under: path).value(of: $0) != nil }
+            syntax = .csv(columns: fields.map(\.name), options, csv)
             format.kind = .parsedCSV
         }
-        let isLocal = !location.description.hasPrefix("s3://")
-        let source = FileSource(
-            isLocal ? .fileOrDirectory(path) : location, syntax, matching: pattern,
-            pollInterval: pollInterval, encoding: encoding)
+        let (directory, glob) = Self.split(path)
+        let location = FileLocation.directoryOrS3(directory, aws)
+        let isLocal = !["s3://", "gs://"].contains(where: location.description.hasPrefix)
+        var source = FileSource(
+            isLocal ? .fileOrDirectory(directory) : location, syntax, matching: pattern,
+            pollInterval: pollInterval, encoding: encoding, readsAppendedLines: readsAppendedLines,
+            continuesPastBadFiles: continuesPastBadFiles, lastLineDelay: lastLineDelay)
+        source.journalsBadRecords = format.ignoresErrors
+        if let glob { source.select(glob: glob) }
         if let problem = source.problem {
-            throw ScriptError("table '\(table.name.text)': \(problem)")
+            throw ScriptError("table '\(table.name.text)': \(Vocabulary.sql.translate(problem))")
         }
         return (
             source,
@@ -102,17 +130,30 @@ struct FileTable {
         )
     }
 
+    /// Divides a path before its first name with a `*`.
+    private static func split(_ path: String) -> (directory: String, glob: String?) {
+        guard let star = path.firstIndex(of: "*") else { return (path, nil) }
+        guard let slash = path[..<star].lastIndex(of: "/") else { return (".", path) }
+        return (
+            slash == path.startIndex ? "/" : String(path[..<slash]),
+            String(path[slash...].dropFirst())
+        )
+    }
+
     /// The sink connector, and the columns of its outbox. Text files have none.
     func sink() throws(ScriptError) -> (FileSink, OutboxColumns?) {
         func invalid(_ problem: String) -> ScriptError {
-            ScriptError("cannot write table '\(table.name.text)': \(problem)")
+            ScriptError(
+                "cannot write table '\(table.name.text)': \(Vocabulary.sql.translate(problem))")
         }
+        guard !path.contains("*") else { throw invalid("its 'path' is a pattern; remove the *") }
         var files: FileSinkFormat? = .parquet(parquet)
         var style = OutboxColumns.Style.parquet
         if let format {
             let separator = Character(Unicode.Scalar(format.delimiter ?? UInt8(ascii: ",")))
-            let csv = CSVWriteOptions(separator: separator, header: hasHeader ?? false)
-            files = format.kind == .raw ? nil : format.kind == .json ? .jsonLines : .csv(csv)
+            var written = CSVWriteOptions(separator: separator, header: csv.hasHeader ?? false)
+            written.nullLiteral = Array(format.nullLiteral.utf8)
+            files = format.kind == .raw ? nil : format.kind == .json ? .jsonLines : .csv(written)
             style = format.kind == .json ? .json(format) : .csv(format)
             guard format.quote == UInt8(ascii: "\"") else {
                 throw invalid("CSV files are written with double quotes; remove the quote options")

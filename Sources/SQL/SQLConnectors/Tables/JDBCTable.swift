@@ -9,6 +9,13 @@ struct JDBCTable {
     let tableName: String
     let password: Secret?
 
+    /// Settings of the JDBC driver that change no result here.
+    private static let driverParameters: Set = [
+        "stringtype", "reWriteBatchedInserts", "prepareThreshold", "defaultRowFetchSize",
+        "binaryTransfer", "tcpKeepAlive", "socketTimeout", "loginTimeout", "loggerLevel",
+        "useUnicode", "characterEncoding", "autoReconnect", "assumeMinServerVersion",
+    ]
+
     init(_ table: TableDefinition) throws(ScriptError) {
         let options = TableOptions(table)
         _ = options.option(["connector"])
@@ -34,9 +41,18 @@ struct JDBCTable {
                 "url", "'jdbc' supports only PostgreSQL; write 'url' as \(scheme)HOST:PORT/DATABASE"
             )
         }
-        let rest = given.dropFirst(prefix.count)
-        let separator = rest.contains("?") ? "&" : "?"
-        url = "postgresql://\(rest)" + (user.map { "\(separator)user=\(Self.escaped($0))" } ?? "")
+        let parts = given.dropFirst(prefix.count)
+            .split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
+        var parameters: [String] = []
+        for text in (parts.dropFirst().first ?? "").split(separator: "&") {
+            if let parameter = try Self.libpqParameter(text, options) {
+                parameters.append(parameter)
+            }
+        }
+        if let user { parameters.append("user=\(Self.escaped(user))") }
+        url =
+            "postgresql://\(parts[0])" + (parameters.isEmpty ? "" : "?")
+            + parameters.joined(separator: "&")
         guard (try? PostgresAddress(url)) != nil else {
             throw options.error(
                 "url",
@@ -45,6 +61,34 @@ struct JDBCTable {
         }
         if let problem = PostgresSink(url, table: tableName).problem {
             throw options.error("table-name", problem)
+        }
+    }
+
+    /// Translates a parameter of the JDBC driver.
+    /// - Returns: nil for one that does not apply.
+    private static func libpqParameter(
+        _ text: Substring, _ options: TableOptions
+    ) throws(ScriptError) -> String? {
+        let name = String(text.prefix { $0 != "=" })
+        let value = text.dropFirst(name.count + 1)
+        switch (name, value) {
+        case ("currentSchema", _): return "options=-csearch_path%3D\(value)"
+        case ("ApplicationName", _): return "application_name=\(value)"
+        case ("connectTimeout", _): return "connect_timeout=\(value)"
+        case ("targetServerType", "primary"), ("targetServerType", "master"):
+            return "target_session_attrs=read-write"
+        case ("targetServerType", "any"): return "target_session_attrs=any"
+        case ("ssl", "false"): return nil
+        case _ where driverParameters.contains(name): return nil
+        case ("password", _), ("sslpassword", _): return String(text)
+        default:
+            // Other text may be the rest of a password that contains `&` or `?`.
+            guard text.contains("="), name.allSatisfy({ $0.isLetter || $0 == "_" }),
+                (try? PostgresAddress("postgresql://host/database?\(text)")) == nil
+            else { return String(text) }
+            throw options.error(
+                "url",
+                "the parameter '\(name)' in 'url' is not valid for libpq; change or remove it")
         }
     }
 

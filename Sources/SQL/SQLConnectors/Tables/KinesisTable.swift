@@ -9,6 +9,9 @@ struct KinesisTable {
     let aws: AWSSettings
     let layout: RecordLayout
     let start: KinesisStart
+    let misrouted: KinesisMisroutedAggregates
+    /// Of a new journal.
+    let partitions: Int
     /// Separates the values of the `PARTITIONED BY` columns in a partition key.
     let keyDelimiter: String
 
@@ -19,6 +22,10 @@ struct KinesisTable {
         aws = try options.awsSettings(region: parts.count > 3 ? String(parts[3]) : nil)
         layout = try RecordLayout(options)
         start = try Self.start(options)
+        let handling = try options.choice(
+            "source.misrouted-aggregates", ["drop", "keep", "reject"])
+        misrouted = handling == "keep" ? .keep : handling == "reject" ? .reject : .drop
+        partitions = try options.number("source.partitions", in: 1...1000) ?? 1
         keyDelimiter = try options.text("sink.partitioner-field-delimiter") ?? "|"
         options.ignore([
             "scan.shard.", "shard-assigner", "sink.batch.", "sink.fail-on-error",
@@ -27,7 +34,9 @@ struct KinesisTable {
         ])
         try options.finish()
         if let problem = KinesisSink(stream, aws: aws, hasEnvelope: false).problem {
-            throw ScriptError(problem, at: options.option(["stream.arn", "stream"])?.position)
+            throw ScriptError(
+                Vocabulary.sql.translate(problem),
+                at: options.option(["stream.arn", "stream"])?.position)
         }
     }
 

@@ -1,3 +1,4 @@
+internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
 
@@ -6,9 +7,29 @@ extension TableOptions {
     private static let unsupportedFormats = [
         "avro": "Avro", "avro-confluent": "Avro", "debezium-avro-confluent": "Avro",
         "protobuf": "Protobuf", "orc": "ORC", "parquet": "Parquet in records",
-        "debezium-json": "Debezium JSON", "canal-json": "Canal JSON",
+        "canal-json": "Canal JSON",
         "maxwell-json": "Maxwell JSON", "ogg-json": "Ogg JSON",
     ]
+
+    private static let timeUnits: [String: TimestampFormat] = [
+        "seconds": .seconds, "milliseconds": .milliseconds, "microseconds": .microseconds,
+        "nanoseconds": .nanoseconds,
+    ]
+
+    /// Refuses options with which the written records would not read back.
+    func checkWritable() throws(ScriptError) {
+        let readOnly = [
+            "csv.escape-character", "csv.decimal-separator", "csv.skip-lines", "csv.column-names",
+        ]
+        let found = table.options.first { option in
+            readOnly.contains(where: option.key.hasSuffix)
+                || option.key.hasSuffix("format") && option.value.lowercased() == "debezium-json"
+        }
+        guard let found else { return }
+        throw ScriptError(
+            "cannot write '\(table.name.text)': '\(found.key)' = \(found.value.quotedLiteral) "
+                + "applies only to reading; declare another table without it", at: found.position)
+    }
 
     /// Reads a format and its options.
     /// - Parameters:
@@ -26,11 +47,13 @@ extension TableOptions {
         let format: RowFormat
         switch name {
         case "json": format = try json(prefix)
+        case "debezium-json": format = try debezium(prefix, option)
         case "csv": format = try csv(prefix)
         case "raw": format = try raw(prefix)
         default:
             throw .unknown(
-                "format", option.value, among: ["json", "csv", "raw"], at: option.position)
+                "format", option.value, among: ["json", "csv", "raw", "debezium-json"],
+                at: option.position)
         }
         if let problem = Self.problem(storing: fields, in: format.kind) {
             throw ScriptError("the format '\(name)' \(problem)", at: option.position)
@@ -54,6 +77,25 @@ extension TableOptions {
         )
     }
 
+    /// Rows are kept by their primary key, so events may repeat and need not have the old values.
+    private func debezium(_ prefix: String, _ option: SQLOption) throws(ScriptError) -> RowFormat {
+        guard option.key != "key.format", table[option: "connector"] != "upsert-kafka" else {
+            throw ScriptError(
+                "'debezium-json' is a format of values that carry their own changes; use it with "
+                    + "'connector' = 'kafka'", at: option.position)
+        }
+        guard !table.primaryKey.isEmpty else {
+            throw ScriptError(
+                "the format 'debezium-json' requires the key of the database's table; add PRIMARY "
+                    + "KEY (…) NOT ENFORCED", at: option.position)
+        }
+        var format = try json(prefix)
+        format.isDebezium = true
+        // Each record shows whether it has a schema.
+        _ = try flag(prefix + "schema-include")
+        return format
+    }
+
     private func csv(_ prefix: String) throws(ScriptError) -> RowFormat {
         var format = try lenient(.csv, prefix)
         format.delimiter = try character(prefix + "field-delimiter")
@@ -63,7 +105,10 @@ extension TableOptions {
             try character(prefix + "array-element-delimiter") ?? format.elementDelimiter
         format.nullLiteral = try text(prefix + "null-literal") ?? ""
         format.allowsComments = try flag(prefix + "allow-comments") ?? false
-        try refuse(prefix + "escape-character", "double the quotes inside quoted fields")
+        format.escape = try character(prefix + "escape-character")
+        format.nullValues = try list(prefix + "null-values") ?? []
+        format.trimsText = try flag(prefix + "trim-text")
+        format.decimalSeparator = try choice(prefix + "decimal-separator", [".", ","])?.utf8.first
         ignore([prefix + "write-bigdecimal-in-scientific-notation"])
         guard format.quote == format.delimiter ?? UInt8(ascii: ",") else { return format }
         throw error(prefix + "field-delimiter", "the CSV delimiter and quote must differ")
@@ -80,7 +125,11 @@ extension TableOptions {
     private func lenient(_ kind: RowFormat.Kind, _ prefix: String) throws(ScriptError) -> RowFormat
     {
         var format = RowFormat(kind)
-        format.ignoreOption = prefix + "ignore-parse-errors"
+        format.optionPrefix = prefix
+        format.startsWithMonth = try choice(prefix + "date-order", ["day-first", "month-first"])
+            .map { $0 == "month-first" }
+        format.timestampUnit = try choice(prefix + "timestamp-unit", Self.timeUnits.keys.sorted())
+            .flatMap { Self.timeUnits[$0] }
         format.ignoresErrors = try flag(prefix + "ignore-parse-errors") ?? false
         return format
     }

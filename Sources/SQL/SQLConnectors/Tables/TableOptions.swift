@@ -76,12 +76,26 @@ final class TableOptions {
         return number << shift
     }
 
-    /// One ASCII character. `\t` is a tab.
+    /// One ASCII character. `\t` is a tab, and `\u0001` or `\001` the character with that code.
     func character(_ key: String) throws(ScriptError) -> UInt8? {
         guard let text = try text(key) else { return nil }
         if text == "\\t" { return 0x09 }
-        if text.utf8.count == 1, text != "\n", text != "\r" { return text.utf8.first }
-        throw error(key, "'\(key)' must be one ASCII character, or '\\t' for a tab")
+        var byte = text.utf8.count == 1 ? text.utf8.first : nil
+        if text.hasPrefix("\\u"), text.count == 6 {
+            byte = UInt8(text.dropFirst(2), radix: 16)
+        } else if text.hasPrefix("\\"), text.count == 4 {
+            byte = UInt8(text.dropFirst(), radix: 8)
+        }
+        if let byte, byte < 0x80, byte != 0x0A, byte != 0x0D { return byte }
+        throw error(
+            key, "'\(key)' must be one ASCII character, '\\t' for a tab, or a code like '\\u0001'")
+    }
+
+    /// Items between semicolons, without the spaces around them.
+    func list(_ key: String) throws(ScriptError) -> [String]? {
+        try text(key)?.split(separator: ";", omittingEmptySubsequences: false).map {
+            String($0.drop { $0 == " " }.reversed().drop { $0 == " " }.reversed())
+        }
     }
 
     /// A password or key. The errors do not show the value.

@@ -36,7 +36,7 @@ struct TopicTable {
                 "'\(names)' is not a valid topic name; use 1 to 249 letters, digits, '.', '_' or "
                     + "'-', and separate different topics with ';'")
         }
-        if !isUpsert, !options.table.primaryKey.isEmpty {
+        if !layout.isUpdating, !options.table.primaryKey.isEmpty {
             options.warn(
                 "a 'kafka' table does not update rows by its PRIMARY KEY; use 'upsert-kafka'")
         }

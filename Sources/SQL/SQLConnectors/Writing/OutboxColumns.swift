@@ -97,6 +97,8 @@ final class OutboxRecords: RecordEncoder {
     private let json: JSONRowEncoder
     private let texts: [FieldText]
     private let (key, value, field) = (ValueWriter(), ValueWriter(), ValueWriter())
+    /// The null literal with `\u` escapes, which makes the file sink quote a value that equals it.
+    private let escapedNullLiteral: String
     private var columns: [Column] = []
 
     init(_ layout: OutboxColumns, key: [Int]) {
@@ -104,6 +106,9 @@ final class OutboxRecords: RecordEncoder {
         labels = layout.fields.map { ValueWriter.jsonLabel($0.name) }
         json = JSONRowEncoder(
             layout.fields, style: layout.format.writesISOTimestamps ? .output : .sql)
+        escapedNullLiteral = layout.format.nullLiteral.utf16.map {
+            "\\u" + String(0x10000 + Int($0), radix: 16).dropFirst()
+        }.joined()
         texts = layout.fields.map { FieldText($0.type, format: layout.format) }
     }
 
@@ -137,7 +142,13 @@ final class OutboxRecords: RecordEncoder {
                 storage == .decimal ? Int64(clamping: column.decimals[row]) : column.integers[row]
             return out.appendText { ValueText.write(integer: number, to: $0) }
         case (.jsonText, _): json.appendValue(index, of: column, at: row, to: field)
-        case (.text, _): texts[index].append(column, at: row, to: field)
+        case (.text, _):
+            texts[index].append(column, at: row, to: field)
+            if layout.spellsNull.contains(index), !column.nulls[row],
+                field.bytes.elementsEqual(layout.format.nullLiteral.utf8)
+            {
+                return out.append(text: "\"\(escapedNullLiteral)\"")
+            }
         case (.binary, .decimal): field.append(fixed: column.decimals[row].bigEndian)
         case (.binary, _): field.append(raw: column.strings[row])
         case (.hexadecimal, _):

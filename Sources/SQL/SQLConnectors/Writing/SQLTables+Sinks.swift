@@ -19,6 +19,7 @@ extension SQLTables {
     private func add(_ sink: SinkBuilder) throws(ScriptError) {
         let (table, connector) = (sink.table, try connector(of: sink.table))
         try checkWrittenMetadata(of: table, connector)
+        try TableOptions(table).checkWritable()
         switch connector {
         case .topic(let topic): try add(sink, to: topic)
         case .files(let files):
@@ -31,9 +32,10 @@ extension SQLTables {
             }
         case .jdbc(let jdbc):
             let key = table.primaryKey
-            let connector = PostgresSink(
+            var connector = PostgresSink(
                 jdbc.url, table: jdbc.tableName, password: jdbc.password,
                 mode: key.isEmpty ? .append : .upsert(key: key.map { table.columns[$0].name }))
+            connector.rule = PostgresTypes(zone: sink.builder.query.zone).rule(for: table.columns)
             let columns = OutboxColumns(table, style: .postgres)
             let rows = key.isEmpty ? try sink.appends() : try sink.upserts(by: key)
             sink.addWriter(rows, to: sink.outbox(connector, columns.schema)) { _ in

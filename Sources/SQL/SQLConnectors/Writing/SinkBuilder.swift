@@ -20,6 +20,7 @@ struct SinkBuilder {
         let rows = try builder.stream(of: relation)
         let (types, isAppendOnly) = (rows.types, relation.isAppendOnly)
         if !isAppendOnly, Self.isKeyedByLastShuffle(relation, Set(key)) {
+            builder.noteUpdates(of: relation, by: key, state: nil)
             return builder.addStep("upsert", input: rows, fields: rows.fields) { context in
                 let upserts = Upserts(context, types: types, mode: .netted)
                 context.wiring.onFlush(context.node, upserts.endCommit)
@@ -27,6 +28,7 @@ struct SinkBuilder {
             }
         }
         let (sender, state) = (builder.addSender(rows, keys: key), builder.stateName("upsert"))
+        builder.noteUpdates(of: relation, by: Array(types.indices), state: state)
         return builder.addKeyed(
             "upsert", "\(columnList) by \(key)", state: state, exchange: [sender],
             fields: rows.fields,

@@ -29,6 +29,8 @@ package struct RowDetails {
     package var watermark: Int64
     /// The source record, for error messages.
     package var origin: Origin
+    /// The timestamp of the source record; 0 after a shuffle.
+    package var recordTime: Int64 = 0
 
     package init(weight: Int64 = 1, watermark: Int64 = .min, origin: Origin = .none) {
         (self.weight, self.watermark, self.origin) = (weight, watermark, origin)
@@ -87,6 +89,11 @@ package final class BatchBuilder {
         (details + row).initialize(to: rowDetails)
         selection.append(row)
         return row
+    }
+
+    /// Passes on the batch unless `rows` more rows of ordinary size fit into it.
+    package func makeRoom(for rows: Int) {
+        if count + rows > Batch.capacity || arena.byteCount > Self.bytesMax / 2 { flush() }
     }
 
     /// Takes back the last row.

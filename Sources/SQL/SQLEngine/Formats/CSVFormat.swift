@@ -16,6 +16,7 @@ final class CSVRowDecoder: RowDecoder {
 
     private let fields: [SQLField]
     private let format: RowFormat
+    private let spelling: (any ValueSpelling)?
     private let readers: [Reader]
     /// For each field of the record, the column for its text, if it is needed.
     private let sources: [Column?]
@@ -23,15 +24,19 @@ final class CSVRowDecoder: RowDecoder {
     /// Reads the fields that a file source has already split.
     private let parsed: JSONRowDecoder?
 
-    init(_ fields: [SQLField], targets: [FieldTarget], format: RowFormat) {
-        (self.fields, self.format) = (fields, format)
+    init(
+        _ fields: [SQLField], targets: [FieldTarget], format: RowFormat,
+        spelling: (any ValueSpelling)?
+    ) {
+        (self.fields, self.format, self.spelling) = (fields, format, spelling)
         var sources = [Column?](repeating: nil, count: fields.count)
         readers = targets.map { [scratch] target in
             let (index, type) = (target.path[0], fields[target.path[0]].type)
             let source = sources[index] ?? Column(.string, arena: scratch)
             sources[index] = source
             return Reader(
-                index: index, text: FieldText(type, format: format), target: target, source: source,
+                index: index, text: FieldText(type, format: format, spelling: spelling),
+                target: target, source: source,
                 whole: target.path.count > 1 ? Column(type, arena: scratch) : nil)
         }
         self.sources = sources
@@ -41,7 +46,8 @@ final class CSVRowDecoder: RowDecoder {
         parsed =
             format.kind == .parsedCSV
             ? JSONRowDecoder(
-                fields.map { SQLField($0.name, .string) }, targets: texts, format: RowFormat(.json))
+                fields.map { SQLField($0.name, .string) }, targets: texts, format: RowFormat(.json),
+                matchesNamesExactly: true)
             : nil
     }
 
@@ -50,6 +56,7 @@ final class CSVRowDecoder: RowDecoder {
         if let parsed {
             _ = try parsed.decode(bytes, into: 0)
         } else {
+            try DataError.refuseCompressed(bytes)
             var line = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? bytes[3...] : bytes[...]
             while line.last == 0x0A || line.last == 0x0D { line = line.dropLast() }
             if format.allowsComments, line.first == UInt8(ascii: "#") { return .nothing }
@@ -60,7 +67,9 @@ final class CSVRowDecoder: RowDecoder {
         for reader in readers where !read(reader, into: row) {
             let field = fields[reader.index]
             guard format.ignoresErrors else {
-                throw .unfit(reader.source.strings[0], field: field.name, type: field.type)
+                throw .unfit(
+                    reader.source.strings[0], field: field.name, type: field.type,
+                    fix: spelling?.advice ?? "")
             }
             result = .repairedRow
         }
@@ -82,10 +91,16 @@ final class CSVRowDecoder: RowDecoder {
         return true
     }
 
+    private func isNull(_ text: Bytes) -> Bool {
+        text.isEmpty || text.elementsEqual(format.nullLiteral.utf8)
+            || format.nullValues.contains { text.elementsEqual($0.utf8) }
+    }
+
     /// Sets the texts of the needed fields.
     private func split(_ line: Bytes) throws(DataError) {
         let reader = CSVReader(
-            separator: format.delimiter ?? UInt8(ascii: ","), quote: format.quote, framing: .row)
+            separator: format.delimiter ?? UInt8(ascii: ","), quote: format.quote,
+            escape: format.escape, framing: .row)
         var (position, count, lines) = (0, 0, 0)
         while position <= line.count {
             let field: CSVField
@@ -97,9 +112,9 @@ final class CSVRowDecoder: RowDecoder {
             }
             if count < sources.count, let source = sources[count] {
                 var text = Bytes(rebasing: line[field.start..<field.end])
-                let isNull =
-                    !field.isQuoted && (text.isEmpty || text.elementsEqual(format.nullLiteral.utf8))
-                if field.hasDoubledQuotes {
+                if format.trimsText == true, !field.isQuoted { text = ScalarType.trimmed(text) }
+                let isNull = !field.isQuoted && isNull(text)
+                if field.hasEscapes {
                     text = reader.unescape(text, into: scratch.allocate(text.count))
                 }
                 (source.nulls[0], source.strings[0]) = (isNull, isNull ? .empty : text)

@@ -4,16 +4,27 @@ package import SQLValues
 /// Converts the values of one column to and from plain text, as in a CSV field.
 package final class FieldText {
     private let type: ScalarType
+    private let sqlType: SQLType
     private let (delimiter, nullLiteral): (UInt8, [UInt8])
+    private let spelling: (any ValueSpelling)?
+    /// Whether a number in SQL's spelling means something else, as `1.500` does.
+    private let hasDecimalComma: Bool
     /// Row 0 of each column holds one part of a ROW or an ARRAY.
     private let parts: [(text: FieldText, column: Column)]
     private let writer = ValueWriter()
+    private let item = ValueWriter()
 
     /// - Parameter type: the parts of a ROW or an ARRAY must not be nested themselves.
-    package init(_ type: SQLType, format: RowFormat = RowFormat(.csv)) {
+    package init(
+        _ type: SQLType, format: RowFormat = RowFormat(.csv), spelling: (any ValueSpelling)? = nil
+    ) {
+        (sqlType, self.spelling) = (type, spelling)
+        hasDecimalComma = type.isNumeric && format.decimalSeparator == UInt8(ascii: ",")
         (self.type, delimiter) = (ScalarType(type), format.elementDelimiter)
         nullLiteral = Array(format.nullLiteral.utf8)
-        parts = type.partTypes.map { (FieldText($0, format: format), Column($0)) }
+        parts = type.partTypes.map {
+            (FieldText($0, format: format, spelling: spelling), Column($0))
+        }
     }
 
     /// Appends the text of a value. NULL is the null literal.
@@ -33,13 +44,44 @@ package final class FieldText {
                 if index > 0 { out.append(byte: delimiter) }
                 let part = parts[index % parts.count]
                 reader.read(into: part.column, at: 0, borrows: true)
-                part.text.append(part.column, at: 0, to: out)
+                part.text.append(part.column, at: 0, to: item.reset())
+                let isQuoted = !part.column.nulls[0] && needsQuotes(item.bytes)
+                if isQuoted {
+                    CSVWriter().write(item.bytes, quoting: .always) { out.append(raw: $0) }
+                } else {
+                    out.append(raw: item.bytes)
+                }
                 index += 1
             }
         }
     }
 
     func isNullLiteral(_ text: Bytes) -> Bool { text.isEmpty || text.elementsEqual(nullLiteral) }
+
+    /// Whether a part of a ROW or an ARRAY would not be read back without quotes.
+    private func needsQuotes(_ text: Bytes) -> Bool {
+        isNullLiteral(text) || text.first == UInt8(ascii: "\"") || text.contains(delimiter)
+    }
+
+    /// Takes the part at `position`, and moves that past its delimiter. Quotes belong to the value
+    /// unless it needs them.
+    /// - Returns: nil for NULL.
+    private func nextPart(of text: Bytes, at position: inout Int) -> Bytes? {
+        let reader = CSVReader(separator: delimiter, quote: UInt8(ascii: "\""), framing: .row)
+        var (end, lines) = (position, 0)
+        if let field = try? reader.field(in: text, at: &end, lines: &lines), field.isQuoted {
+            let quoted = Bytes(rebasing: text[field.start..<field.end])
+            let content = reader.unescape(
+                quoted, into: parts[0].column.arena.allocate(quoted.count))
+            if needsQuotes(content) {
+                position = end + 1
+                return content
+            }
+        }
+        let plain = Bytes(rebasing: text[position...].prefix { $0 != delimiter })
+        position += plain.count + 1
+        return isNullLiteral(plain) ? nil : plain
+    }
 
     /// Sets a row from a field's text.
     /// - Returns: false if the text is not a value of the type.
@@ -53,20 +95,24 @@ package final class FieldText {
             column.nulls[row] = true
             return true
         }
-        guard type.isNested else { return type.parse(text, into: column, at: row) }
-        let items =
-            text.isEmpty ? [] : text.split(separator: delimiter, omittingEmptySubsequences: false)
-        guard type.kind == .array || items.count == parts.count else { return false }
+        guard type.isNested else {
+            if !hasDecimalComma, type.parse(text, into: column, at: row) { return true }
+            let standard = spelling?.standardText(of: ScalarType.trimmed(text), as: sqlType)
+            return standard.map { type.parse($0, into: column, at: row) } ?? false
+        }
         writer.reset()
-        for (index, item) in items.enumerated() {
-            let (part, item) = (parts[index % parts.count], Bytes(rebasing: item))
-            part.column.arena.reset()
+        var (position, count) = (0, 0)
+        while position <= text.count, !text.isEmpty {
+            for part in parts { part.column.arena.reset() }
+            let part = parts[count % parts.count]
             part.column.nulls[0] = true
-            guard isNullLiteral(item) || part.text.parse(item, into: part.column, at: 0) else {
-                return false
+            if let item = nextPart(of: text, at: &position) {
+                guard part.text.parse(item, into: part.column, at: 0) else { return false }
             }
             writer.append(part.column, at: 0)
+            count += 1
         }
+        guard type.kind == .array || count == parts.count else { return false }
         column.set(row, copying: writer.bytes)
         return true
     }

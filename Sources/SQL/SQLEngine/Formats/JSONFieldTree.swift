@@ -17,6 +17,8 @@ struct JSONField {
     var parts = UnsafeBufferPointer<JSONField>(start: nil, count: 0)
     /// An index into `JSONFieldTree.labels`.
     var label: Int
+    /// Whether the scan needs all fields that are declared beside this one.
+    var readsAllSiblings = false
 }
 
 /// Builds and owns the fields that a decoder reads.
@@ -24,6 +26,8 @@ final class JSONFieldTree {
     private(set) var roots = UnsafeBufferPointer<JSONField>(start: nil, count: 0)
     /// The path and the type of each field, for error messages.
     private(set) var labels: [SQLField] = []
+    /// For each label, the field's own name, and those of all fields that are declared beside it.
+    private(set) var declarations: [(name: String, siblings: [String])] = []
     /// Holds the bytes of the parts of nested values.
     let scratch = Arena()
     private let document = JSONDocument()
@@ -54,7 +58,7 @@ final class JSONFieldTree {
             (parent.column, parent.parts) = (nil, select(deeper, from: inner, prefix: path + "."))
             list.append(parent)
         }
-        return keep(list)
+        return keep(list, of: fields)
     }
 
     /// A field with all its parts. Each part is read into row 0 of a column of its own.
@@ -65,7 +69,8 @@ final class JSONFieldTree {
         objects.append(writer)
         result.writer = .passUnretained(writer)
         if case .row(let fields) = field.type {
-            result.parts = keep(fields.map { whole($0, "\(path).\($0.name)", into: nil) })
+            result.parts = keep(
+                fields.map { whole($0, "\(path).\($0.name)", into: nil) }, of: fields)
         } else {
             result.parts = keep(
                 field.type.partTypes.map { whole(SQLField("", $0), path + "[]", into: nil) })
@@ -73,9 +78,24 @@ final class JSONFieldTree {
         return result
     }
 
+    /// - Parameter declared: all fields of the object that the list is read from.
+    private func keep(
+        _ list: [JSONField], of declared: [SQLField]
+    ) -> UnsafeBufferPointer<JSONField> {
+        var list = list
+        let names = declared.map(\.name)
+        let isComplete = Set(list.map { declarations[$0.label].name }).count == declared.count
+        for index in list.indices {
+            declarations[list[index].label].siblings = names
+            list[index].readsAllSiblings = isComplete
+        }
+        return keep(list)
+    }
+
     private func make(_ field: SQLField, _ path: String, column: Column) -> JSONField {
         objects.append(column)
         labels.append(SQLField(path, field.type))
+        declarations.append((field.name, []))
         let padded = Array(field.name.utf8) + repeatElement(0, count: 8)
         let name = names.allocate(padded.count)
         name.initialize(from: padded, count: padded.count)

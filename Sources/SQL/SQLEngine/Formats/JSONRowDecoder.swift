@@ -9,15 +9,40 @@ final class JSONRowDecoder: RowDecoder {
     private let (ignoresErrors, failsOnMissingField): (Bool, Bool)
     private let text = ValueWriter()
     private var isRepaired = false
+    private let names: JSONNames
+    private let visits: UnsafeMutablePointer<Int>
+    private let (isInferred, matchesNamesExactly): (Bool, Bool)
+    private let spelling: (any ValueSpelling)?
+    private let format: RowFormat
+    /// Nil if the table has a column `schema` or `payload`.
+    private let envelopes: ConnectJSON?
 
-    init(_ fields: [SQLField], targets: [FieldTarget], format: RowFormat) {
+    init(
+        _ fields: [SQLField], targets: [FieldTarget], format: RowFormat,
+        spelling: (any ValueSpelling)? = nil, isInferred: Bool = false,
+        matchesNamesExactly: Bool = false
+    ) {
         tree = JSONFieldTree(fields, targets: targets)
-        roots = tree.roots
+        (roots, names) = (tree.roots, JSONNames(tree))
+        visits = names.visits
         (ignoresErrors, failsOnMissingField) = (format.ignoresErrors, format.failsOnMissingField)
+        (self.isInferred, self.matchesNamesExactly) = (isInferred, matchesNamesExactly)
+        (self.spelling, self.format) = (spelling, format)
+        let readsEnvelope = fields.contains {
+            ["schema", "payload"].contains($0.name.lowercased())
+        }
+        envelopes = readsEnvelope ? nil : ConnectJSON(fields)
     }
 
+    var warnings: [(field: String, text: String)] { names.warnings }
+
     func decode(_ bytes: Bytes, into row: Int) throws(DataError) -> DecodedRecord {
-        let json = try ScannedJSON(bytes, with: document)
+        var json = try ScannedJSON(bytes, with: document)
+        if ConnectJSON.isEnvelope(json), let envelopes {
+            guard let payload = json.member("payload", of: 0) else { return .nothing }
+            let plain = try envelopes.plain(payload, schema: json.member("schema", of: 0), in: json)
+            json = try ScannedJSON(plain, with: document)
+        }
         guard json.entries[0].kind == .object else {
             throw DataError("the record is not a JSON object")
         }
@@ -32,9 +57,10 @@ final class JSONRowDecoder: RowDecoder {
     private func read(
         _ fields: UnsafeBufferPointer<JSONField>, in json: ScannedJSON, object: Int, row: Int
     ) throws(DataError) {
-        guard let start = fields.baseAddress else { return }
-        let (first, end) = (object + 2, json.extent(object))
-        var next = first
+        guard let start = fields.baseAddress, !fields.isEmpty else { return }
+        let (first, end, list) = (object + 2, json.extent(object), start.pointee.label)
+        var (next, found) = (first, fields.count)
+        visits[list] &+= 1
         for index in 0..<fields.count {
             let field = start + index
             var name = next
@@ -43,8 +69,15 @@ final class JSONRowDecoder: RowDecoder {
                 name = first
                 while name < next, !Self.matches(field, json, name) { name = json.after(name + 1) }
                 if name >= next {
-                    try setMissing(field.pointee, row: row)
-                    continue
+                    guard !matchesNamesExactly,
+                        let other = names.substitute(
+                            for: field.pointee.label, list: list, in: json, object: object)
+                    else {
+                        found -= 1
+                        try setMissing(field.pointee, row: row)
+                        continue
+                    }
+                    name = other
                 }
             }
             next = json.after(name + 1)
@@ -58,6 +91,9 @@ final class JSONRowDecoder: RowDecoder {
             } else {
                 try read(field, in: json, value: name + 1, row: row)
             }
+        }
+        if isInferred, json.count(of: object) > found, start.pointee.readsAllSiblings {
+            names.noteUndeclared(in: json, object: object, list: list)
         }
     }
 
@@ -102,6 +138,9 @@ final class JSONRowDecoder: RowDecoder {
             if type.isNested {
                 if try readNested(field.pointee, in: json, value: value, row: row) { return }
             } else if column._withUnsafeGuaranteedRef({ set($0, type, json, value, row: row) }) {
+                if isInferred { checkLoss(field, json, value) }
+                return
+            } else if respell(field.pointee, json, value, row: row) {
                 return
             }
         } else if entry.kind == .object {
@@ -110,6 +149,34 @@ final class JSONRowDecoder: RowDecoder {
         guard ignoresErrors else { throw unfit(field.pointee, json, value) }
         isRepaired = true
         setNull(field.pointee, row: row)
+    }
+
+    /// Reads a string in another spelling, or a number as a time.
+    private func respell(_ field: JSONField, _ json: ScannedJSON, _ value: Int, row: Int) -> Bool {
+        let (kind, type) = (json.entries[value].kind, tree.labels[field.label].type)
+        let isTime = type.isTemporal && format.timestampUnit != nil && kind.isNumber
+        guard kind == .string || isTime, let column = field.column?.takeUnretainedValue(),
+            let standard = spelling?.standardText(
+                of: isTime ? json.literal(value) : json.bytes(value).trimmed, as: type)
+        else { return false }
+        return field.type.parse(standard, into: column, at: row)
+    }
+
+    /// Warns if an inferred type has fewer digits than a value.
+    @inline(__always)
+    private func checkLoss(_ field: UnsafePointer<JSONField>, _ json: ScannedJSON, _ value: Int) {
+        let (type, entry) = (field.pointee.type, json.entries[value])
+        if type.kind == .double, entry.kind == .long || entry.scale == 0 && entry.word > 1 << 53 {
+            guard let exact = Int128(String(decoding: json.literal(value), as: UTF8.self)),
+                Int128(exactly: Double(exact)) != exact
+            else { return }
+            names.noteChangedValue(of: field.pointee.label, "rounds \(exact)")
+        } else if type.kind == .timestamp || type.kind == .timestampLTZ, type.precision < 6,
+            json.extent(value) > 23, json.bytes(value)[23] &- 0x30 <= 9,
+            let time = ValueText.parseTimestamp(json.bytes(value)), time.micros % 1000 != 0
+        {
+            names.noteChangedValue(of: field.pointee.label, "cuts off microseconds")
+        }
     }
 
     /// - Returns: false if the value does not fit the type.
@@ -193,15 +260,20 @@ final class JSONRowDecoder: RowDecoder {
         guard text.bytes.isWellFormedUTF8 else {
             return DataError("field '\(label.name)' has invalid UTF-8 or an unpaired surrogate")
         }
-        var fix = ""
-        if kind == .number || kind == .negative || kind == .long {
+        var fix = kind == .string && !label.type.isNested ? spelling?.advice ?? "" : ""
+        if kind.isNumber {
             if label.type.isTimestamp {
-                fix = "; declare it as BIGINT and add a computed column with TO_TIMESTAMP_LTZ"
+                fix =
+                    "; for Unix time, set '\(format.optionPrefix ?? "")timestamp-unit', or declare "
+                    + "it as BIGINT and add a computed column with TO_TIMESTAMP_LTZ"
+            } else if label.type == .date {
+                fix = "; for days since 1970, declare it as INT and add it to DATE '1970-01-01'"
             } else if label.type.isInteger || label.type.storage == .decimal {
                 let isFraction = label.type.isInteger && text.bytes.contains(UInt8(ascii: "."))
                 fix = " (\(isFraction ? "it has a fraction" : "overflow")); declare a wider type"
             }
         }
+        if isInferred { fix += "; the type was inferred from a sample, so declare the table" }
         return .unfit(text.bytes, field: label.name, type: label.type, fix: fix)
     }
 }

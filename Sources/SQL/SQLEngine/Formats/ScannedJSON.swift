@@ -7,6 +7,7 @@ package struct ScannedJSON {
 
     package init(_ bytes: Bytes, with document: JSONDocument) throws(DataError) {
         do { (text, entries) = try document.scan(bytes) } catch {
+            try DataError.refuseCompressed(bytes)
             let isFramed = bytes.first == 0 && bytes.count > 5
             throw DataError(
                 isFramed
@@ -23,6 +24,29 @@ package struct ScannedJSON {
 
     @inline(__always) package func bytes(_ index: Int) -> Bytes {
         Bytes(start: text + Int(entries[index].start), count: max(extent(index), 0))
+    }
+
+    /// The number of members or elements of a container.
+    @inline(__always) func count(of container: Int) -> Int {
+        Int(truncatingIfNeeded: entries[container].word >> 32)
+    }
+
+    /// The value of a member; nil if it is absent or null, or the entry is not an object.
+    func member(_ name: String, of object: Int?) -> Int? {
+        guard let object, entries[object].kind == .object else { return nil }
+        var next = object + 2
+        while next < extent(object), !bytes(next).elementsEqual(name.utf8) {
+            next = after(next + 1)
+        }
+        return next < extent(object) && entries[next + 1].kind != .null ? next + 1 : nil
+    }
+
+    /// The text of a member that is a string.
+    func string(_ name: String, of object: Int?) -> String? {
+        guard let value = member(name, of: object), entries[value].kind == .string else {
+            return nil
+        }
+        return String(decoding: bytes(value), as: UTF8.self)
     }
 
     /// The entry after a value and its contents.
@@ -74,6 +98,8 @@ package struct ScannedJSON {
 }
 
 extension JSONEntry.Kind {
+    var isNumber: Bool { self == .number || self == .negative || self == .long }
+
     /// Outside the enum's module, the synthesized operator is a slow generic call.
     @inline(__always)
     static func == (left: Self, right: Self) -> Bool {

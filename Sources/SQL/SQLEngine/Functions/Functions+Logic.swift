@@ -287,6 +287,12 @@ extension FunctionFactory {
         }
         switch operands[0].type.storage {
         case .integer: return { sign($0.integer($1), $0.integer($2)) }
+        case .bytes where operands[0].type.containsMap:
+            let type = operands[0].type
+            return {
+                let (left, right) = (type.canonical($0.text($1)), type.canonical($0.text($2)))
+                return left == right ? 0 : left.lexicographicallyPrecedes(right) ? -1 : 1
+            }
         case .bytes: return { compareBytes($0.text($1), $0.text($2)).signum() }
         case .real:
             return {
@@ -322,5 +328,28 @@ extension FunctionFactory {
             let isMember = members.find(KeyBytes(key.bytes)) != nil
             if isMember || !hasNull { call.set(boolean: isMember) }
         }
+    }
+}
+
+extension SQLType {
+    fileprivate var containsMap: Bool {
+        if case .map = self { true } else { children.contains(where: \.containsMap) }
+    }
+
+    /// The content of a nested value with the entries of each map sorted.
+    fileprivate func canonical(_ content: Bytes) -> [UInt8] {
+        let types = partTypes
+        var (reader, parts) = (ValueReader(content), [[UInt8]]())
+        while !reader.isAtEnd {
+            let (type, encoded) = (types[parts.count % types.count], reader.skip())
+            var part = ValueReader(encoded)
+            let inner = type.containsMap ? part.bytes() : nil
+            // Sorting keeps the length, so the tag before it still applies.
+            parts.append(
+                inner.map { encoded.dropLast($0.count) + type.canonical($0) } ?? Array(encoded))
+        }
+        guard case .map = self else { return Array(parts.joined()) }
+        let entries = stride(from: 1, to: parts.count, by: 2).map { parts[$0 - 1] + parts[$0] }
+        return Array(entries.sorted { $0.lexicographicallyPrecedes($1) }.joined())
     }
 }

@@ -71,7 +71,10 @@ extension Functions {
             let seconds = [try call.operand(0, as: .bigint), .literal(.integer(0), .int)]
             let time = try resolve("TO_TIMESTAMP_LTZ", seconds, in: call.dialect)
             let pattern = try format(call).first ?? .text("yyyy-MM-dd HH:mm:ss")
-            return Kernel.formatTime.call([time, pattern], .string)
+            // The kernels differ only in brackets, and jobs store the name of the first.
+            let hasBrackets = pattern.literalValue?.stringValue?.contains { "[]".contains($0) }
+            let kernel = hasBrackets == true ? Kernel.formatUnixTime : Kernel.formatTime
+            return kernel.call([time, pattern], .string)
         },
         .rewrite("TO_TIMESTAMP") { call throws(ScriptError) in
             try parse(call, as: .timestamp(precision: 3))
@@ -79,8 +82,8 @@ extension Functions {
         .rewrite("TO_DATE") { call throws(ScriptError) in try parse(call, as: .date) },
         .rewrite("UNIX_TIMESTAMP") { call throws(ScriptError) in
             try call.expect(0...2)
-            return try extract(
-                .epoch, from: call.operands.isEmpty ? now : parse(call, as: now.type))
+            let type = call.operands.count == 2 ? .timestampLTZ(precision: 0) : now.type
+            return try extract(.epoch, from: call.operands.isEmpty ? now : parse(call, as: type))
         },
         .function("TO_TIMESTAMP_LTZ", .instant) { $0.epochConversion() },
     ]
@@ -202,12 +205,27 @@ extension Kernel {
         let unit = site.unit
         return { $0.set(integer: unit.extract(from: $0.integer(1))) }
     }
-    fileprivate static let formatTime = Kernel("DATE_FORMAT") { $0.formatting() }
+    fileprivate static let formatTime = Kernel("DATE_FORMAT") { $0.formatting(isLenient: false) }
+    fileprivate static let formatUnixTime = Kernel("FROM_UNIXTIME") {
+        $0.formatting(isLenient: true)
+    }
     fileprivate static let parseTime = Kernel("PARSE_TIME") { site in
-        let cache = PatternCache(for: site.operands[1]) { try TimeFormat($0) }
-        let finish = site.parsedTime()
+        // TO_DATE and UNIX_TIMESTAMP, whose results have no fraction.
+        let isLenient = site.type == .date || site.type.timePrecision == 0
+        let cache = PatternCache(for: site.operands[1]) { try TimeFormat($0, isLenient: isLenient) }
+        let (finish, warn) = (site.parsedTime(), site.warningOnce())
         return {
-            guard let time = try cache.compiled($0.text(1)).parse($0.text(0)) else { return }
+            let (text, format) = ($0.text(0), $0.text(1))
+            guard let time = try cache.compiled(format).parse(text) else {
+                guard !text.isEmpty else { return }
+                return warn {
+                    let shown = [text, format].map {
+                        String(decoding: $0.prefix(60), as: UTF8.self)
+                    }
+                    return "\(shown[0].quotedLiteral) does not match the time format "
+                        + "\(shown[1].quotedLiteral) and gives NULL"
+                }
+            }
             $0.set(integer: finish(time.micros, time.offset))
         }
     }
@@ -255,7 +273,17 @@ extension FunctionFactory {
         }
     }
 
+    /// A function that shows only its first warning.
+    fileprivate func warningOnce() -> (() -> String) -> Void {
+        var hasWarned = false
+        return { [frame] text in
+            if !hasWarned { frame.context.wiring.warn(text()) }
+            hasWarned = true
+        }
+    }
+
     fileprivate func epochConversion() -> RowFunction {
+        let warn = warningOnce()
         let digits = Int(operands[1].literalValue?.integerValue ?? 3)
         let (source, precision) = (operands[0].type, type.timePrecision)
         let (storage, scale) = (source.storage, source.scale + digits)
@@ -268,13 +296,19 @@ extension FunctionFactory {
                 }
             guard let time = micros.flatMap({ Int64(exactly: $0) }),
                 Civil.microsRange.contains(time)
-            else { return }
+            else {
+                return warn {
+                    "TO_TIMESTAMP_LTZ(value, \(digits)) is outside the years 0 to 9999 and gives "
+                        + "NULL; the precision is 0 for seconds, 3 for milliseconds, 6 for "
+                        + "microseconds and 9 for nanoseconds"
+                }
+            }
             call.set(integer: Civil.truncate(time, precision: precision))
         }
     }
 
-    fileprivate func formatting() -> RowFunction {
-        let cache = PatternCache(for: operands[1]) { try TimeFormat($0) }
+    fileprivate func formatting(isLenient: Bool) -> RowFunction {
+        let cache = PatternCache(for: operands[1]) { try TimeFormat($0, isLenient: isLenient) }
         let zone = zone(of: operands[0].type)
         return { [frame] call in
             let (time, format) = (call.integer(0), try cache.compiled(call.text(1)))

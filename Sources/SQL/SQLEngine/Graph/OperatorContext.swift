@@ -106,11 +106,16 @@ package final class OperatorContext {
 
     /// Reports a row as a bad record. The caller drops the row.
     package func reject(_ details: RowDetails, _ error: any Error) {
+        withSubject(details) { wiring.reject(node, error) }
+    }
+
+    /// Makes a row's source record the one that `body` rejects.
+    func withSubject<Result>(_ details: RowDetails, _ body: () -> Result) -> Result {
         let outer = wiring.subject.pointee
         wiring.subject.pointee = ExchangeElement(
             time: 0, origin: details.origin, key: .empty, value: nil)
-        wiring.reject(node, error)
-        wiring.subject.pointee = outer
+        defer { wiring.subject.pointee = outer }
+        return body()
     }
 
     /// Stops the lane before it commits.

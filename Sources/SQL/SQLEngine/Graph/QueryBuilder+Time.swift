@@ -8,13 +8,26 @@ extension QueryBuilder {
         _ relation: Relation, column: Int, delay: Int64
     ) throws(ScriptError) -> RowStream {
         let input = try stream(of: relation.inputs[0])
-        let name = relation.fields[column].name
+        let (name, ahead) = (relation.fields[column].name, query.settings.eventTimeAhead)
         return addStep(
             "watermark", "\(name) delay=\(delay / 1000)ms", input: input, fields: relation.fields,
             role: .eventTime
         ) { context in
             let (marks, partition) = (context.wiring.clock(context.node), context.wiring.partition)
             let (valid, details) = (SelectionBuffer(), DetailsBuffer())
+            let (wiring, check) = (
+                context.wiring, context.wiring.cell(EventTimeCheck(allowedAhead: ahead))
+            )
+            /// Rows of a shuffle have lost their record's timestamp.
+            func isPlausible(_ micros: Int64, _ row: RowDetails) -> Bool {
+                let time = Timestamp(micros / 1000)
+                let record = Timestamp(
+                    row.recordTime > 0 ? row.recordTime : wiring.wallTime.pointee)
+                guard !check.pointee.isUsual(time, record: record) else { return true }
+                return context.withSubject(row) {
+                    check.pointee.accepts(time, record: record, wiring, node: context.node)
+                }
+            }
             return { batch in
                 let (times, mark) = (batch.columns[column], marks + partition.pointee)
                 valid.removeAll()
@@ -29,6 +42,7 @@ extension QueryBuilder {
                                     + "declare it as a computed column with COALESCE"))
                         continue
                     }
+                    guard isPlausible(time, batch.details[row]) else { continue }
                     valid.append(row)
                     details.start[row] = batch.details[row]
                     details.start[row].watermark = mark.pointee

@@ -33,6 +33,7 @@ package final class QueryBuilder {
     /// The sink whose nodes are being added. It starts the names of their states.
     package var sinkName = "select"
     private var streams: [ObjectIdentifier: RowStream] = [:]
+    private var updatePaths = UpdatePaths()
     private var stateCounts: [String: Int] = [:]
 
     package init(job: Job, query: QueryContext, connectors: any TableConnectors) {
@@ -43,7 +44,9 @@ package final class QueryBuilder {
     package func stream(of relation: Relation) throws(ScriptError) -> RowStream {
         if let stream = streams[ObjectIdentifier(relation)] { return stream }
         do {
+            let first = job.nextID
             let stream = try add(relation)
+            updatePaths.didAdd(relation, nodes: job.nodes[first...], to: job)
             streams[ObjectIdentifier(relation)] = stream
             return stream
         } catch { throw error.located(at: relation.position) }
@@ -74,6 +77,12 @@ package final class QueryBuilder {
         case .sort(let order, let limit, let offset):
             return try addSort(relation, order, limit: limit, offset: offset)
         }
+    }
+
+    /// Notes that the current sink, or its state, finds the rows to update by these columns.
+    package func noteUpdates(of relation: Relation, by columns: [Int], state: String?) {
+        updatePaths.add(
+            to: state ?? sinkName, isState: state != nil, of: relation, columns: columns, job)
     }
 
     /// A new state name, such as `totals.aggregate` or `totals.aggregate2`.

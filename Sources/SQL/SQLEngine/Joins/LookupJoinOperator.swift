@@ -6,48 +6,70 @@ final class LookupJoinOperator {
     private let context: OperatorContext
     private let table: any LookupTable
     private let output: JoinOutput
-    /// Converts the left keys to text.
-    private let keys: ExpressionProgram
-    /// Converts the table's text to its column types.
+    /// The left columns that are keys, and their conversions to text.
+    private let keys: [(column: Int, text: FieldText)]
+    /// Converts the table's text to its column types, or to NULL.
     private let parser: ExpressionProgram
+    private let fields: [SQLField]
     /// Rows of the table as text. A row's weight is the index of its key plus one.
     private var texts: BatchBuilder?
     /// The encoded rows for each key of the batch.
     private var found: [[[UInt8]]] = []
+    /// The keys with a row that does not fit the declared types.
+    private var faults: [Int: DataError] = [:]
     private let writer = ValueWriter()
 
     init(
         _ context: OperatorContext, _ relation: Relation, _ join: JoinSpec, table: any LookupTable,
-        keys: [BoundExpression], parsed: [BoundExpression]
+        parsed: [BoundExpression]
     ) {
         (self.context, self.table, output) = (context, table, JoinOutput(context, relation, join))
-        (self.keys, parser) = (ExpressionProgram(keys, context), ExpressionProgram(parsed, context))
+        keys = join.keys.map { ($0.left, FieldText(relation.inputs[0].fields[$0.left].type)) }
+        (parser, fields) = (ExpressionProgram(parsed, context), relation.inputs[1].fields)
         texts = BatchBuilder(parsed.map { _ in .string }) { [unowned self] in
-            collect(parser.run($0))
+            collect(parser.run($0), from: $0)
         }
     }
 
-    private func collect(_ batch: Batch) {
+    private func collect(_ batch: Batch, from texts: Batch) {
         for row in batch.rows {
+            let key = Int(batch.details[row].weight) - 1
+            for (index, field) in fields.enumerated() where !texts.columns[index].nulls[row] {
+                let text = texts.columns[index].strings[row]
+                // CAST would cut off the fraction.
+                let hasFraction =
+                    field.type.isInteger
+                    && text.drop { $0 != UInt8(ascii: ".") }.dropFirst().contains { $0 != 0x30 }
+                guard batch.columns[index].nulls[row] || hasFraction else { continue }
+                faults[key] = .unfit(
+                    text, field: field.name, type: field.type,
+                    fix: " in the looked-up row; declare the column with the database's type")
+            }
             writer.reset().append(batch.columns, at: row)
-            found[Int(batch.details[row].weight) - 1].append(Array(writer.bytes))
+            found[key].append(Array(writer.bytes))
         }
     }
 
     func receive(_ batch: Batch) {
-        let converted = keys.run(batch)
-        var (distinct, indices) = ([[String]](), [[SQLValue]: Int]())
-        let wanted = converted.rows.map { row -> Int? in
-            let key = converted.columns.map { $0[row] }
-            guard !key.contains(.null) else { return nil }
+        var (distinct, indices) = ([[String]](), [[[UInt8]]: Int]())
+        let wanted = batch.rows.map { row -> Int? in
+            guard !keys.contains(where: { batch.columns[$0.column].nulls[row] }) else { return nil }
+            let key = keys.map { column, text in
+                text.append(batch.columns[column], at: row, to: writer.reset())
+                return Array(writer.bytes)
+            }
             if indices[key] == nil {
                 indices[key] = distinct.count
-                distinct.append(key.compactMap(\.stringValue))
+                distinct.append(key.map { String(decoding: $0, as: UTF8.self) })
             }
             return indices[key]
         }
         do { try fetch(distinct) } catch { return context.fail(error) }
-        for (row, index) in zip(converted.rows, wanted) {
+        for (row, index) in zip(batch.rows, wanted) {
+            if let index, let fault = faults[index] {
+                context.reject(batch.details[row], fault)
+                continue
+            }
             writer.reset().append(batch.columns, at: row)
             output.details = batch.details[row]
             let weight = batch.details[row].weight
@@ -65,7 +87,7 @@ final class LookupJoinOperator {
     }
 
     private func fetch(_ keys: [[String]]) throws {
-        found = keys.map { _ in [] }
+        (found, faults) = (keys.map { _ in [] }, [:])
         guard let texts, !keys.isEmpty else { return }
         for (key, values) in try table.rows(for: keys) where found.indices.contains(key) {
             let row = texts.addRow(RowDetails(weight: Int64(key) + 1))

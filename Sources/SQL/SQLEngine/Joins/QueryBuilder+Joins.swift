@@ -3,7 +3,8 @@ package import SQLValues
 
 /// An external table that a lookup join queries. Each lane has its own.
 package protocol LookupTable: AnyObject {
-    /// Finds the rows for some keys. Keys and columns are in the text form of CAST.
+    /// Finds the rows for some keys. Keys are in the text form of CSV fields, and columns in one that
+    /// CAST reads.
     /// - Returns: each row, with the index of its key.
     func rows(for keys: [[String]]) throws -> [(key: Int, columns: [String?])]
 }
@@ -58,6 +59,7 @@ extension QueryBuilder {
         if times == nil {
             job.tableTopics.formUnion(
                 topics(before: exchange[0].writer).subtracting(topics(before: exchange[1].writer)))
+            job.tableShuffles = max(job.tableShuffles, shuffleCount(before: exchange[0].writer))
         }
         let state = stateName("join")
         return addKeyed(
@@ -67,6 +69,16 @@ extension QueryBuilder {
             TemporalJoinOperator($0, relation, join, times: times, state: state).install(
                 state: state)
         }
+    }
+
+    /// The most shuffles on a way from a source to a node.
+    private func shuffleCount(before node: Int) -> Int {
+        var counts: [Int] = []
+        for node in job.nodes[...node] {
+            let earlier = node.inputs.map { counts[$0] } + node.writers.map { counts[$0] + 1 }
+            counts.append(earlier.max() ?? 0)
+        }
+        return counts[node]
     }
 
     private func topics(before node: Int) -> Set<String> {
@@ -82,15 +94,11 @@ extension QueryBuilder {
         _ relation: Relation, _ join: JoinSpec, open: @escaping @Sendable () -> any LookupTable
     ) throws(ScriptError) -> RowStream {
         let (input, types) = (try stream(of: relation.inputs[0]), relation.inputs[1].types)
-        let keys = try join.keys.map { key throws(ScriptError) in
-            try Functions.cast(.column(key.left, input.types[key.left]), to: .string)
-        }
         let parsed = try types.indices.map { index throws(ScriptError) in
-            try Functions.cast(.column(index, .string), to: types[index])
+            try Functions.cast(.column(index, .string), to: types[index], orNull: true)
         }
         return addStep("lookupJoin", input: input, fields: relation.fields) {
-            LookupJoinOperator($0, relation, join, table: open(), keys: keys, parsed: parsed)
-                .receive
+            LookupJoinOperator($0, relation, join, table: open(), parsed: parsed).receive
         }
     }
 }

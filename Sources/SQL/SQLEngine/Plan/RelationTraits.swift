@@ -6,7 +6,7 @@ extension Relation.Kind {
     func isAppendOnly(_ inputs: [Relation]) -> Bool {
         let inputsAppend = inputs.allSatisfy(\.isAppendOnly)
         switch self {
-        case .scan(let table, _): return table[option: "connector"] != "upsert-kafka"
+        case .scan(let table, _): return !table.isUpdating
         case .aggregate(_, let calls): return calls.isEmpty && inputsAppend
         case .windowAggregate, .sort: return true
         case .rank(let rank): return rank.timing != .continuous

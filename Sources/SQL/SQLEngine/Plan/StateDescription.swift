@@ -21,6 +21,23 @@ extension Relation {
         }
         return "\(text.line) input=\(layouts.joined(separator: " and "))"
     }
+
+    /// The conditions of a filter or an inner join, which `stateDescription` leaves out.
+    var conditionDescriptions: [String] {
+        let text = OperatorText(self, name: ColumnOrigins().text)
+        switch kind {
+        case .filter(let condition): return condition.conjuncts.map(text.text)
+        case .join(let join) where join.kind == .inner:
+            return (join.condition?.conjuncts ?? []).map(text.text)
+        default: return []
+        }
+    }
+
+    /// The expressions over table columns that compute some columns.
+    func describe(_ columns: [Int]) -> [String] {
+        let origins = ColumnOrigins()
+        return columns.map { origins.text(self, $0) }
+    }
 }
 
 /// Describes columns by the expressions that compute them from table columns.

@@ -7,7 +7,7 @@ extension QueryBinder {
             throw ScriptError(
                 "FOR SYSTEM_TIME AS OF is supported only on the right side of an inner or left "
                     + "join", at: time.position)
-        case .named(let name, nil): result = try source(named: name)
+        case .named(let name, nil): result = try source(named: name, options: table.options)
         case .query(let query): result = Source(try relation(of: query))
         case .window(let window): result = try windowTable(window)
         case .function(let name, let arguments, let withOrdinality):
@@ -22,17 +22,22 @@ extension QueryBinder {
         return result
     }
 
-    private func source(named name: Identifier) throws(ScriptError) -> Source {
-        if let relation = commonTables[name.text] { return Source(relation, table: name.text) }
-        let entry: Catalog.Entry
+    private func source(named name: Identifier, options: [SQLOption]) throws(ScriptError) -> Source
+    {
+        if let relation = commonTables[name.text] {
+            guard options.isEmpty else { throw Catalog.hintOnView(name) }
+            return Source(relation, table: name.text)
+        }
+        var entry: Catalog.Entry
         do { entry = try catalog.entry(named: name) } catch {
             guard let near = ScriptError.nearest(to: name.text, among: commonTables.keys.sorted())
             else { throw error }
             throw .unknown("table", name.text, among: [near], at: name.position)
         }
+        entry = try catalog.applying(options, to: entry, named: name)
         var source = Source(entry.relation, table: name.text)
         for index in source.columns.indices where entry.table != nil {
-            source.columns[index].isHidden = source.columns[index].name == Catalog.hiddenColumn
+            source.columns[index].isHidden = Catalog.isHidden(source.columns[index].name)
         }
         return source
     }

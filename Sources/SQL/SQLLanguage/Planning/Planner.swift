@@ -7,7 +7,9 @@ package enum Planner {
         _ outputs: [QueryPlan.Output], settings: QuerySettings
     ) throws(ScriptError) -> QueryPlan {
         let bound = PlanGraph(outputs.map(\.relation))
-        let filtered = PlanGraph(PredicatePushdown(bound).rewrittenRoots())
+        // A job's state depends on the order of its joins, so only bounded queries get another.
+        let pushdown = PredicatePushdown(bound, reordersJoins: settings.isBounded)
+        let filtered = PlanGraph(pushdown.rewrittenRoots())
         let selected = try OperatorSelection(filtered, settings: settings).rewrittenRoots()
         let names = bound.roots.map { $0.fields.map(\.name) }
         let pruned = ColumnPruning(PlanGraph(selected)).rewrittenRoots(named: names)
@@ -16,7 +18,27 @@ package enum Planner {
         if !settings.isBounded, settings.stateTTL == nil {
             plan.warnings = stateWarnings(PlanGraph(pruned))
         }
+        plan.warnings += productWarning(PlanGraph(pruned), isBounded: settings.isBounded)
         return plan
+    }
+
+    private static func productWarning(_ graph: PlanGraph, isBounded: Bool) -> [String] {
+        let product = graph.relations.first { relation in
+            guard case .join(let join) = relation.kind, join.timing == .unlimited, join.keys.isEmpty
+            else { return false }
+            return join.kind == .inner && !relation.inputs.contains(where: isSmall)
+        }
+        guard let product else { return [] }
+        let place = product.position.map { " at line \($0.line)" } ?? ""
+        let advice =
+            isBounded ? "" : ", or order FROM so that each table has one with those before it"
+        return ["the join\(place) has no equality, so it pairs all rows; add one\(advice)"]
+    }
+
+    /// A VALUES list or a global aggregate has a fixed number of rows.
+    private static func isSmall(_ relation: Relation) -> Bool {
+        if case .values = relation.kind { return true }
+        return relation.uniqueKeys.contains([]) || relation.isRowwise && isSmall(relation.inputs[0])
     }
 
     private static func stateWarnings(_ graph: PlanGraph) -> [String] {

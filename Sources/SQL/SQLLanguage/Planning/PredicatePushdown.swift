@@ -11,12 +11,13 @@ final class PredicatePushdown {
     }
 
     private let graph: PlanGraph
+    private let reordersJoins: Bool
     private var results: [Request: Relation] = [:]
     /// The columns that hold the result of ROW_NUMBER, RANK or DENSE_RANK.
     private var numberColumns: [Relation: Set<Int>] = [:]
 
-    init(_ graph: PlanGraph) {
-        self.graph = graph
+    init(_ graph: PlanGraph, reordersJoins: Bool) {
+        (self.graph, self.reordersJoins) = (graph, reordersJoins)
         for relation in graph.relations {
             let inherited = relation.inputs.first.flatMap { numberColumns[$0] } ?? []
             switch relation.kind {
@@ -58,7 +59,12 @@ final class PredicatePushdown {
         case .filter(let condition):
             return rewrite(relation.inputs[0], condition.conjuncts + conditions)
         case .project(let expressions): return push(conditions, into: relation, expressions)
-        case .join(let join): return push(conditions, into: relation, join)
+        case .join(let join):
+            let order =
+                reordersJoins
+                ? JoinOrder(relation, filters: conditions, isShared: graph.isShared) : nil
+            return order?.reordered().map { rewrite($0, []) }
+                ?? push(conditions, into: relation, join)
         case .over(let over):
             return topN(relation, over, conditions)
                 ?? push(conditions, into: relation, passing: over.partition)

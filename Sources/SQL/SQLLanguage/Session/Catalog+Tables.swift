@@ -36,7 +36,9 @@ extension Catalog {
             if syntax.watermark?.column.text == name.text { notes.append("watermark") }
             return notes.joined(separator: ", ")
         }
-        return Entry(table: table, relation: relation, declaration: declaration, notes: notes)
+        return Entry(
+            table: table, relation: relation, declaration: declaration, notes: notes, syntax: syntax
+        )
     }
 
     static func index(of name: Identifier, in fields: [SQLField]) throws(ScriptError) -> Int {
@@ -81,7 +83,7 @@ extension Catalog {
         table.partitionColumns = try syntax.partitionedBy.map { name throws(ScriptError) in
             try Self.index(of: name, in: columns)
         }
-        table.options = syntax.options
+        (table.options, table.isInferred) = (syntax.options, syntax.isInferred)
         return table
     }
 

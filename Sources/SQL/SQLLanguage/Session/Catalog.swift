@@ -9,17 +9,25 @@ package final class Catalog {
         var declaration: String
         /// What `DESCRIBE` says about each column besides its type.
         var notes: [String] = []
-        var isInferred = false
+        /// The declaration of a table, or that of a view with its place among the views.
+        var syntax: CreateTableSyntax?
+        var view: (syntax: ViewSyntax, number: Int)?
+
+        var isInferred: Bool { table?.isInferred == true }
     }
 
-    /// The column of an inferred table that `*` leaves out.
-    package static let hiddenColumn = "$rowtime"
+    /// The columns that an inferred table has for the timestamp and the key of a record.
+    package static let (timeColumn, keyColumn) = ("$rowtime", "$key")
+
+    /// Whether `*` leaves a table's column out.
+    package static func isHidden(_ name: String) -> Bool { name == timeColumn || name == keyColumn }
 
     let environment: any ScriptEnvironment
     package internal(set) var settings: QuerySettings
     var entries: [String: Entry] = [:]
     /// By name in upper case.
     var functions: [String: PythonFunction] = [:]
+    private var viewCount = 0
     /// Warnings that were not shown yet.
     var warnings: [ScriptError] = []
 
@@ -55,9 +63,8 @@ package final class Catalog {
                 case .createTable(var syntax, _) = try Parser.statements(in: declaration).first?
                     .kind
             else { throw ScriptError("it is not a CREATE TABLE statement") }
-            syntax.name = name
-            var entry = try declaredTable(syntax, declaration: declaration)
-            entry.isInferred = true
+            (syntax.name, syntax.isInferred) = (name, true)
+            let entry = try declaredTable(syntax, declaration: declaration)
             entries[name.text] = entry
             return entry
         } catch {
@@ -65,6 +72,23 @@ package final class Catalog {
                 "cannot infer the columns of topic '\(name.text)' (\(error.message)); declare it "
                     + "with CREATE TABLE", at: name.position)
         }
+    }
+
+    /// A table with the options of a hint in addition to its own.
+    func applying(
+        _ options: [SQLOption], to entry: Entry, named name: Identifier
+    ) throws(ScriptError) -> Entry {
+        guard !options.isEmpty else { return entry }
+        guard var syntax = entry.syntax else { throw Self.hintOnView(name) }
+        syntax.options.removeAll { own in options.contains { $0.key == own.key } }
+        (syntax.name, syntax.options) = (name, syntax.options + options)
+        return try declaredTable(syntax, declaration: entry.declaration)
+    }
+
+    static func hintOnView(_ name: Identifier) -> ScriptError {
+        ScriptError(
+            "'\(name.text)' is not a table; put the OPTIONS hint on the table that it reads",
+            at: name.position)
     }
 
     /// Binds a view's query, and gives its columns their declared names.
@@ -82,6 +106,7 @@ package final class Catalog {
             let columns = fields.indices.map { BoundExpression.column($0, fields[$0].type) }
             relation = Relation(.project(columns), inputs: [relation], fields: fields)
         }
-        return Entry(relation: relation, declaration: declaration)
+        viewCount += 1
+        return Entry(relation: relation, declaration: declaration, view: (view, viewCount))
     }
 }

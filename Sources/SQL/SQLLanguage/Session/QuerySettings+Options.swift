@@ -3,7 +3,8 @@ extension QuerySettings {
     private static let keys = [
         "execution.runtime-mode", "pipeline.bad-records", "pipeline.name", "python.executable",
         "python.files", "state.backend.type", "table.exec.source.idle-timeout",
-        "table.exec.state.ttl", "table.local-time-zone",
+        "table.exec.state.ttl", "table.local-time-zone", "pipeline.lost-records",
+        "pipeline.max-event-time-ahead",
     ]
     /// Flink's settings for tuning and deployment, which do not change results.
     private static let ignoredPrefixes = [
@@ -48,6 +49,8 @@ extension QuerySettings {
         switch option.key {
         case "execution.runtime-mode": isBounded = try choice("streaming", "batch") == "batch"
         case "pipeline.bad-records": keepsBadRecords = try choice("stop", "dead-letter") != "stop"
+        case "pipeline.lost-records": skipsLostRecords = try choice("stop", "skip") == "skip"
+        case "pipeline.max-event-time-ahead": eventTimeAhead = try Self.milliseconds(in: option)
         case "pipeline.name": jobName = option.value
         case "python.executable": pythonExecutable = option.value
         case "python.files":

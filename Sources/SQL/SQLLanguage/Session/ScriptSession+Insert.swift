@@ -6,7 +6,8 @@ extension ScriptSession {
         guard let entry = catalog.entries[insert.table.text], !entry.isInferred else {
             return try topicOutput(insert, relation)
         }
-        guard let table = entry.table else {
+        let hinted = try catalog.applying(insert.options, to: entry, named: insert.table)
+        guard let table = hinted.table else {
             throw ScriptError(
                 "'\(insert.table.text)' is a view; insert into a table", at: insert.table.position)
         }
@@ -34,6 +35,7 @@ extension ScriptSession {
         table.options = [("connector", "kafka"), ("topic", name.text), ("format", "json")].map {
             SQLOption($0, $1, at: name.position)
         }
+        table.options += insert.options
         do { _ = try catalog.environment.check(table) } catch {
             throw error.located(at: name.position)
         }
@@ -48,13 +50,15 @@ extension ScriptSession {
                 "CREATE TABLE … AS takes its columns from the query; remove the column list",
                 at: syntax.columns[0].name.position)
         }
-        let relation = try QueryBinder(catalog: catalog).bind(query)
-        var syntax = syntax
-        syntax.columns = relation.fields.map {
-            (Identifier($0.name, at: query.position), .physical($0.type, isRequired: false))
+        var (syntax, entry) = (syntax, Catalog.Entry?.none)
+        let plan = try catalog.planWithCompactedTopics { () throws(ScriptError) in
+            let relation = try QueryBinder(catalog: catalog).bind(query)
+            syntax.columns = relation.fields.map {
+                (Identifier($0.name, at: query.position), .physical($0.type, isRequired: false))
+            }
+            entry = try catalog.declaredTable(syntax, declaration: declaration)
+            return try Planner.plan([.init(relation, into: entry?.table)], settings: settings)
         }
-        let entry = try catalog.declaredTable(syntax, declaration: declaration)
-        let plan = try Planner.plan([.init(relation, into: entry.table)], settings: settings)
         catalog.entries[syntax.name.text] = entry
         return plan
     }

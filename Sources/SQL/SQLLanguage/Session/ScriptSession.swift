@@ -39,6 +39,7 @@ package final class ScriptSession {
 
     /// A statement that fails changes nothing.
     package func execute(_ statement: StatementSyntax) throws(ScriptError) -> Outcome {
+        catalog.warnings += statement.warnings
         do { return try outcome(of: statement) } catch {
             throw error.located(at: statement.position)
         }
@@ -81,10 +82,16 @@ package final class ScriptSession {
             guard case .query(let plan) = try execute(inner) else { break }
             return .explanation(plan)
         case .query(let query):
-            let relation = try QueryBinder(catalog: catalog).bind(query)
-            return .query(try Planner.plan([.init(relation, into: nil)], settings: settings))
+            let plan = try catalog.planWithCompactedTopics { () throws(ScriptError) in
+                let relation = try QueryBinder(catalog: catalog).bind(query)
+                return try Planner.plan([.init(relation, into: nil)], settings: settings)
+            }
+            return .query(plan)
         case .insert(let inserts):
-            return .query(try Planner.plan(inserts.map(output), settings: settings))
+            let plan = try catalog.planWithCompactedTopics { () throws(ScriptError) in
+                try Planner.plan(inserts.map(output), settings: settings)
+            }
+            return .query(plan)
         }
         return .done
     }

@@ -11,15 +11,18 @@ package struct Token: Sendable {
     package var position: SourcePosition
     /// The token's bytes in the script.
     package var range: Range<Int>
+    /// The texts of the hints `/*+ … */` before the token.
+    var hints: [Identifier] = []
 }
 
-/// Splits a script into tokens. Comments, hints and a byte order mark are skipped.
+/// Splits a script into tokens. Comments and a byte order mark are skipped.
 package struct Lexer {
     private static let pairs: Set<String> = ["<=", ">=", "<>", "!=", "||", "=>", "::"]
     private static let symbols = Set("()[],.;+-*/%<>=".utf8)
 
     private let bytes: [UInt8]
     private var index = 0
+    private var hints: [Identifier] = []
     private var position = SourcePosition(line: 1, column: 1)
 
     /// The tokens of a script, of which the last is `.end`.
@@ -63,10 +66,14 @@ package struct Lexer {
             } else if sees("--") {
                 while let byte = peek(), byte != 10, byte != 13 { advance() }
             } else if sees("/*") {
-                let start = position
+                let (start, first, isHint) = (position, index, sees("/*+"))
                 advance(2)
                 while peek() != nil, !sees("*/") { advance() }
                 guard peek() != nil else { throw ScriptError("the comment has no */", at: start) }
+                if isHint {
+                    let text = String(decoding: bytes[first + 3..<index], as: UTF8.self)
+                    hints.append(Identifier(text, at: start))
+                }
                 advance(2)
             } else {
                 return
@@ -85,6 +92,7 @@ package struct Lexer {
     private var seesCurlyQuote: Bool { ["‘", "’", "“", "”"].contains(where: sees) }
 
     private mutating func next() throws(ScriptError) -> Token {
+        hints = []
         try skipBlanksAndComments()
         let (first, start) = (index, position)
         var (kind, quoted) = (Token.Kind.symbol, String?.none)
@@ -117,7 +125,8 @@ package struct Lexer {
         let text = quoted ?? String(decoding: bytes[first..<index], as: UTF8.self)
         let keyword = kind == .word ? text.uppercased() : kind == .symbol ? text : ""
         return Token(
-            kind: kind, text: text, keyword: keyword, position: start, range: first..<index)
+            kind: kind, text: text, keyword: keyword, position: start, range: first..<index,
+            hints: hints)
     }
 
     /// Reads up to the closing mark. A doubled mark stands for itself.

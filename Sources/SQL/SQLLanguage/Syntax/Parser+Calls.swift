@@ -63,6 +63,14 @@ extension Parser {
         case "CAST", "TRY_CAST":
             let operand = try expression()
             try expect("AS")
+            if ["CHAR", "VARCHAR", "BINARY", "VARBINARY"].contains(current.keyword),
+                peek(1).keyword == "("
+            {
+                let message =
+                    "\(word) ignores the length of \(current.keyword) and neither cuts nor pads "
+                    + "the value; use SUBSTRING or RPAD"
+                warnings.append(ScriptError(message, at: current.position))
+            }
             return ExpressionSyntax(
                 .cast(operand, try type(), orNull: word != "CAST"), at: position)
         case "ROW": return operation(word, try list(expression), at: position)

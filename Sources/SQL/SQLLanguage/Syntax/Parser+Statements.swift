@@ -66,12 +66,12 @@ extension Parser {
         try expect("INSERT")
         if sees("OVERWRITE") { throw unsupported("INSERT OVERWRITE", "use INSERT INTO") }
         try expect("INTO")
-        let table = try objectName()
+        let (table, options) = (try objectName(), try hintedOptions())
         if sees("PARTITION") {
             throw unsupported("a PARTITION clause", "select the partition columns in the query")
         }
         let columns = sees("(") && isName(peek(1)) ? try names() : []
-        return InsertSyntax(table: table, columns: columns, query: try query())
+        return InsertSyntax(table: table, columns: columns, query: try query(), options: options)
     }
 
     private func show() throws(ScriptError) -> StatementSyntax.Kind {
@@ -126,7 +126,7 @@ extension Parser {
         if accept("COMMENT") { _ = try string("the comment") }
     }
 
-    private func option() throws(ScriptError) -> SQLOption {
+    func option() throws(ScriptError) -> SQLOption {
         let position = current.position
         let key = try string("an option name")
         try expect("=")

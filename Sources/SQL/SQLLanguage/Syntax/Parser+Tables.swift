@@ -79,9 +79,9 @@ extension Parser {
         }
         let isWrapped = accept("TABLE", "(")
         guard isWrapped || peek(1).keyword == "(" else {
-            let name = try objectName()
+            let (name, options) = (try objectName(), try hintedOptions())
             let time = accept("FOR", "SYSTEM_TIME", "AS", "OF") ? try nested(sum) : nil
-            return TableSyntax(kind: .named(name, asOf: time), position: position)
+            return TableSyntax(kind: .named(name, asOf: time), position: position, options: options)
         }
         if let intervals = Self.windowIntervals[current.keyword] {
             let window = try windowTable(intervals: intervals)
@@ -102,9 +102,10 @@ extension Parser {
         accept("DATA", "=>")
         accept("TABLE")
         let position = current.position
-        let table = TableSyntax(
+        var table = TableSyntax(
             kind: sees("(") ? .query(try enclosedQuery()) : .named(try objectName(), asOf: nil),
             position: position)
+        if case .named = table.kind { table.options = try hintedOptions() }
         var partition: [Identifier] = []
         if accept("PARTITION", "BY") { partition = sees("(") ? try names() : [try name()] }
         try expect(",")

@@ -18,11 +18,15 @@ package final class Parser {
     let source: [UInt8]
     let tokens: [Token]
     var index = 0
+    /// The warnings of the current statement.
+    var warnings: [ScriptError] = []
+    /// The tokens whose hints follow a table's name.
+    var appliedHints: Set<Int> = []
     private var depth = 0
     /// The greatest depth of what was parsed since the innermost `chain` began.
     private var deepest = 0
 
-    private init(_ script: String) throws(ScriptError) {
+    init(_ script: String) throws(ScriptError) {
         tokens = try Lexer.tokens(of: script)
         source = Array(script.utf8)
     }
@@ -34,7 +38,11 @@ package final class Parser {
         while true {
             while parser.accept(";") {}
             guard parser.current.kind != .end else { return statements }
-            statements.append(try parser.statement())
+            let first = parser.index
+            var statement = try parser.statement()
+            try parser.checkHints(before: first...parser.index)
+            (statement.warnings, parser.warnings) = (parser.warnings, [])
+            statements.append(statement)
             guard parser.current.kind == .end || parser.sees(";") else {
                 throw parser.expected(
                     "the end of the statement", ["FROM", "WHERE", "GROUP", "ORDER"])

@@ -84,6 +84,8 @@ package struct TableSyntax: Sendable {
     package var position: SourcePosition
     package var alias: Identifier?
     package var columnAliases: [Identifier] = []
+    /// From an OPTIONS hint after a name.
+    package var options: [SQLOption] = []
 }
 
 /// A call of TUMBLE, HOP, CUMULATE or SESSION as a table.

@@ -32,6 +32,7 @@ package struct StatementSyntax: Sendable {
     package var position: SourcePosition
     /// The statement's text without the semicolon.
     package var text: String
+    package var warnings: [ScriptError] = []
 }
 
 /// An `INSERT INTO`.
@@ -39,6 +40,8 @@ package struct InsertSyntax: Sendable {
     package var table: Identifier
     package var columns: [Identifier]
     package var query: QuerySyntax
+    /// From an OPTIONS hint.
+    package var options: [SQLOption] = []
 }
 
 /// A `CREATE TABLE`.
@@ -58,4 +61,5 @@ package struct CreateTableSyntax: Sendable {
     package var options: [SQLOption] = []
     /// The query of `CREATE TABLE … AS SELECT`.
     package var query: QuerySyntax?
+    package var isInferred = false
 }

@@ -17,7 +17,7 @@ struct SourcePoller: Sendable {
     /// Blocks until the source ends or fails, or the queues are closed.
     func run() {
         do { try poll(try open(source.connector)) } catch {
-            queues.fail(ShellError(context.redacted("cannot read table \(source.name): \(error)")))
+            queues.fail(ShellError(context.presented("cannot read table \(source.name): \(error)")))
         }
     }
 

@@ -13,7 +13,7 @@ package enum JobMode {
         let script = try Script(path: path)
         let planner = JobScript(script, cluster: cluster)
         let plan = try planner.validate().plan
-        for warning in planner.warnings { Console.warn(warning) }
+        for warning in planner.warnings + planner.missingInputs() { Console.warn(warning) }
         let python = PythonRuntime(directory: script.directory, settings: plan.settings)
         var (bundle, files) = (planner.bundle, BundleFiles(base: script.directory))
         for module in planner.modules.sorted() { try files.add(module) }
@@ -62,7 +62,8 @@ package enum JobMode {
             let code = await JobCommand.main(
                 name: bundle.scriptName, words, compactedTopics: compacted
             ) { job in
-                let tables = SQLTables(secrets: { try secrets.value(of: $0) })
+                let tables = SQLTables(
+                    secretsPlace: secrets.place, secrets: { try secrets.value(of: $0) })
                 try plan.addNodes(to: job, directory: directory, tables: tables)
             }
             exit(code)

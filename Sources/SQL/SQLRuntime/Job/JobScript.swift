@@ -10,6 +10,8 @@ final class JobScript: ScriptEnvironment {
     /// The modules and packages in the script's directory that its functions import.
     private(set) var modules: Set<String> = []
     private(set) var warnings: [String] = []
+    /// The topics that the validated plan reads and does not write.
+    private var inputs: [String] = []
     private let script: Script
     private let base: ShellEnvironment
     private let isFrozen: Bool
@@ -39,9 +41,23 @@ final class JobScript: ScriptEnvironment {
         let (plan, job, tables) = (try plan(), Job(name: "sql"), SQLTables())
         do {
             try plan.addNodes(to: job, directory: script.directory, tables: tables)
-            _ = try Plan(job)
+            let nodes = try Plan(job)
+            inputs = nodes.inputTopics.filter {
+                nodes.connectors.source(of: $0) == nil && !nodes.outputTopics.contains($0)
+            }
         } catch { throw script.failure(error as? ScriptError ?? ScriptError("\(error)")) }
         return (plan, tables.compactedTopics)
+    }
+
+    /// Warnings about input topics that do not exist, which are often misspelled.
+    func missingInputs() -> [String] {
+        let existing = inputs.isEmpty ? [] : base.topicNames()
+        return inputs.filter { !existing.contains($0) && !$0.hasPrefix("__") }.map { topic in
+            let near = ScriptError.nearest(to: topic, among: existing).map {
+                "; did you mean \($0)?"
+            }
+            return "topic \(topic) does not exist, so the job waits for it\(near ?? "")"
+        }
     }
 
     private func plan() throws(ShellError) -> QueryPlan {

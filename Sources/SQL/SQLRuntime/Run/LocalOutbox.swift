@@ -24,7 +24,7 @@ final class LocalOutbox {
         (name, options, self.context) = (sink.name, sink.connector.options, context)
         self.skipsBadRecords = skipsBadRecords
         do { writer = try Self.open(sink.connector, context, partition) } catch {
-            throw ShellError(context.redacted("cannot open table \(sink.name): \(error)"))
+            throw ShellError(context.presented("cannot open table \(sink.name): \(error)"))
         }
     }
 
@@ -56,13 +56,13 @@ final class LocalOutbox {
                 defaultTime: Timestamp(wallMilliseconds()), onRejection: skip)
         } catch {
             throw error as? ShellError
-                ?? ShellError(context.redacted("cannot write to table \(name): \(error)"))
+                ?? ShellError(context.presented("cannot write to table \(name): \(error)"))
         }
         (position, records, bytes, deadline) = (position + Int64(records.count), [], 0, nil)
     }
 
     private func skip(_ rejections: [(offset: Int64, cause: String)]) throws(ShellError) {
-        let cause = context.redacted(rejections.first?.cause ?? "no cause")
+        let cause = context.presented(rejections.first?.cause ?? "no cause")
         guard skipsBadRecords, !rejections.isEmpty else {
             throw ShellError("table \(name) rejected a row: \(cause)")
         }

@@ -46,7 +46,9 @@ package final class LocalQuery {
         }
         self.printer = printer
         let secrets = SecretFiles(directory: options.secretsDirectory)
-        tables = SQLTables(print: Console.buffer, secrets: { try secrets.value(of: $0) })
+        tables = SQLTables(
+            print: Console.buffer, secretsPlace: secrets.place,
+            secrets: { try secrets.value(of: $0) })
         let isReplay = environmentVariable("MILLRACE_SQL_REPLAY") != nil
         plan = try query.localPlan(
             directory: directory, defersResults: query.settings.isBounded && !isReplay,
@@ -63,6 +65,7 @@ package final class LocalQuery {
         let cursors =
             topics.isEmpty
             ? [:] : try TopicInput.cursors(of: topics, starts: plan.startingPoints, in: cluster)
+        warn(blockingTransactions(in: Array(cursors.keys)))
         let partitions =
             cursors.keys.sorted() + plan.connectors.sources.map { NamedPartition($0.topic, 0) }
         let queues = InputQueues(partitions: partitions.count)
@@ -105,6 +108,13 @@ package final class LocalQuery {
         try queues.takeWarnings().forEach(Console.warn)
     }
 
+    /// The diagnosis is optional, so a failure is not reported.
+    private func blockingTransactions(in partitions: [NamedPartition]) -> [String] {
+        guard !partitions.isEmpty else { return [] }
+        let found = try? cluster.call { try await $0.blockingTransactions(in: partitions) }
+        return (found ?? []).map(\.description)
+    }
+
     private func drive(
         _ loop: consuming QueryLoop, _ lanes: LocalRun, _ sinks: LocalSinks
     ) throws(ShellError) {
@@ -116,6 +126,7 @@ package final class LocalQuery {
                 try printer?.refresh()
                 warn(lanes.operatorWarnings)
                 guard !isBounded else { return }
+                warn(lanes.conditions)
                 let results = (printer?.changes ?? 0) + sinks.records + Console.bufferedBlocks
                 if let text = notice.update(results: results, lanes: lanes, inputs: inputs) {
                     Console.note(text)
@@ -125,6 +136,8 @@ package final class LocalQuery {
         } catch { stop = error }
         if let stop, stop.exitCode != ShellError.interrupted.exitCode {
             Console.discard()
+            // They may explain the error.
+            warn(lanes.operatorWarnings + lanes.conditions)
             // The other sinks of a statement set are incomplete.
             let isIncomplete = stop.message.isEmpty && query.outputs.count > 1
             throw isIncomplete ? ShellError("standard output was closed; the query stopped") : stop
@@ -132,7 +145,7 @@ package final class LocalQuery {
         try sinks.finish()
         try printer?.finish(isComplete: stop == nil)
         try Console.flush()
-        warn(lanes.operatorWarnings)
+        warn(lanes.operatorWarnings + lanes.conditions)
         Console.note(summary(loop.counts, sinks, isComplete: stop == nil))
         if let stop { throw stop }
     }
@@ -141,8 +154,14 @@ package final class LocalQuery {
         _ name: String, schema: RowSchema? = nil, warn: @escaping @Sendable (String) -> Void
     ) -> ConnectorContext {
         let files = SecretFiles(directory: options.secretsDirectory)
+        var runner = ConnectorContext.Runner()
+        (runner.vocabulary, runner.isContinuous, runner.secretsPlace) = (
+            .sql, !isBounded, files.place
+        )
         return ConnectorContext(
-            job: plan.job, name: name, schema: schema, secrets: { try files.value(of: $0) },
+            job: plan.job, name: name, schema: schema, lostRecords: plan.lostRecords,
+            runner: runner,
+            secrets: { try files.value(of: $0) },
             warn: { warn("table \(name): \($0)") })
     }
 

@@ -41,6 +41,8 @@ extension QueryPlan {
     ) throws(ScriptError) {
         job.idleTimeout = settings.isBounded ? nil : settings.idleTimeout.map { .milliseconds($0) }
         job.badRecords = settings.keepsBadRecords ? .deadLetter : .stop
+        job.lostRecords = settings.skipsLostRecords ? .skip : .stop
+        (job.vocabulary, job.namesSourcesImplicitly) = (.sql, true)
         if settings.keepsStateOnDisk { job.state = .rocksDB() }
         let zone: ZoneRules
         do { zone = try ZoneRules.load(settings.timeZone) } catch {

@@ -22,7 +22,20 @@ package final class ShellEnvironment: ScriptEnvironment {
                 "table '\(topic)' is not declared, and its topic cannot be read: \(error.message)")
         }
         guard let values else { return nil }
-        return try SchemaInference.declaration(ofTopic: topic, values: values)
+        return try SchemaInference.declaration(
+            ofTopic: topic, values: values, isCompacted: isCompacted(topic))
+    }
+
+    private func isCompacted(_ topic: String) -> Bool {
+        do {
+            let configs = try cluster.call { try await $0.describeConfigs(of: .topic(topic)) }
+            return configs.first { $0.name == "cleanup.policy" }?.value?.contains("compact") == true
+        } catch {
+            Console.warn(
+                "cannot tell whether topic \(topic) is compacted, so each record is a row; declare "
+                    + "it with CREATE TABLE to avoid this warning (\(error.message))")
+            return false
+        }
     }
 
     package func topicNames() -> [String] {

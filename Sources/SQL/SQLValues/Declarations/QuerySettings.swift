@@ -15,6 +15,10 @@ package struct QuerySettings: Hashable, Sendable {
     package var idleTimeout: Int64? = 30_000
     /// `pipeline.bad-records` is `dead-letter`.
     package var keepsBadRecords = false
+    /// `pipeline.lost-records` is `skip`.
+    package var skipsLostRecords = false
+    /// `pipeline.max-event-time-ahead` in milliseconds; nil only warns about such times.
+    package var eventTimeAhead: Int64?
     /// `state.backend.type` is `rocksdb`.
     package var keepsStateOnDisk = false
     /// `pipeline.name`.

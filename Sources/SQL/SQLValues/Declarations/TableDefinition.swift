@@ -46,12 +46,22 @@ package struct TableDefinition: Hashable, Sendable {
     /// The indices of the columns in `PARTITIONED BY`.
     package var partitionColumns: [Int] = []
     package var options: [SQLOption] = []
+    /// Whether the columns were derived from a sample of a topic.
+    package var isInferred = false
 
     package init(name: Identifier, columns: [SQLField]) {
         (self.name, self.columns) = (name, columns)
     }
 
     package subscript(option key: String) -> String? { options.last { $0.key == key }?.value }
+
+    /// Whether reading it also updates and deletes rows.
+    package var isUpdating: Bool {
+        self[option: "connector"] == "upsert-kafka"
+            || ["format", "value.format"].contains {
+                self[option: $0]?.lowercased() == "debezium-json"
+            }
+    }
 
     /// The columns of the rows that a sink receives: `columns`, then metadata that is not virtual.
     package var writtenColumns: [SQLField] {

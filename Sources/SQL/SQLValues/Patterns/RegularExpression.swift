@@ -7,6 +7,11 @@ package final class RegularExpression {
     private let spans: UnsafeMutablePointer<Int>
 
     package init(_ pattern: UnsafeBufferPointer<UInt8>) throws(ScriptError) {
+        guard !Self.hasNestedClass(pattern) else {
+            throw ScriptError(
+                "invalid regular expression: RE2 has no nested character classes or &&; list the "
+                    + "characters, as in [a-wyz], or write a literal bracket as \\[")
+        }
         let program = millrace_regex_compile(pattern.baseAddress, pattern.count)
         if let problem = millrace_regex_error(program) {
             defer { millrace_regex_free(program) }
@@ -16,6 +21,31 @@ package final class RegularExpression {
         }
         (self.program, groupCount) = (program, Int(millrace_regex_groups(program)))
         spans = .allocate(capacity: 2 * groupCount + 2)
+    }
+
+    /// Whether Java would read a class as a union or an intersection. RE2 would take the inner
+    /// bracket and `&&` as characters.
+    private static func hasNestedClass(_ pattern: UnsafeBufferPointer<UInt8>) -> Bool {
+        var (rest, depth, isNested) = (pattern[...], 0, false)
+        func skip(through end: String) {
+            rest = rest.firstRange(of: end.utf8).map { rest[$0.upperBound...] } ?? rest.suffix(0)
+        }
+        while let byte = rest.popFirst() {
+            switch Unicode.Scalar(byte) {
+            case "\\": if rest.popFirst() == UInt8(ascii: "Q") { skip(through: "\\E") }
+            case "[" where depth > 0 && rest.first == UInt8(ascii: ":"): skip(through: ":]")
+            case "[":
+                (isNested, depth) = (depth > 0 || isNested, depth + 1)
+                if rest.first == UInt8(ascii: "^") { rest = rest.dropFirst() }
+                if rest.first == UInt8(ascii: "]") { rest = rest.dropFirst() }
+            case "&" where depth > 0 && rest.first == byte: isNested = true
+            case "]" where depth > 0:
+                depth -= 1
+                if depth == 0, isNested { return true }
+            default: break
+            }
+        }
+        return false
     }
 
     deinit {

@@ -1,8 +1,22 @@
+internal import Glibc
+
 /// A date and time pattern in the notation of Java's `DateTimeFormatter`, with English names.
 package struct TimeFormat {
     private enum Part {
         case literal(UInt8)
         case field(Unicode.Scalar, width: Int)
+        /// `[` and `]` around an optional section.
+        case open, close
+    }
+
+    /// The fields that were parsed so far.
+    private struct Reading {
+        var cursor: TextCursor
+        var (year, month, day): (Int64, Int64, Int64) = (1970, 1, 1)
+        var (clock, dayOfYear, offset): (Int64, Int64?, Int64?) = (0, nil, nil)
+        var (hour, isAfternoon): (Int64, Bool) = (0, false)
+
+        init(cursor: TextCursor) { self.cursor = cursor }
     }
 
     /// The most times that each pattern letter may repeat.
@@ -20,10 +34,19 @@ package struct TimeFormat {
     private static let halves = ["AM", "PM"]
 
     private var parts: [Part] = []
+    private var hasBrackets = false
+    private let isLenient: Bool
+    /// The first of the hundred years that two digits stand for.
+    private let firstYear: Int64
     /// The room that `write` needs.
     package private(set) var maxLength = 0
 
-    package init(_ pattern: UnsafeBufferPointer<UInt8>) throws(ScriptError) {
+    /// - Parameter isLenient: behaves like Java's `SimpleDateFormat`: text may follow the last
+    ///   field, a two-digit year is up to 20 years ahead, and brackets are written.
+    package init(_ pattern: UnsafeBufferPointer<UInt8>, isLenient: Bool = false) throws(ScriptError)
+    {
+        self.isLenient = isLenient
+        firstYear = isLenient ? Civil.date(ofDays: Int64(time(nil)) / 86_400).year - 80 : 2000
         guard pattern.count <= 1000 else {
             throw ScriptError("the time format is longer than 1,000 bytes; shorten it")
         }
@@ -32,6 +55,9 @@ package struct TimeFormat {
             let letter = Unicode.Scalar(byte)
             if letter == "'", rest.first != byte {
                 isQuoted.toggle()
+            } else if !isQuoted, letter == "[" || letter == "]" {
+                parts.append(letter == "[" ? .open : .close)
+                (hasBrackets, maxLength) = (true, maxLength + 1)
             } else if isQuoted || !(97...122).contains(byte | 32) {
                 if letter == "'" { rest = rest.dropFirst() }
                 parts.append(.literal(byte))
@@ -66,6 +92,8 @@ package struct TimeFormat {
         for part in parts {
             guard case .field(let letter, let width) = part else {
                 if case .literal(let byte) = part { output.append(byte: byte) }
+                if isLenient, case .open = part { output.append("[") }
+                if isLenient, case .close = part { output.append("]") }
                 continue
             }
             switch letter {
@@ -98,41 +126,82 @@ package struct TimeFormat {
 
     /// - Returns: the time as written and its UTC offset in seconds; nil if the text does not fit.
     package func parse(_ text: UnsafeBufferPointer<UInt8>) -> (micros: Int64, offset: Int64?)? {
-        var cursor = TextCursor(text)
-        var (year, month, day): (Int64, Int64, Int64) = (1970, 1, 1)
-        var (clock, dayOfYear, offset): (Int64, Int64?, Int64?) = (0, nil, nil)
-        var (hour, isAfternoon): (Int64, Bool) = (0, false)
-        for part in parts {
-            guard case .field(let letter, let width) = part else {
-                guard case .literal(let byte) = part, cursor.next() == byte else { return nil }
-                continue
+        // Logs have times in brackets, so a bracket that is in the text is not a section.
+        if let time = parse(text, bracketsAreText: true) { return time }
+        if hasBrackets, let time = parse(text, bracketsAreText: false) { return time }
+        return isLenient ? nil : ValueText.parseTimestamp(text)
+    }
+
+    private func parse(
+        _ text: UnsafeBufferPointer<UInt8>, bracketsAreText: Bool
+    ) -> (micros: Int64, offset: Int64?)? {
+        var reading = Reading(cursor: TextCursor(text))
+        /// The readings before the open sections, and how many sections are being skipped.
+        var (saved, skipped) = ([Reading](), 0)
+        for (index, part) in parts.enumerated() {
+            switch part {
+            case .open where !bracketsAreText:
+                if skipped > 0 { skipped += 1 } else { saved.append(reading) }
+            case .close where !bracketsAreText:
+                if skipped > 0 { skipped -= 1 } else { _ = saved.popLast() }
+            case _ where skipped > 0 || read(partAt: index, into: &reading): break
+            default:
+                guard let before = saved.popLast() else { return nil }
+                (reading, skipped) = (before, 1)
             }
-            guard let value = Self.read(letter, width: width, from: &cursor) else { return nil }
+        }
+        guard reading.cursor.isAtEnd || isLenient && !continuesNumber(reading.cursor),
+            var days = Civil.validDays(year: reading.year, month: reading.month, day: reading.day)
+        else { return nil }
+        if let dayOfYear = reading.dayOfYear {
+            days = Civil.days(year: reading.year, month: 1, day: dayOfYear)
+            guard Civil.date(ofDays: days).year == reading.year else { return nil }
+        }
+        let hour = reading.hour + (reading.isAfternoon && reading.hour < 12 ? 12 : 0)
+        return (days * Civil.microsPerDay + hour * 3_600_000_000 + reading.clock, reading.offset)
+    }
+
+    /// Whether the rest of a text has more digits of the last field, which is not a fraction.
+    private func continuesNumber(_ rest: TextCursor) -> Bool {
+        guard case .field(let letter, _)? = parts.last, letter != "S" else { return false }
+        var rest = rest
+        return rest.digit() != nil
+    }
+
+    private func read(partAt index: Int, into reading: inout Reading) -> Bool {
+        switch parts[index] {
+        case .literal(let byte): return reading.cursor.next() == byte
+        case .open: return reading.cursor.accept("[")
+        case .close: return reading.cursor.accept("]")
+        case .field(let letter, var width):
+            if isLenient, letter == "y", width == 2, !isField(index + 1) {
+                var trial = reading.cursor
+                if trial.number(4, 4) != nil { width = 4 }
+            }
+            guard let value = Self.read(letter, width: width, from: &reading.cursor) else {
+                return false
+            }
             switch letter {
-            case "y", "u": year = width == 2 ? 2000 + value : value
-            case "M": month = value
-            case "d": day = value
-            case "D": dayOfYear = value
-            case "a": isAfternoon = value == 2
-            case "H" where value < 24: hour = value
-            case "h" where (1...12).contains(value): hour = value % 12
-            case "m" where value < 60: clock += value * 60_000_000
-            case "s" where value < 60: clock += value * 1_000_000
-            case "S": clock += value
-            case "X", "Z": offset = value
-            case "E": break
-            default: return nil
+            case "y", "u":
+                reading.year = width == 2 ? firstYear + Civil.modulo(value - firstYear, 100) : value
+            case "M": reading.month = value
+            case "d": reading.day = value
+            case "D": reading.dayOfYear = value
+            case "a": reading.isAfternoon = value == 2
+            case "H" where value < 24: reading.hour = value
+            case "h" where (1...12).contains(value): reading.hour = value % 12
+            case "m" where value < 60: reading.clock += value * 60_000_000
+            case "s" where value < 60: reading.clock += value * 1_000_000
+            case "S": reading.clock += value
+            case "X", "Z": reading.offset = value
+            default: return letter == "E"
             }
+            return true
         }
-        guard cursor.isAtEnd, var days = Civil.validDays(year: year, month: month, day: day) else {
-            return nil
-        }
-        if let dayOfYear {
-            days = Civil.days(year: year, month: 1, day: dayOfYear)
-            guard Civil.date(ofDays: days).year == year else { return nil }
-        }
-        if isAfternoon, hour < 12 { hour += 12 }
-        return (days * Civil.microsPerDay + hour * 3_600_000_000 + clock, offset)
+    }
+
+    private func isField(_ index: Int) -> Bool {
+        if index < parts.count, case .field = parts[index] { true } else { false }
     }
 
     /// A number, or the position of a name from 1.
@@ -148,11 +217,14 @@ package struct TimeFormat {
             if letter == "M", width <= 2 { return cursor.number(1, 2) }
             let names = letter == "E" ? weekdays : letter == "a" ? halves : months
             for (index, name) in names.enumerated() {
-                var trial = cursor
-                let wanted = name.utf8.prefix(width == 4 ? 9 : 3)
-                guard wanted.allSatisfy({ (trial.next() ?? 0) | 32 == $0 | 32 }) else { continue }
-                cursor = trial
-                return Int64(index + 1)
+                for wanted in [name.utf8.prefix(9), name.utf8.prefix(3)] {
+                    var trial = cursor
+                    guard wanted.allSatisfy({ (trial.next() ?? 0) | 32 == $0 | 32 }) else {
+                        continue
+                    }
+                    cursor = trial
+                    return Int64(index + 1)
+                }
             }
             return nil
         default: return cursor.number(1, 2)

@@ -3,10 +3,18 @@ internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
+internal import Synchronization
+
+/// The positions that the transactional sinks in this process have found in their destinations.
+final class StoredPositions: Sendable {
+    let offsets = Mutex<[NamedPartition: Offset]>([:])
+}
 
 /// Measures the unread records of journals and outboxes, and deletes those that were read.
 ///
 /// Any process can do this: lanes and sinks commit their positions as offsets of the job's group.
+/// The outbox of a transactional sink is truncated only by the process whose writer is connected,
+/// because the destination may have lost commits.
 struct BacklogWatch: Sendable {
     /// Read records stay this long, so that a destination can be restored from a recent backup.
     private static let retention = Duration.seconds(600)
@@ -16,12 +24,16 @@ struct BacklogWatch: Sendable {
     private let job: String
     private let admin: Admin
     private let partitions: [NamedPartition]
+    private let transactionalOutboxes: Set<String>
+    private let stored: StoredPositions
     /// Earlier positions, each with the time from which the records before it may be deleted.
     private var history: [NamedPartition: [(due: ContinuousClock.Instant, offset: Offset)]] = [:]
 
-    init(_ setup: JobSetup, _ layout: JobLayout) {
-        (job, admin) = (setup.plan.job, setup.admin)
+    init(_ setup: JobSetup, _ layout: JobLayout, stored: StoredPositions) {
+        (job, admin, self.stored) = (setup.plan.job, setup.admin, stored)
         let connectors = setup.plan.connectors
+        transactionalOutboxes = Set(
+            connectors.sinks.filter { $0.connector.guarantee == .transactional }.map(\.topic))
         partitions =
             layout.inputs.partitions.filter { connectors.source(of: $0.topic) != nil }
             + layout.connectors.outboxPartitions.flatMap { topic, count in
@@ -62,14 +74,24 @@ struct BacklogWatch: Sendable {
         history[partition] = entries
     }
 
-    /// Deletes the records whose time has come. Every process may do so; it is idempotent.
+    /// Deletes the records whose time has come. It is idempotent.
     mutating func truncate() async throws(ClientError) {
         var due: [NamedPartition: Offset] = [:]
         for (partition, entries) in history {
             let newest = entries.last?.offset ?? .zero
-            due[partition] =
-                entries.last { $0.due <= .now || newest - $0.offset > Self.retainedRecordsMax }?
-                .offset
+            let isDue = { (entry: (due: ContinuousClock.Instant, offset: Offset)) in
+                entry.due <= .now || newest - entry.offset > Self.retainedRecordsMax
+            }
+            guard transactionalOutboxes.contains(partition.topic) else {
+                due[partition] = entries.last(where: isDue)?.offset
+                continue
+            }
+            guard let limit = stored.offsets.withLock({ $0[partition] }) else {
+                // Another process truncates it. One due entry is enough if the writer moves here.
+                history[partition]?.removeFirst(entries.lastIndex(where: isDue) ?? 0)
+                continue
+            }
+            due[partition] = entries.last { isDue($0) && $0.offset <= limit }?.offset
         }
         guard !due.isEmpty else { return }
         for (partition, result) in try await admin.deleteRecords(before: due) {

@@ -71,6 +71,7 @@ final class ConnectorDriver {
     func tellStatus() {
         var status = machine.status
         status.counters = context.counters
+        if case let warnings = context.conditions, !warnings.isEmpty { status.warnings = warnings }
         tell(.status(status))
     }
 

@@ -4,6 +4,7 @@ internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceStreamCore
 internal import MillraceStreams
+internal import Synchronization
 
 /// The connectors that a process runs. Sources run with lane 0, and the writer of outbox partition
 /// *p* with lane *p mod lanes*.
@@ -21,6 +22,7 @@ struct RunningConnectors {
     private var statuses: [ID: ConnectorStatus] = [:]
     /// With `--until-end`: the positions in journals and outboxes before this run.
     private var earlier: [NamedPartition: Offset]?
+    private let stored = StoredPositions()
     private var watch: Task<Void, Never>?
     /// Ends with the last connector that is being released.
     private var ending: Task<Void, Never>?
@@ -96,8 +98,8 @@ struct RunningConnectors {
         release(threads.keys.filter { !wanted.contains($0) })
         for id in wanted where threads[id] == nil { threads[id] = try await start(id) }
         guard watch == nil, !setup.plan.connectors.isEmpty else { return }
-        watch = Task { [setup, layout, post] in
-            var backlogs = BacklogWatch(setup, layout)
+        watch = Task { [setup, layout, stored, post] in
+            var backlogs = BacklogWatch(setup, layout, stored: stored)
             await backlogs.run(log: setup.log) { post(.backlogs($0)) }
         }
     }
@@ -116,7 +118,10 @@ struct RunningConnectors {
 
     private mutating func release(_ ids: [ID]) {
         let leaving = ids.compactMap { threads.removeValue(forKey: $0) }
-        for id in ids { statuses[id] = nil }
+        for id in ids {
+            statuses[id] = nil
+            stored.offsets.withLock { $0[id] = nil }
+        }
         guard !leaving.isEmpty else { return }
         ending = Task { [ending] in
             await withTaskGroup(of: Void.self) { group in
@@ -176,9 +181,12 @@ struct RunningConnectors {
         let (plan, post) = (setup.plan, post)
         let sink = plan.connectors.sink(of: id.topic)
         let secrets = SecretFiles(directory: setup.options.secretsDirectory)
+        var runner = ConnectorContext.Runner()
+        (runner.vocabulary, runner.isContinuous) = (plan.vocabulary, !setup.options.stopsAtEnd)
+        runner.secretsPlace = secrets.place
         return ConnectorContext(
             job: plan.job, name: sink?.name ?? plan.connectors.source(of: id.topic)?.name ?? "",
-            schema: sink?.schema, lostRecords: plan.lostRecords,
+            schema: sink?.schema, lostRecords: plan.lostRecords, runner: runner,
             secrets: { try secrets.value(of: $0) }, warn: { post(.connector(id, .warning($0))) })
     }
 
@@ -219,6 +227,7 @@ struct RunningConnectors {
                 setup.log.info("\(name) has recovered")
             }
             statuses[id] = status
+            stored.offsets.withLock { $0[id] = status.storedPosition.map { Offset($0) } }
         case .failed(let error, let attempts):
             if setup.options.stopsAtEnd, error.needsAction || attempts >= Self.attemptsMax {
                 return "\(name): \(error)"

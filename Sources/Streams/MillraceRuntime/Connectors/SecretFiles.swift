@@ -10,6 +10,12 @@ package struct SecretFiles: Sendable {
 
     package init(directory: String?) { self.directory = directory }
 
+    /// Where the user creates secrets. A worker gives its jobs copies, and names the originals.
+    package var place: String? {
+        getenv("MILLRACE_SECRETS_ORIGIN").map { "\(String(cString: $0)) on every worker" }
+            ?? directory
+    }
+
     /// The file's text without a byte order mark and final line endings; nil if there is no file.
     package func value(of secret: Secret) throws(ConnectorError) -> String? {
         let name = secret.name.utf8

@@ -52,9 +52,11 @@ extension JobSetup {
                 continue
             }
             throw .settings(
-                "this build no longer has the connector of topic \(topic), which has unprocessed "
-                    + "records; keep the connector's name:, run the current build until its "
-                    + "backlog is 0, or discard the records with `upgrade --drop-state \(topic)`")
+                plan.vocabulary.translate(
+                    "this build no longer has the connector of topic \(topic), which has "
+                        + "unprocessed records; keep the connector's name:, run the current build "
+                        + "until its backlog is 0, or discard the records with "
+                        + "`upgrade --drop-state \(topic)`"))
         }
     }
 
@@ -66,9 +68,10 @@ extension JobSetup {
         {
             guard let position = journals[partition], try start.get() > position else { continue }
             throw .settings(
-                "the savepoint needs records of \(partition) that were deleted after the job had "
-                    + "processed them; use a newer savepoint, or set job.lostRecords = .skip to "
-                    + "continue without them")
+                plan.vocabulary.translate(
+                    "the savepoint needs records of \(partition) that were deleted after the job "
+                        + "had processed them; use a newer savepoint, or set job.lostRecords = "
+                        + ".skip to continue without them"))
         }
     }
 }

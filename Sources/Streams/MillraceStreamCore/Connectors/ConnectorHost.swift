@@ -77,7 +77,7 @@ package final class ConnectorHost {
 
     /// One line of bounded length, without secrets.
     private func clean(_ text: String) -> String {
-        let scalars = context.redacted(text).unicodeScalars.prefix(2000)
+        let scalars = context.presented(text).unicodeScalars.prefix(2000)
         let line = scalars.map { $0.properties.isWhitespace && $0.isASCII ? " " : $0 }
         return String(String.UnicodeScalarView(line)).escapedForDisplay()
     }

@@ -74,6 +74,8 @@ package struct ConnectorSettings: Sendable {
     package var backoff = Backoff(first: .milliseconds(250), longest: .seconds(30))
     /// Whether a source stops once it has caught up.
     package var stopsAtEnd = false
+    /// How long a transactional sink may be idle before its stored position is read again.
+    package var positionCheckInterval = Duration.seconds(30)
     /// How long a revoked machine waits for the work in progress.
     package var releaseTimeout = Duration.seconds(4)
 

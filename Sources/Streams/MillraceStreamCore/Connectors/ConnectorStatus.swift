@@ -30,6 +30,10 @@ package struct ConnectorStatus: Codable, Equatable, Sendable {
     package var isComplete = false
     /// The connector's own counters.
     package var counters: [String: Int] = [:]
+    /// Likely mistakes in the connector's options or its input.
+    package var warnings: [String]?
+    /// The position that a transactional sink has stored; nil while its writer is not open.
+    package var storedPosition: Int64?
 
     /// The `guarantee` of a source that cannot replay.
     static let atMostOnce = "at-most-once"

@@ -6,11 +6,13 @@ package import MillraceStreams
 /// The format of a source's records in its journal topic.
 ///
 /// A record's location is in the header `source`. A bad record has no value, so formats skip it;
-/// its cause and its bytes are in the headers `rejected` and `original`.
+/// its cause and its bytes are in the headers `rejected` and `original`. The journal of a lookup
+/// table also has a mark, without a value, after the records that existed when its reader opened.
 package enum Journal {
     static let locationHeader = "source"
     static let causeHeader = "rejected"
     static let originalHeader = "original"
+    private static let markHeader = "caught-up"
 
     /// The journal record for a source record.
     package static func record(
@@ -34,6 +36,22 @@ package enum Journal {
         headers.append(RecordHeader(key: causeHeader, value: Array(cause.utf8)))
         headers.append(RecordHeader(key: originalHeader, value: value))
         return ProducerRecord(topic: topic, partition: 0, value: nil, headers: headers)
+    }
+
+    /// The mark that the source has caught up.
+    static func mark(topic: String, partition: Int32) -> ProducerRecord {
+        ProducerRecord(
+            topic: topic, partition: partition, value: nil,
+            headers: [RecordHeader(key: markHeader, value: [])])
+    }
+
+    static func markCount(in chunk: RecordChunk) -> Int {
+        guard chunk.all.contains(where: { $0.value == nil }) else { return 0 }
+        var count = 0
+        chunk.records.forEachWithDetails { raw, details in
+            if raw.value == nil, details.headers.first?.name == markHeader { count += 1 }
+        }
+        return count
     }
 
     /// Why the source has rejected a record.

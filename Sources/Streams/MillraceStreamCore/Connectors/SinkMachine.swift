@@ -46,6 +46,8 @@ package final class SinkMachine: ConnectorMachine {
     /// What the last transaction was given.
     private var submitted: Progress
     private var letters: [ProducerRecord] = []
+    /// When the destination last showed that it has the position.
+    private var confirmedAt = Instant.zero
     private var finishAt: Int64?
     private var releaseAt: Instant?
     private var isReleased = false
@@ -79,15 +81,16 @@ package final class SinkMachine: ConnectorMachine {
     }
 
     package var status: ConnectorStatus {
-        guard let reader, let end = reader.end else { return health.status }
         var status = health.status
+        if guarantee == .transactional, reader != nil { status.storedPosition = progress.position }
+        guard let reader, let end = reader.end else { return status }
         status.backlog = Int64(reader.buffer.recordCount) + max(end - reader.buffer.next, 0)
         return status
     }
 
     package var deadline: Instant {
         guard !isReleased else { return .distantFuture }
-        let own = releaseAt ?? (canOpen ? health.retryAt : nextBatchAt)
+        let own = releaseAt ?? (canOpen ? health.retryAt : min(nextBatchAt, nextCheckAt))
         return min(own, log.deadline, reader?.deadline ?? .distantFuture)
     }
 
@@ -101,6 +104,15 @@ package final class SinkMachine: ConnectorMachine {
         else { return .distantFuture }
         let isDue = buffer.byteCount >= options.batchBytes || buffer.next >= finishAt ?? .max
         return isDue ? arrival : arrival + min(options.batchDelay, .seconds(365 * 86400))
+    }
+
+    /// When an idle writer is reopened. A destination can lose commits, as in a failover to an
+    /// asynchronous replica, and only a write or a new writer would notice that.
+    private var nextCheckAt: Instant {
+        guard guarantee == .transactional, writer == .idle, isCommitted, progress.position > 0,
+            finishAt == nil, reader?.buffer.isEmpty == true
+        else { return .distantFuture }
+        return confirmedAt + settings.positionCheckInterval
     }
 
     package func step(
@@ -121,7 +133,9 @@ package final class SinkMachine: ConnectorMachine {
             try advance(at: now, into: &out)
         } catch {
             giveUpWriter()
-            if releaseAt == nil { out.append(health.fail(error, at: now, time)) }
+            let shown = ConnectorError(
+                plan.vocabulary.translate(error.description), needsAction: error.needsAction)
+            if releaseAt == nil { out.append(health.fail(shown, at: now, time)) }
         }
         commitProgress(at: time, into: &out)
         finishIfDone(at: now, into: &out)
@@ -184,7 +198,7 @@ package final class SinkMachine: ConnectorMachine {
     ) throws(ConnectorError) {
         guard !isReplyStale else { return (isReplyStale, writer) = (false, .closed) }
         let call = writer
-        writer = .idle
+        (writer, confirmedAt) = (.idle, now)
         switch (reply, call) {
         case (.opened(let position), _):
             if guarantee == .transactional { resume(at: max(position ?? 0, 0), into: &out) }
@@ -254,6 +268,7 @@ package final class SinkMachine: ConnectorMachine {
 
     private func advance(at now: Instant, into out: inout [ConnectorEffect]) throws(ConnectorError)
     {
+        if releaseAt == nil, now >= nextCheckAt { giveUpWriter() }
         if canOpen, releaseAt == nil, now >= health.retryAt {
             try restoreProgress(into: &out)
             writer = .opening

@@ -20,6 +20,9 @@ package final class SourceMachine: ConnectorMachine {
     private let partitions: Int32
     private let settings: ConnectorSettings
     private let backlogLimit: Int
+    /// Whether the lanes wait for the source before they read their streams.
+    private let isTable: Bool
+    private var hasCaughtUp = false
     private let log: CheckpointLog
     private var health: ConnectorHealth
     private var random: SeededGenerator
@@ -43,6 +46,7 @@ package final class SourceMachine: ConnectorMachine {
     ) {
         (topic, self.partitions, self.settings) = (source.topic, partitions, settings)
         (backlogLimit, random) = (plan.connectorBacklogBytes, SeededGenerator(seed: seed))
+        isTable = plan.tableTopics.contains(source.topic)
         log = CheckpointLog(
             plan.connectors, owner: "in.\(source.name)", settings: settings.lane,
             seed: random.next())
@@ -89,11 +93,16 @@ package final class SourceMachine: ConnectorMachine {
     ) {
         guard !isReplyStale else { return (isReplyStale, reader) = (false, .closed) }
         switch reply {
-        case .opened: reader = .idle
+        case .opened: (reader, hasCaughtUp) = (.idle, false)
         case .polled(let batch, let status):
             if !batch.isEmpty { batches.append(batch) }
             if !batch.isEmpty || status != .more { health.connectorDidWork() }
             if batch.isFull { pollAt = now }
+            if isTable, status != .more, !hasCaughtUp {
+                var mark = SourceBatch()
+                (mark.marksCatchUp, hasCaughtUp) = (true, true)
+                batches.append(mark)
+            }
             let isEnd = status == .finished || status == .caughtUp && settings.stopsAtEnd
             reader = isEnd ? .finished : .idle
             // A transaction starts only after the last one's markers are written. So once this
@@ -144,6 +153,9 @@ package final class SourceMachine: ConnectorMachine {
 
     /// Records without a key go to all partitions in turn, so that none falls behind in time.
     private func journal(_ batch: SourceBatch, _ append: (CheckpointLog.Portion) -> Void) {
+        if batch.marksCatchUp {
+            append(.copied((0..<partitions).map { Journal.mark(topic: topic, partition: $0) }))
+        }
         batch.withRecords { parts in
             var runs = PartitionRuns(topic: topic, partitions: partitions)
             var (index, turn) = (0, nextPartition)

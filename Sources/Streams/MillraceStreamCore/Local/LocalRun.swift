@@ -247,6 +247,9 @@ package final class LocalRun {
     /// The warnings of the running operators.
     package var operatorWarnings: [String] { tasks.flatMap(\.wiring.warnings) }
 
+    /// The warnings of the running operators that later records may end.
+    package var conditions: [String] { tasks.flatMap(\.wiring.currentConditions) }
+
     /// The warnings of the plan and of the running operators.
-    package var warnings: [String] { plan.warnings + Set(operatorWarnings).sorted() }
+    package var warnings: [String] { plan.warnings + Set(operatorWarnings + conditions).sorted() }
 }

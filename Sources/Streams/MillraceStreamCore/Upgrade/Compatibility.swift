@@ -43,6 +43,8 @@ package struct Compatibility {
             compareTopics(old.sources, manifest.sources, "source")
             compareTopics(old.sinks, manifest.sinks, "sink")
             compareStates(of: old)
+            checkRenamedSources(of: old)
+            if problems.isEmpty { compareUpdatePaths(of: old) }
         }
         checkMigrations()
         if options.resetsWatermark { changes.append("the watermarks are reset") }
@@ -182,6 +184,49 @@ package struct Compatibility {
             } else {
                 let successor = added.first { $0.kind == state.kind }?.name
                 problems.append(Self.isMissing(state.name, successor: successor))
+            }
+        }
+    }
+
+    /// A source with a new name would read all its input again and duplicate the results.
+    private mutating func checkRenamedSources(of old: Manifest) {
+        let removed = removedConnectorTopics.first {
+            old.sources.contains($0) && !options.dropped.contains($0)
+        }
+        guard plan.namesSourcesImplicitly, let removed,
+            let added = plan.connectors.sources.first(where: { !old.sources.contains($0.topic) })
+        else { return }
+        let name = removed.dropFirst(plan.connectors.journal(of: "").count)
+        problems.append(
+            "the source '\(name)' is gone and '\(added.name)' is new, so its input would be read "
+                + "from the start; keep the name '\(name)', or run `upgrade --drop-state "
+                + "\(removed)` if the input is a different one")
+    }
+
+    private mutating func compareUpdatePaths(of old: Manifest) {
+        let kept = Set(old.states.compactMap { newName(of: $0.name) })
+        for path in manifest.updatePaths ?? [] {
+            let sources = path.sources.filter(kept.contains)
+            let keepsTarget = path.isState && kept.contains(path.target)
+            let target = "\(path.isState ? "state" : "sink") '\(path.target)'"
+            let states = sources + (keepsTarget ? [path.target] : [])
+            guard !states.isEmpty else { continue }
+            let fix =
+                "undo the edit, or run `upgrade "
+                + states.map { "--drop-state \($0)" }.joined(separator: " ")
+                + "` to compute the results from new records only"
+            let before = old.updatePaths?.first {
+                ($0.isState ? newName(of: $0.target) : $0.target) == path.target
+            }
+            if path.isState, !keepsTarget {
+                add(
+                    "\(target) would start empty and then receive the retractions of earlier rows "
+                        + "from state '\(sources[0])'; \(fix)")
+            } else if let before, before.steps != path.steps {
+                add(
+                    "the steps between an updating input and \(target) changed from "
+                        + "'\(before.steps)' to '\(path.steps)', so earlier rows would be updated "
+                        + "and deleted wrongly; \(fix)")
             }
         }
     }

@@ -33,7 +33,21 @@ public final class ConnectorContext: Sendable {
         var isCancelled = false
         var secretValues: Set<String> = []
         var counters: [String: Int] = [:]
+        var conditions: [(subject: String, text: String)] = []
     }
+
+    /// How the connector is run.
+    package struct Runner: Sendable {
+        package var vocabulary = Vocabulary.swift
+        /// Whether the run follows its input, so that a source can wait for an incomplete record.
+        package var isContinuous = false
+        /// The directory in which the user creates secrets, and its host; nil if none was given.
+        package var secretsPlace: String?
+
+        package init() {}
+    }
+
+    private static let conditionsMax = 10
 
     /// The job's name.
     public let job: String
@@ -43,28 +57,38 @@ public final class ConnectorContext: Sendable {
     public let schema: RowSchema?
     /// What a source does if records have expired before it read them.
     public let lostRecords: LostRecords
+    package let runner: Runner
     private let readSecret: @Sendable (Secret) throws -> String?
     private let onWarning: @Sendable (String) -> Void
     private let state = Mutex(State())
 
     /// Creates a context. Jobs do this themselves; call it in the tests of a connector.
     /// - Parameter secrets: returns a secret's value, or nil if it does not exist.
-    public init(
+    public convenience init(
         job: String, name: String, schema: RowSchema? = nil, lostRecords: LostRecords = .stop,
         secrets: @escaping @Sendable (Secret) throws -> String? = { _ in nil },
         warn: @escaping @Sendable (String) -> Void = { _ in }
     ) {
+        self.init(
+            job: job, name: name, schema: schema, lostRecords: lostRecords, runner: Runner(),
+            secrets: secrets, warn: warn)
+    }
+
+    package init(
+        job: String, name: String, schema: RowSchema?, lostRecords: LostRecords, runner: Runner,
+        secrets: @escaping @Sendable (Secret) throws -> String?,
+        warn: @escaping @Sendable (String) -> Void
+    ) {
         (self.job, self.name, self.schema, self.lostRecords) = (job, name, schema, lostRecords)
-        (readSecret, onWarning) = (secrets, warn)
+        (self.runner, readSecret, onWarning) = (runner, secrets, warn)
     }
 
     /// Reads a secret. Call it in `open`, so that a retry sees a changed value.
     public func value(of secret: Secret) throws -> String {
         if let value = try valueIfPresent(of: secret) { return value }
+        let place = runner.secretsPlace ?? "a directory, and pass that with --secrets-dir"
         throw ConnectorError(
-            "\(secret) does not exist; create a file named \(secret.name) in the directory given "
-                + "with --secrets-dir, or in /etc/millrace/secrets/\(job) "
-                + "(millrace.worker.secrets.dir) on every worker",
+            "\(secret) does not exist; create a file named \(secret.name) in \(place)",
             needsAction: true)
     }
 
@@ -79,7 +103,30 @@ public final class ConnectorContext: Sendable {
     public var isCancelled: Bool { state.withLock { $0.isCancelled } }
 
     /// Writes a warning to the job's log.
-    public func warn(_ text: String) { onWarning(redacted(text)) }
+    public func warn(_ text: String) { onWarning(presented(text)) }
+
+    /// Logs a warning, and shows it in the job's status until `resolve` is called. A subject keeps
+    /// its first text.
+    package func report(_ text: String, about subject: String) {
+        guard state.withLock({ !$0.conditions.contains { $0.subject == subject } }) else { return }
+        let text = presented(text)
+        let isListed = state.withLock { state in
+            guard state.conditions.count < Self.conditionsMax else { return false }
+            state.conditions.append((subject, text))
+            return true
+        }
+        if isListed { onWarning(text) }
+    }
+
+    package func resolve(_ subject: String) {
+        state.withLock { $0.conditions.removeAll { $0.subject == subject } }
+    }
+
+    /// The reported warnings that are not resolved.
+    package var conditions: [String] { state.withLock { $0.conditions.map(\.text) } }
+
+    /// A message as the user sees it: without secrets, and in the terms of the job's language.
+    package func presented(_ text: String) -> String { runner.vocabulary.translate(redacted(text)) }
 
     /// Adds to a counter that `job describe` shows. The first 32 names are kept.
     public func count(_ counter: String, by amount: Int = 1) {

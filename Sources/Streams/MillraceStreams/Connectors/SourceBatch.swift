@@ -32,6 +32,8 @@ public struct SourceBatch: Sendable {
     private var entries: [Entry] = []
     /// The cause of each bad record, by position.
     package private(set) var rejections: [Int: String] = [:]
+    /// Whether the journal gets the mark that the source has caught up.
+    package var marksCatchUp = false
     /// The changed checkpoint entries; nil removes an entry.
     public private(set) var checkpoint: [String: [UInt8]?] = [:]
     /// The approximate size in memory.

@@ -27,6 +27,13 @@ public final class Job {
     package var startingPoints: [String: StartingPoint] = [:]
     /// Topics that all lanes read to their end before the job first reads any other topic.
     @usableFromInline package var tableTopics: Set<String> = []
+    /// How many shuffles a table's rows pass before the one that takes them to their join.
+    package var tableShuffles = 0
+    package var updatePaths: [Manifest.UpdatePath] = []
+    /// Whether sources are named after something else, so that a new name does not ask to read
+    /// their input again.
+    package var namesSourcesImplicitly = false
+    package var vocabulary = Vocabulary.swift
     package private(set) var warnings: [String] = []
     package private(set) var nodes: [Node] = []
     package private(set) var problems: [String] = []

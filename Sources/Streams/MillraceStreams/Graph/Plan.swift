@@ -20,6 +20,10 @@ public struct Plan: Sendable {
     package let migrations: [StateMigration]
     package let startingPoints: [String: StartingPoint]
     package let tableTopics: Set<String>
+    package let tableShuffles: Int
+    package let updatePaths: [Manifest.UpdatePath]
+    package let namesSourcesImplicitly: Bool
+    package let vocabulary: Vocabulary
 
     /// Why there is no plan; a sentence for the job's author.
     public struct Invalid: Error, CustomStringConvertible {
@@ -36,6 +40,8 @@ public struct Plan: Sendable {
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)
+        (tableShuffles, updatePaths) = (job.tableShuffles, job.updatePaths)
+        (namesSourcesImplicitly, vocabulary) = (job.namesSourcesImplicitly, job.vocabulary)
         if let problem = job.problems.first ?? job.state.problem {
             throw Invalid(description: problem)
         }

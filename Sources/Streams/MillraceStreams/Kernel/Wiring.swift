@@ -54,6 +54,9 @@ public final class Wiring {
     package var onFailure: (_ node: Int, any Error) -> Void = { _, _ in }
     /// Conditions that the job's author should know about, each once.
     package private(set) var warnings: [String] = []
+    /// Each returns warnings that may cease to apply, such as about a field that no record has had.
+    package var conditions: [() -> [String]] = []
+    package var vocabulary = Vocabulary.swift
     /// The origin of the source record that is being read.
     package var sourceOrigin: () -> Origin = { .none }
     /// The shuffled or buffered element that is being processed, for dead letters and origins.
@@ -144,6 +147,7 @@ public final class Wiring {
         (peers, afterRestore, afterRead, attachment) = ([:], [], [], nil)
         (onReject, onFailure) = ({ _, _ in }, { _, _ in })
         (sourceOrigin, openStoredEntries, textCounters) = ({ .none }, nil, [:])
+        conditions = []
         let frees = cells
         cells = []
         for free in frees { free() }
@@ -221,8 +225,12 @@ public final class Wiring {
     /// Reports a condition in the job's log and status. Repeated texts are ignored.
     @usableFromInline
     package func warn(_ text: String) {
+        let text = vocabulary.translate(text)
         if warnings.count < 20, !warnings.contains(text) { warnings.append(text) }
     }
+
+    /// The warnings of `conditions` that apply now.
+    package var currentConditions: [String] { Array(conditions.flatMap { $0() }.prefix(20)) }
 
     // MARK: what operators keep
 

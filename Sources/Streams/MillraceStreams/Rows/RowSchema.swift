@@ -33,6 +33,8 @@ public struct RowSchema: Hashable, Sendable {
         public var isOptional: Bool
         /// Whether its strings are bytes in base64, as for `Data`.
         public var isBase64 = false
+        /// Whether its JSON values are arrays.
+        package var isArray = false
         /// What its integers or strings stand for.
         package var annotation: Annotation?
         /// The database type that error messages suggest, if `type` is not specific enough.

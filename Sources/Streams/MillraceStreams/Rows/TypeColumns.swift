@@ -45,6 +45,7 @@ struct TypeColumns: Sendable {
             guard let columnType = Self.columnType(child) else { throw Self.failure(type, name) }
             columns.append(.init(name, columnType, isOptional: child.isOptional || isOptional))
             columns[columns.count - 1].isBase64 = Self.isData(child)
+            columns[columns.count - 1].isArray = columnType == .json && child.kind == .array
         }
     }
 

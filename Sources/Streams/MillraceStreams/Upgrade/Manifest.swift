@@ -31,6 +31,23 @@ package struct Manifest: Codable, Equatable, Sendable {
         package var type: TypeShape
     }
 
+    /// The way of retractions from the states that emit them to a state or a sink. A retraction
+    /// must arrive as its row did, so the steps cannot change while the states have rows.
+    package struct UpdatePath: Codable, Equatable, Sendable {
+        /// The name of a state or of a sink.
+        package var target: String
+        package var isState: Bool
+        /// The states that emit the retractions.
+        package var sources: [String]
+        /// Describes the filters and expressions in between.
+        package var steps: String
+
+        package init(to target: String, isState: Bool, from sources: [String], steps: String) {
+            (self.target, self.isState) = (target, isState)
+            (self.sources, self.steps) = (sources, steps)
+        }
+    }
+
     /// The plan's fingerprint.
     package var plan: String
     package var sources: [String]
@@ -39,11 +56,14 @@ package struct Manifest: Codable, Equatable, Sendable {
     package var connectorTopics: [String]?
     package var hasShuffle: Bool
     package var states: [State]
+    /// Nil if there are none, and in the manifests of version 0.2.0.
+    package var updatePaths: [UpdatePath]?
 
     /// Runs the `init(from:)` of every stored type; create it once.
     package init(_ plan: Plan) {
         (self.plan, hasShuffle) = (plan.fingerprint, plan.hasShuffle)
         (sources, sinks) = (plan.inputTopics, plan.outputTopics)
+        updatePaths = plan.updatePaths.isEmpty ? nil : plan.updatePaths
         let connectors = plan.connectors
         if !connectors.isEmpty {
             connectorTopics = (connectors.queues + [connectors.checkpointTopic]).sorted()

@@ -76,7 +76,7 @@ enum JobUpgradeCommand {
         if invocation.output != .json {
             // The failure repeats the last line.
             let isRepeated = check.output.last.map { check.failure?.hasSuffix($0) == true } ?? false
-            for line in check.output.dropLast(isRepeated ? 1 : 0) {
+            for line in check.output.dropLast(isRepeated ? 1 : 0) where !isAboutDeferral(line) {
                 Terminal.write(line.escapedForDisplay() + "\n")
             }
         }
@@ -104,6 +104,12 @@ enum JobUpgradeCommand {
             report("upgraded", "Upgraded \(job.name).")
         }
         return .done
+    }
+
+    /// The check only prepares the upgrade and says so, but this command goes on to perform it.
+    private static func isAboutDeferral(_ line: String) -> Bool {
+        line.hasSuffix("so there is nothing to upgrade")
+            || line == "the next start of this build performs the upgrade"
     }
 
     /// The executable accepts these options in the check, but not when it then runs the job.

@@ -5,7 +5,8 @@ import { h } from "./dom.js";
 
 const HEADER =
   "topic,partition,offset,timestamp,key,value,headers,key_encoding,value_encoding,truncated";
-const FORMULA_START = /^[=+\-@\t\r]/;
+// The rule of `CSVWriter.isFormula`.
+const FORMULA_START = /^ *[=+\-@\t\r\n\uFF1D\uFF0B\uFF0D\uFF20]/;
 const DOWNLOAD_TIMEOUT_MS = 60_000;
 
 /** Quotes text (RFC 4180) and keeps a spreadsheet from evaluating it. Null is an empty field. */

@@ -5,7 +5,7 @@ import { bytes, duration, number } from "./format.js";
 import { RecordBrowser } from "./record-browser.js";
 import { numberColumn, Table } from "./table.js";
 import { changeSettings, deleteTopic, produceRecord } from "./topic-writes.js";
-import { badge, button, card, emptyState, tabs, tile } from "./widgets.js";
+import { badge, button, card, emptyState, notice, tabs, tile } from "./widgets.js";
 
 // The brokers do not mark the workers' topics as internal.
 const isInternal = (topic) => topic.internal || topic.name.startsWith("__");
@@ -95,6 +95,7 @@ export default function render(page) {
   const name = page.param("name");
   page.title(name, ["Topics", "/topics"]);
   const tiles = h("div.tiles");
+  const blocked = h("div");
   const browser = new RecordBrowser(page, name);
   const partitions = new Table({
     label: "Partitions",
@@ -121,10 +122,19 @@ export default function render(page) {
     fill(tiles, summaryTiles(topic));
     partitions.update(topic.partitions);
     browser.setPartitionCount(topic.partitions.length);
-    if (!tiles.isConnected) page.body.append(tiles, tabs(page, sections));
+    if (!tiles.isConnected) page.body.append(tiles, blocked, tabs(page, sections));
     page.ready();
   };
   const feed = page.poll("topic/describe", { name }, onTopic, { interval: 3000 });
+  const onBlocked = (texts) => {
+    fill(blocked, texts.map((text) => notice("warning", "Open transaction", h("p", text))));
+    blocked.hidden = texts.length === 0;
+  };
+  blocked.hidden = true;
+  page.poll("topic/blocking-transactions", { name }, onBlocked, {
+    interval: 5000,
+    onError: () => onBlocked([]),
+  });
 
   function showActions() {
     const onProduced = () => {

@@ -28,6 +28,10 @@ enum ClusterRoutes {
             let name = try parameters.required("name")
             return try await cluster.limited(to: leaderTimeout).describeTopics([name]).json
         },
+        .read("topic/blocking-transactions", parameters: ["name"]) { parameters, cluster in
+            try await cluster.limited(to: leaderTimeout).blockingTransactions(
+                in: try parameters.required("name"))
+        },
         .write(
             "topic/create",
             parameters: [

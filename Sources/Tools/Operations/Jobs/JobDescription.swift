@@ -35,14 +35,14 @@ package struct JobDescription: Sendable {
         }
         // A job may be submitted before its input topics exist.
         let hasFailed = lanes.contains { $0.stoppedBy?.hasPrefix("waiting for ") == false }
-        return hasFailed || connectorFailure != nil ? .failing : .running
+        if hasFailed || connectorFailure != nil { return .failing }
+        return lanes.contains { $0.stoppedBy != nil } ? .waiting : .running
     }
 
     /// Whether the job is doing what it was asked to do.
     package var isHealthy: Bool {
         switch state {
-        case .running: lanes.allSatisfy { $0.stoppedBy == nil }
-        case .halted, .finished: true
+        case .running, .halted, .finished: true
         default: false
         }
     }

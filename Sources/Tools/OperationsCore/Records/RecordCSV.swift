@@ -40,7 +40,7 @@ package enum RecordCSV {
     private static func append(_ text: String?, to output: inout [UInt8]) {
         var text = text
         text?.withUTF8 { field in
-            CSVWriter().write(field, quoting: .always, formulas: .firstByte) { output += $0 }
+            CSVWriter().write(field, quoting: .always, guardsFormulas: true) { output += $0 }
         }
         output.append(UInt8(ascii: ","))
     }

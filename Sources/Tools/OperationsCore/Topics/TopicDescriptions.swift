@@ -99,3 +99,13 @@ extension ClusterOperations {
         return sizes
     }
 }
+
+extension ClusterOperations {
+    /// Describes the open transactions that hide later records of a topic, as a list of texts.
+    package func blockingTransactions(in name: String) async throws(OperationError) -> JSONValue {
+        let partitions = try await existingTopics([name]).namedPartitions
+        // DescribeProducers requires the permission to read the topic, and so do its records.
+        let found = (try? await admin.blockingTransactions(in: partitions)) ?? []
+        return .list(found.map { .text($0.description) })
+    }
+}

@@ -41,7 +41,7 @@ extension FileLocation: ExpressibleByStringInterpolation {
         if path.utf8.contains(0) { return "the directory path contains a NUL byte; remove it" }
         switch urlScheme(of: path) {
         case nil: return nil
-        case "s3", "s3a", "s3n":
+        case "s3", "s3a", "s3n", "gs":
             return "an S3 URL is not a directory; import MillraceAWS and use FileLocation.s3"
         case "file": return "a file:// URL is not a directory path; remove the prefix file://"
         case let scheme?:

@@ -33,8 +33,11 @@ final class LocalFileStore: FileStore {
                 guard let status = try status(of: name, in: dirfd(directory), path) else { return }
                 if status.type == S_IFDIR { pending.append(path + "/") }
                 guard status.type == S_IFREG else { return }
-                try visit(
-                    FileEntry(path: path, size: Int64(status.st_size), version: status.version))
+                var file = FileEntry(
+                    path: path, size: Int64(status.st_size), version: status.version)
+                let time = status.st_mtim
+                file.modified = Int64(time.tv_sec) &* 1000 &+ Int64(time.tv_nsec / 1_000_000)
+                try visit(file)
             }
         }
     }
@@ -133,9 +136,7 @@ final class LocalFileStore: FileStore {
         if status.type == S_IFREG, status.st_size == file.size, status.version == file.version {
             return
         }
-        throw ConnectorError(
-            "\(fullPath(file.path)) changed while it was being read; write each file under a name "
-                + "that starts with '.' or '_', and rename it when it is complete")
+        throw FileChanged(path: fullPath(file.path))
     }
 }
 

@@ -10,6 +10,8 @@ struct CSVHeader {
     var text: [UInt8] = []
     /// Whether each separator is followed by a space.
     var isPadded = false
+    /// The bytes before the header's line.
+    var start = 0
     /// The bytes and lines before the first row.
     var length = 0
     var lines = 0
@@ -39,6 +41,13 @@ struct CSVHeaderSearch {
 
     /// - Returns: nil if the file has only blank lines.
     func find(in head: TextBytes, _ scanner: inout CSVScanner) throws -> CSVHeader? {
+        try best(in: head, &scanner).map {
+            try checked($0, isCut: head.count == FileText.lookahead)
+        }
+    }
+
+    /// The line that matches the most columns, which may be none.
+    func best(in head: TextBytes, _ scanner: inout CSVScanner) throws -> CSVHeader? {
         var separators = options.separator.map { Array($0.utf8) } ?? Array(",;\t|".utf8)
         var (start, number, searched) = (0, 0, 0)
         var best: CSVHeader?
@@ -64,11 +73,11 @@ struct CSVHeaderSearch {
             if isCertain || !isSearching { break }
         }
         guard searched > 0 || head.count == FileText.lookahead else { return nil }
-        return try checked(best ?? CSVHeader(lines: 1), isCut: head.count == FileText.lookahead)
+        return best ?? CSVHeader(lines: 1)
     }
 
     /// The separator of Excel's `sep=;` line.
-    private static func declaredSeparator(_ line: TextBytes) -> UInt8? {
+    static func declaredSeparator(_ line: TextBytes) -> UInt8? {
         let text = line.first == .quote && line.count == 7 ? line.part(1, 6) : line
         guard text.count == 5, text.prefix(3).map({ $0 | 0x20 }).elementsEqual("sep".utf8),
             text[3] == UInt8(ascii: "=")
@@ -87,7 +96,7 @@ struct CSVHeaderSearch {
         guard !options.hasHeader || !scanner.isMalformed && scanner.count <= 20_000 else {
             return nil
         }
-        var header = CSVHeader(separator: separator, length: start, lines: number)
+        var header = CSVHeader(separator: separator, start: start, length: start, lines: number)
         header.names = options.columnNames ?? schema.columns.map(\.name)
         if options.hasHeader {
             header.text = Array(text.prefix(extent.length))

@@ -35,8 +35,14 @@ final class CSVParser: FileParser {
         var trimsText = false
         var keepsEmptyRows = false
         var lastFault: CSVValueFault?
+        /// A field without its escapes.
+        var unescaped = JSONRowBuffer()
     }
-    private var hasWarned = false
+
+    /// Whether a row that has only separators is skipped even if all columns are optional.
+    var skipsEmptyRows = false
+    /// Whether a column's value is in a file's path, so that its header need not have it.
+    var isInPath: (_ column: String, _ path: String) -> Bool = { _, _ in false }
 
     /// Whether `""` in an optional column is empty text instead of null.
     private let keepsEmptyText: Bool
@@ -45,11 +51,10 @@ final class CSVParser: FileParser {
         self.keepsEmptyText = keepsEmptyText
         (self.schema, self.options, search) = (schema, options, CSVHeaderSearch(schema, options))
         nullValues = options.nullValues.map { Array($0.utf8) }
-        state = State(
-            scanner: CSVScanner(quote: options.quote?.asciiValue), values: CSVValueReader(options))
+        state = State(scanner: CSVScanner(options), values: CSVValueReader(options))
     }
 
-    func begin(_ head: TextBytes, warn: (String) -> Void) throws -> (length: Int, lines: Int) {
+    func begin(_ head: TextBytes, notes: FileNotes) throws -> (length: Int, lines: Int) {
         state.scanner.multilineFieldsMax = 1000
         guard let header = try search.find(in: head, &state.scanner) else { return (head.count, 0) }
         (state.columns, state.keys) = ([], [])
@@ -70,16 +75,18 @@ final class CSVParser: FileParser {
         state.width = (header.names.lastIndex { !$0.isEmpty } ?? 0) + 1
         state.headerText = state.width > 1 ? header.text : []
         state.trimsText = options.trimsText ?? header.isPadded
-        state.keepsEmptyRows = schema.columns.allSatisfy(\.isOptional) && state.width > 1
+        state.keepsEmptyRows =
+            !skipsEmptyRows && schema.columns.allSatisfy(\.isOptional) && state.width > 1
         sample(head.part(header.length, head.count), headerFields: header.names.count)
         try checkTitle(head.part(0, header.length), headerLine: header.lines)
         try checkAmbiguity(head.part(header.length, head.count), firstLine: header.lines + 1)
         let absent = zip(schema.columns, header.matches).filter { $1.isEmpty }.map(\.0.name)
-        if !absent.isEmpty, state.width > header.matchCount, !hasWarned {
-            hasWarned = true
-            warn(
-                "the header has unknown columns but not \(absent.joined(separator: ", ")), which "
-                    + "is read as null; to rename columns, set CSVReadOptions(columnNames:)")
+            .filter { !isInPath($0, notes.path) }.joined(separator: ", ")
+        if !absent.isEmpty {
+            let found = header.names.joined(separator: ", ").prefix(200)
+            notes.report(
+                "no column is named \(absent), which is read as null; the columns are \(found); to "
+                    + "rename them, set CSVReadOptions(columnNames:)", about: "absent \(absent)")
         }
         return (header.length, header.lines)
     }
@@ -159,11 +166,15 @@ final class CSVParser: FileParser {
 
     func parse(_ record: TextBytes) -> ParsedRecord { parse(record, &state) }
 
+    /// Whether the record that was scanned last has only separators.
+    func isEmptyRow(_ record: TextBytes) -> Bool { state.scanner.filledCount(in: record) == 0 }
+
     private func parse(_ record: TextBytes, _ state: inout State) -> ParsedRecord {
         guard !state.scanner.isMalformed else {
             return .bad(
                 cause: "a quoted field is not closed before a separator or line end within 1 MiB; "
-                    + "double the quotes inside it, or set CSVReadOptions(quote: nil)")
+                    + "double the quotes inside it, set CSVReadOptions(escape:) if they follow a "
+                    + "backslash, or set CSVReadOptions(quote: nil)")
         }
         let (count, filled) = (state.scanner.count, state.scanner.filledCount(in: record))
         if filled == 0, count == 1 ? !state.scanner[0].isQuoted : !state.keepsEmptyRows {
@@ -194,7 +205,10 @@ final class CSVParser: FileParser {
             state.keys.withUnsafeBufferPointer {
                 state.output.append($0.part(column.key.lowerBound, column.key.upperBound))
             }
-            let quote = isQuoted ? state.scanner.quote : nil
+            var quote = isQuoted ? state.scanner.quote : nil
+            if state.scanner.escape != nil, state.scanner[column.field].hasEscapes {
+                (text, quote) = (state.unescaped.unescape(text, with: state.scanner.reader), nil)
+            }
             if let fault = state.values.write(text, as: column.type, quote: quote, &state.output) {
                 state.lastFault = fault
                 let value =

@@ -9,6 +9,9 @@ public struct CSVReadOptions: Hashable, Sendable {
     public var separator: Character?
     /// The character around fields that contain separators or line breaks. Nil disables quoting.
     public var quote: Character?
+    /// A character that makes a following quote literal in a quoted field, such as the backslash
+    /// that Spark writes. Doubled quotes are always accepted.
+    public var escape: Character?
     /// Whether files have a header. Without one, the columns are in the order of `columnNames` or
     /// of the type's fields.
     public var hasHeader: Bool
@@ -34,21 +37,23 @@ public struct CSVReadOptions: Hashable, Sendable {
         separator: Character? = nil, quote: Character? = "\"", hasHeader: Bool = true,
         columnNames: [String]? = nil, skipLines: Int? = nil, decimalSeparator: Character? = nil,
         dateOrder: DateOrder? = nil, timestamps: TimestampFormat? = nil, nullValues: [String] = [],
-        trimsText: Bool? = nil
+        trimsText: Bool? = nil, escape: Character? = nil
     ) {
+        self.escape = escape
         (self.separator, self.quote, self.hasHeader) = (separator, quote, hasHeader)
         (self.columnNames, self.skipLines) = (columnNames, skipLines)
         (self.decimalSeparator, self.dateOrder) = (decimalSeparator, dateOrder)
         (self.timestamps, self.nullValues, self.trimsText) = (timestamps, nullValues, trimsText)
     }
 
-    var problem: String? {
-        for (name, character) in [("separator", separator), ("quote", quote)] {
+    package var problem: String? {
+        for (name, character) in [("separator", separator), ("quote", quote), ("escape", escape)] {
             guard let character, character.asciiValue?.endsLine != false else { continue }
             return "the CSV \(name) must be an ASCII character other than a line break, not "
                 + character.debugDescription
         }
         if let separator, separator == quote { return "the CSV separator and quote must differ" }
+        if let escape, escape == separator { return "the CSV separator and escape must differ" }
         if let decimalSeparator, !".,".contains(decimalSeparator) {
             return "decimalSeparator must be '.' or ',', not '\(decimalSeparator)'"
         }

@@ -4,6 +4,7 @@ internal import MillraceFormats
 struct CSVScanner: ~Copyable {
     var separator = UInt8.comma
     let quote: UInt8?
+    let escape: UInt8?
     /// A record that spans lines is abandoned beyond this many fields. That bounds the text that is
     /// scanned again after each stray quote.
     var multilineFieldsMax = 1000
@@ -13,7 +14,10 @@ struct CSVScanner: ~Copyable {
     private var fields = UnsafeMutablePointer<CSVField>.allocate(capacity: 64)
     private var capacity = 64
 
-    init(quote: UInt8?) { self.quote = quote }
+    init(_ options: CSVReadOptions) {
+        (quote, escape) = (options.quote?.asciiValue, options.escape?.asciiValue)
+    }
+
     deinit { fields.deallocate() }
 
     @inline(__always) subscript(index: Int) -> CSVField { fields[index] }
@@ -29,9 +33,12 @@ struct CSVScanner: ~Copyable {
         return filled
     }
 
+    var reader: CSVReader {
+        CSVReader(separator: separator, quote: quote, escape: escape, framing: .lines)
+    }
+
     mutating func scan(_ text: TextBytes) -> RecordExtent {
-        let (separator, end) = (separator, text.count)
-        let reader = CSVReader(separator: separator, quote: quote, framing: .lines)
+        let (separator, end, reader) = (separator, text.count, reader)
         var (index, lines) = (0, 0)
         (count, isMalformed) = (0, false)
         while true {
@@ -46,7 +53,7 @@ struct CSVScanner: ~Copyable {
             index &+= 1
         }
         isMalformed = true
-        return RecordExtent(length: text.lineEnd())
+        return RecordExtent(length: text.lineEnd(), isOpen: index == end)
     }
 
     private mutating func grow() {

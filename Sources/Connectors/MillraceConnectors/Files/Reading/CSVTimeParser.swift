@@ -13,20 +13,20 @@ struct CSVTimeParser {
 
     init(_ text: TextBytes) { self.text = text }
 
-    /// Returns Unix milliseconds, or nil if the text is not a date. The default offset is UTC.
-    mutating func milliseconds(order: CSVReadOptions.DateOrder?) throws(CSVValueFault) -> Int64? {
+    /// Returns Unix microseconds, or nil if the text is not a date. The default offset is UTC.
+    mutating func microseconds(order: CSVReadOptions.DateOrder?) throws(CSVValueFault) -> Int64? {
         let date = date(order)
         if needsOrder { throw .ambiguousDate }
         guard let (year, month, day) = date else { return nil }
         let civil = CivilDate(year: Int64(year), month: Int64(month), day: Int64(day))
         guard civil.isValid else { return nil }
-        let midnight = Int(civil.daysSince1970) * 86_400_000
+        let midnight = Int(civil.daysSince1970) * 86_400_000_000
         if index == text.count { return Int64(midnight) }
         _ = skip(",")
         guard skip("T") || skip("t") || skipSpaces(), let time = time(), let offset = offset(),
             index == text.count
         else { return nil }
-        return Int64(midnight + time - offset * 60_000)
+        return Int64(midnight + time - offset * 60_000_000)
     }
 
     private mutating func date(_ order: CSVReadOptions.DateOrder?) -> (Int, Int, Int)? {
@@ -53,19 +53,19 @@ struct CSVTimeParser {
         return order == .monthFirst ? (third, first, second) : (third, second, first)
     }
 
-    /// Returns the milliseconds since midnight.
+    /// Returns the microseconds since midnight.
     private mutating func time() -> Int? {
         guard var hour = number(1...2), skip(":"), let minute = number(2...2) else { return nil }
-        var milliseconds = 0
+        var micros = 0
         if skip(":") {
             guard let second = number(2...2), second <= 60 else { return nil }
-            milliseconds = second * 1000
+            micros = second * 1_000_000
             if skip(".") || skip(",") {
-                var weight = 100
+                var weight = 100_000
                 while let digit = number(1...1) {
-                    (milliseconds, weight) = (milliseconds + digit * weight, weight / 10)
+                    (micros, weight) = (micros + digit * weight, weight / 10)
                 }
-                guard weight < 100 else { return nil }
+                guard weight < 100_000 else { return nil }
             }
         }
         _ = skipSpaces()
@@ -75,7 +75,7 @@ struct CSVTimeParser {
             hour = hour % 12 + (isAfternoon ? 12 : 0)
         }
         guard hour < 24, minute < 60 else { return nil }
-        return (hour * 60 + minute) * 60_000 + min(milliseconds, 59_999)
+        return (hour * 60 + minute) * 60_000_000 + min(micros, 59_999_999)
     }
 
     /// Returns the minutes ahead of UTC.

@@ -1,7 +1,7 @@
 internal import MillraceStreams
 
 /// Why a field is not a value of its column's type. The text follows the field in a message.
-enum CSVValueFault: String, Error {
+package enum CSVValueFault: String, Error {
     case notNumber =
         "is not a number such as -1234.5; fix it, or list it in CSVReadOptions(nullValues:)"
     case notInteger = "is not a whole number"
@@ -107,7 +107,7 @@ struct CSVValueReader {
             try number.read(
                 text, decimalSeparator: decimalSeparator, distrustsPoint: hasSeenDecimalComma)
             number.write(to: &output)
-        case .timestamp: output.append(String(try milliseconds(text)))
+        case .timestamp: output.append(String(try time(text, inMicroseconds: false)))
         case .json:
             var (plain, index) = ([UInt8](), 0)
             while index < text.count {
@@ -144,9 +144,12 @@ struct CSVValueReader {
         }
     }
 
-    private mutating func milliseconds(_ text: TextBytes) throws(CSVValueFault) -> Int64 {
+    /// Unix time in milliseconds or microseconds, rounded down.
+    mutating func time(_ text: TextBytes, inMicroseconds: Bool) throws(CSVValueFault) -> Int64 {
         var parser = CSVTimeParser(text)
-        if let time = try parser.milliseconds(order: dateOrder) { return time }
+        if let time = try parser.microseconds(order: dateOrder) {
+            return inMicroseconds ? time : time / 1000 - (time % 1000 < 0 ? 1 : 0)
+        }
         do {
             try number.read(text, decimalSeparator: decimalSeparator, distrustsPoint: false)
         } catch { throw .notTime }
@@ -157,11 +160,10 @@ struct CSVValueReader {
             case .nanoseconds: -6
             default: 0
             }
-        guard let time = Int64(exactly: try number.floor(shiftedBy: shift).value) else {
-            throw .outOfRange
-        }
-        let isPlausible =
-            time == 0 || (100_000_000_000..<10_000_000_000_000).contains(time.magnitude)
+        let scaled = try number.floor(shiftedBy: shift + (inMicroseconds ? 3 : 0)).value
+        guard let time = Int64(exactly: scaled) else { throw .outOfRange }
+        let size = time.magnitude / (inMicroseconds ? 1000 : 1)
+        let isPlausible = time == 0 || (100_000_000_000..<10_000_000_000_000).contains(size)
         guard timestamps != nil || isPlausible else { throw .ambiguousUnit }
         return time
     }

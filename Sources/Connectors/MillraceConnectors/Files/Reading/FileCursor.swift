@@ -14,6 +14,8 @@ final class FileCursor {
         case records(FileText)
         /// Looks for the end of a line that is too long.
         case longLine(FileText, head: [UInt8], start: Int64)
+        /// The last record may be incomplete.
+        case held
         case finished
     }
 
@@ -25,6 +27,8 @@ final class FileCursor {
     /// The checkpoint of an earlier read, if that delivered records.
     private let earlier: FileProgress?
     private let path: String
+    /// Whether a writer may still be adding to the file.
+    private var mayGrow: Bool
     private var progress: FileProgress
     private var phase = Phase.opening
     private var isResumed = false
@@ -35,14 +39,17 @@ final class FileCursor {
         isResumed && (progress.hasRecords || progress.isFinished) ? progress : nil
     }
 
+    /// Whether it has stopped before a last record that a writer may still complete.
+    var isHeld: Bool { if case .held = phase { true } else { false } }
+
     init(
-        _ file: FileEntry, after earlier: FileProgress?, in store: any FileStore,
+        _ file: FileEntry, after earlier: FileProgress?, mayGrow: Bool, in store: any FileStore,
         _ source: FileSource, _ parser: any FileParser, _ context: ConnectorContext
     ) {
         (self.file, self.store, self.source) = (file, store, source)
         (self.parser, self.context) = (parser, context)
         self.earlier = earlier?.hasRecords == true ? earlier : nil
-        path = file.path
+        (path, self.mayGrow) = (file.path, mayGrow)
         progress = FileProgress(file)
     }
 
@@ -51,6 +58,8 @@ final class FileCursor {
         switch phase {
         case .opening:
             let bytes = try FileBytes(file, in: store)
+            // A gzip file that passes its check is complete.
+            if bytes.isCompressed { mayGrow = false }
             let isVerified = !bytes.isCompressed || earlier?.isSameVersion(as: file) == true
             phase = isVerified ? .header(FileText(bytes)) : .verifying(bytes)
         case .verifying(let bytes):
@@ -65,7 +74,7 @@ final class FileCursor {
             case .longLine(_, let head, let start): skipLongLine(text, head, start, &batch)
             default: readRecords(text, &batch, &budget)
             }
-        case .finished: break
+        case .held, .finished: break
         }
     }
 
@@ -77,9 +86,11 @@ final class FileCursor {
         var header = (length: 0, lines: 0)
         do {
             header = try text.withWindow { window in
-                try parser.begin(window.part(0, min(window.count, FileText.lookahead))) {
-                    context.warn("\(file.path): \($0)")
+                var head = window.part(0, min(window.count, FileText.lookahead))
+                if mayGrow, text.isAtEnd, earlier == nil, head.count == window.count {
+                    head = head.part(0, (head.lastIndex(where: \.endsLine) ?? -1) + 1)
                 }
+                return try parser.begin(head, notes: FileNotes(path: path, context: context))
             }
         } catch is BadFile where earlier?.isSameVersion(as: file) == false { throw changed() }
         if let earlier {
@@ -175,6 +186,10 @@ final class FileCursor {
                     break
                 }
                 let (record, isLast) = (rest.part(0, extent.length), extent.length == rest.count)
+                if mayGrow, isAtEnd, start + rest.count == window.count, isCut(extent, in: rest) {
+                    phase = .held
+                    break
+                }
                 let wasAccepted = deliver(record, &batch)
                 budget -= 1
                 if isLast {
@@ -184,12 +199,19 @@ final class FileCursor {
                     (progress.isFinished, phase) = (true, .finished)
                     break
                 }
-                start += rest.afterLineEnding(at: extent.length)
-                progress.line += extent.innerLines + 1
+                start += extent.sharesLine ? extent.length : rest.afterLineEnding(at: extent.length)
+                progress.line += extent.innerLines + (extent.sharesLine ? 0 : 1)
             }
             return start
         }
         commit(length, of: text)
+    }
+
+    /// Whether more text could change a record. A final CR may be half of a CRLF.
+    /// - Parameter rest: reaches the end of the file.
+    private func isCut(_ extent: RecordExtent, in rest: TextBytes) -> Bool {
+        if extent.length == rest.count { return !parser.isWhole(rest) }
+        return extent.isOpen || extent.length + 1 == rest.count && rest.last == .carriageReturn
     }
 
     /// Moves the checkpoint to a record boundary.
@@ -226,7 +248,8 @@ final class FileCursor {
                 result = .bad(
                     cause: "the first \(tail.length) bytes of this line were already read as a "
                         + "record, because the file ended there; write files under a name that "
-                        + "starts with '.' and rename them when they are complete")
+                        + "starts with '.' and rename them when they are complete, or raise "
+                        + "lastLineDelay")
             }
         }
         switch result {
@@ -235,8 +258,7 @@ final class FileCursor {
             progress.hasRecords = true
             return true
         case .bad(let cause):
-            batch.reject(Array(record), location: location(), cause: cause)
-            progress.hasRecords = true
+            reject(Array(record), cause: cause, &batch)
         case .blank: break
         }
         return false
@@ -252,11 +274,18 @@ final class FileCursor {
         // A CR at the end of the window may be half of a CRLF.
         guard text.isAtEnd || end + 1 < text.count else { return text.consume(end) }
         let cause = "the line has \(text.offset + Int64(end) - start) bytes; the limit is 1 MiB"
-        batch.reject(head, location: location(), cause: cause)
-        (progress.hasRecords, progress.tail, phase) = (true, nil, .records(text))
+        reject(head, cause: cause, &batch)
+        (progress.tail, phase) = (nil, .records(text))
         progress.line += 1
         commit(next, of: text)
     }
 
-    private func location() -> String { "\(path):\(progress.line)" }
+    private func reject(_ record: [UInt8], cause: String, _ batch: inout SourceBatch) {
+        let location = "\(path):\(progress.line)"
+        progress.hasRecords = true
+        guard !source.journalsBadRecords else {
+            return batch.append([UInt8(ascii: "!")], location: location)
+        }
+        batch.reject(record, location: location, cause: cause)
+    }
 }

@@ -6,6 +6,21 @@ struct RecordExtent {
     var length: Int
     /// The line breaks inside the record.
     var innerLines = 0
+    /// Whether a quote is not closed before the end of the text.
+    var isOpen = false
+    /// Whether the next record follows on the same line.
+    var sharesLine = false
+}
+
+/// Reports what is unusual about a file.
+struct FileNotes {
+    let path: String
+    let context: ConnectorContext
+
+    /// Each subject is reported for the first file that has it.
+    func report(_ text: String, about subject: String) {
+        context.report("\(path): \(text)", about: subject)
+    }
 }
 
 /// What a record of a file contributes to the journal.
@@ -21,17 +36,20 @@ protocol FileParser: AnyObject {
     /// Prepares for a file, both at its start and before it is resumed.
     /// - Parameter head: the first `FileText.lookahead` bytes, or the whole of a shorter file.
     /// - Returns: the bytes and lines before the first record.
-    func begin(_ head: TextBytes, warn: (String) -> Void) throws -> (length: Int, lines: Int)
+    func begin(_ head: TextBytes, notes: FileNotes) throws -> (length: Int, lines: Int)
     /// Finds the end of the first record in `text`.
     func scan(_ text: TextBytes) -> RecordExtent
     /// Converts the record that was scanned last. It is valid UTF-8.
     func parse(_ record: TextBytes) -> ParsedRecord
     /// Whether the lanes reject this start of a record, although `parse` accepts it.
     func rejectsPrefix(_ prefix: TextBytes) -> Bool
+    /// Whether a record is whole although no line ending follows it.
+    func isWhole(_ record: TextBytes) -> Bool
 }
 
 extension FileParser {
     func rejectsPrefix(_: TextBytes) -> Bool { false }
+    func isWhole(_: TextBytes) -> Bool { false }
 }
 
 /// Checks the syntax of JSON texts.
@@ -47,7 +65,7 @@ struct JSONSyntaxCheck {
 
 /// Reads each line as it is.
 final class TextFileParser: FileParser {
-    func begin(_: TextBytes, warn: (String) -> Void) -> (length: Int, lines: Int) { (0, 0) }
+    func begin(_: TextBytes, notes: FileNotes) -> (length: Int, lines: Int) { (0, 0) }
     func scan(_ text: TextBytes) -> RecordExtent { RecordExtent(length: text.lineEnd()) }
     func parse(_ record: TextBytes) -> ParsedRecord { .value(record) }
 }
@@ -58,7 +76,7 @@ final class JSONLinesParser: FileParser {
 
     init(expectsObjects: Bool) { self.expectsObjects = expectsObjects }
 
-    func begin(_ head: TextBytes, warn: (String) -> Void) throws -> (length: Int, lines: Int) {
+    func begin(_ head: TextBytes, notes: FileNotes) throws -> (length: Int, lines: Int) {
         var (start, number) = (0, 1)
         while start < head.count {
             let end = head.lineEnd(from: start)
@@ -80,7 +98,44 @@ final class JSONLinesParser: FileParser {
         return (0, 0)
     }
 
-    func scan(_ text: TextBytes) -> RecordExtent { RecordExtent(length: text.lineEnd()) }
+    /// Also ends a record where the next object follows without a line break, as from Firehose.
+    func scan(_ text: TextBytes) -> RecordExtent {
+        var index = 0
+        while index < text.count, !text[index].endsLine {
+            if text[index] == UInt8(ascii: "{"), Self.followsObject(index, in: text) {
+                guard let next = Self.secondObject(in: text) else { break }
+                return RecordExtent(length: next, sharesLine: true)
+            }
+            index &+= 1
+        }
+        return RecordExtent(length: text.lineEnd(from: index))
+    }
+
+    private static func followsObject(_ index: Int, in text: TextBytes) -> Bool {
+        text[..<index].last { !$0.isSpaceOrTab } == UInt8(ascii: "}")
+    }
+
+    /// Where an object starts after the first object of the line has ended.
+    private static func secondObject(in text: TextBytes) -> Int? {
+        var (index, depth, isInString) = (0, 0, false)
+        while index < text.count, !text[index].endsLine {
+            switch Unicode.Scalar(text[index]) {
+            case "\\" where isInString: index += 1
+            case "\"": isInString.toggle()
+            case "{" where !isInString:
+                if depth == 0, followsObject(index, in: text) { return index }
+                depth += 1
+            case "}" where !isInString: depth -= 1
+            default: break
+            }
+            index += 1
+        }
+        return nil
+    }
+
+    func isWhole(_ record: TextBytes) -> Bool {
+        record.trimmed.last == UInt8(ascii: "}") && !rejectsPrefix(record.withoutByteOrderMark)
+    }
 
     func parse(_ record: TextBytes) -> ParsedRecord {
         // Concatenated files have a byte order mark at the start of each part.

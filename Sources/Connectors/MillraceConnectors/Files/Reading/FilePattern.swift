@@ -5,9 +5,13 @@ struct FilePattern {
     let text: String
     /// The patterns without braces; empty if the braces are invalid.
     private let alternatives: [String]
+    /// Whether the pattern starts at the location's top, and can also match a directory.
+    private let isAnchored: Bool
 
-    init(_ text: String) {
-        self.text = text
+    init(_ text: String) { self.init(text, isAnchored: false) }
+
+    init(_ text: String, isAnchored: Bool) {
+        (self.text, self.isAnchored) = (text, isAnchored)
         var (expanded, rest) = ([""], text[...])
         while let open = rest.firstIndex(of: "{") {
             guard let close = rest[open...].firstIndex(of: "}"), expanded.count <= 256,
@@ -30,6 +34,13 @@ struct FilePattern {
     }
 
     func matches(_ path: String) -> Bool {
+        if isAnchored {
+            let names = path.split(separator: "/")
+            return alternatives.contains { glob in
+                let start = names.prefix(glob.split(separator: "/").count).joined(separator: "/")
+                return fnmatch(glob, start, FNM_PATHNAME) == 0
+            }
+        }
         let name = String(path.split(separator: "/").last ?? "")
         return alternatives.contains {
             fnmatch($0, $0.contains("/") ? path : name, FNM_PATHNAME) == 0

@@ -18,6 +18,9 @@ package final class FileReader: SourceReader {
     /// The files to read, the next one last.
     private var queue: [FileEntry] = []
     private var current: FileCursor?
+    /// The files that end in an incomplete record or cannot be read yet, with the time from which
+    /// they count as complete.
+    private var held: [FileEntry: ContinuousClock.Instant] = [:]
     private var nextListing = ContinuousClock.now
     private var hasUnsettledFiles = false
     private var listings = 0
@@ -71,7 +74,11 @@ package final class FileReader: SourceReader {
                     queue.append(file)
                     continue
                 }
-                source.badFiles.faults.withLock { $0[file] = fault }
+                if let end = endOfGrowth(file) {
+                    hold(file, until: end)
+                    break
+                }
+                if !fault.mayEnd { source.badFiles.faults.withLock { $0[file] = fault } }
                 // The records of a finished file are delivered, so no order is left to protect.
                 let isFinished = known[key]?.isFinished == true
                 try report(fault, in: file.path, canWait: isFinished)
@@ -85,6 +92,24 @@ package final class FileReader: SourceReader {
             throw ConnectorError(first + others, needsAction: true)
         }
         return hasUnsettledFiles ? .more : .caughtUp
+    }
+
+    /// Until when a writer may still add to a file; nil if the file counts as complete.
+    private func endOfGrowth(_ file: FileEntry) -> ContinuousClock.Instant? {
+        guard context.runner.isContinuous, let modified = file.modified else { return nil }
+        var now = timespec()
+        clock_gettime(CLOCK_REALTIME, &now)
+        let age = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec / 1_000_000) &- modified
+        let left = max(source.lastLineDelay - .milliseconds(max(age, 0)), .zero)
+        let end = held[file] ?? .now + left
+        return end > .now ? end : nil
+    }
+
+    /// Waits for a file to grow or to become complete. Later files wait too, to keep the order.
+    private func hold(_ file: FileEntry, until end: ContinuousClock.Instant) {
+        held[file] = end
+        (current, queue, hasUnsettledFiles) = (nil, [], true)
+        nextListing = min(nextListing, end, .now + .seconds(1))
     }
 
     private func pause(until end: ContinuousClock.Instant) {
@@ -122,18 +147,24 @@ package final class FileReader: SourceReader {
                 empty.isFinished = true
                 return save(empty, as: key, &batch)
             }
-            current = FileCursor(file, after: known[key], in: store, source, parser, context)
+            let end = endOfGrowth(file)
+            if let end, held[file] != nil { return hold(file, until: end) }
+            current = FileCursor(
+                file, after: known[key], mayGrow: end != nil, in: store, source, parser, context)
         }
         guard let cursor = current else { return }
         defer { if let progress = cursor.checkpoint { save(progress, as: key, &batch) } }
-        do { try cursor.advance(into: &batch, budget: &budget) } catch is FileBytes.Vanished {
+        do { try cursor.advance(into: &batch, budget: &budget) } catch
+            where error is FileBytes.Vanished || error is FileChanged
+        {
             (current, queue) = (nil, [])
             // The next listing decides about a file that was partly read.
             (hasUnsettledFiles, nextListing) = (true, .now + source.settleTime)
-            if (cursor.checkpoint ?? known[key]) == nil {
+            if error is FileBytes.Vanished, (cursor.checkpoint ?? known[key]) == nil {
                 context.warn("\(file.path) was removed before it could be read")
             }
         }
+        if cursor.isHeld { return hold(file, until: endOfGrowth(file) ?? .now) }
         guard cursor.checkpoint?.isFinished == true else { return }
         current = nil
         context.count("files")
@@ -145,7 +176,7 @@ package final class FileReader: SourceReader {
         let start = ContinuousClock.now
         (postponed, listings) = (nil, listings + 1)
         var (listed, unread, isEmpty) = (Set<String>(), Set<FileEntry>(), true)
-        var ready: [FileEntry] = []
+        var (ready, excluded) = ([FileEntry](), String?.none)
         try store.list { file in
             isEmpty = false
             let key = FileProgress.key(of: file.path)
@@ -161,12 +192,13 @@ package final class FileReader: SourceReader {
                 }
                 if isSame, progress.isFinished { return }
             }
-            guard source.pattern?.matches(file.path) ?? true else { return }
+            guard source.selects(file.path) else { return excluded = excluded ?? file.path }
             if candidates.contains(file) { ready.append(file) }
             unread.insert(file)
         }
         hasUnsettledFiles = !unread.isSubset(of: candidates)
-        candidates = unread
+        (candidates, held) = (unread, held.filter { unread.contains($0.key) })
+        reportAbsence(if: unread.isEmpty && known.isEmpty, excluded: excluded)
         source.badFiles.faults.withLock { $0 = $0.filter { unread.contains($0.key) } }
         let wait = hasUnsettledFiles ? source.settleTime : source.pollInterval
         nextListing = .now + (wait == .zero ? .zero : max(wait, (.now - start) * 4))
@@ -176,6 +208,17 @@ package final class FileReader: SourceReader {
         let inOrder = ready.sorted { $1.path.utf8.lexicographicallyPrecedes($0.path.utf8) }
         queue = inOrder.filter { !started.contains($0) } + inOrder.filter(started.contains)
         try handleMissingFiles(listed: listed, mayForget: !isEmpty, &batch)
+    }
+
+    /// - Parameter excluded: a file that the source does not select.
+    private func reportAbsence(if isAbsent: Bool, excluded: String?) {
+        let subject = "no file"
+        guard isAbsent else { return context.resolve(subject) }
+        let pattern = source.pattern.map { " matching \($0.text)" } ?? ""
+        let advice =
+            excluded.map { "other files, such as \($0), do not match or have a temporary name" }
+            ?? "check the path; names that start with '.' or '_' are skipped"
+        context.report("found no file in \(source.location)\(pattern); \(advice)", about: subject)
     }
 
     /// - Parameter mayForget: false for an empty listing, which may be an unmounted directory.

@@ -58,12 +58,16 @@ package struct FileSyntax: Sendable {
 }
 
 /// A fault in a file's content. It lasts until the file or the job's options change.
-struct BadFile: Error {
+package struct BadFile: Error {
     /// The cause and the fix, without the file's name.
-    let text: String
+    package let text: String
     let line: Int?
+    /// Whether the fault can end without a change in the listing.
+    let mayEnd: Bool
 
-    init(_ text: String, line: Int? = nil) { (self.text, self.line) = (text, line) }
+    package init(_ text: String, line: Int? = nil, mayEnd: Bool = false) {
+        (self.text, self.line, self.mayEnd) = (text, line, mayEnd)
+    }
 }
 
 /// The faults found so far. They outlive a reader, so that a retry does not read a large damaged
@@ -75,13 +79,22 @@ final class KnownBadFiles: Sendable {
 /// The connector behind `Job.files`.
 @usableFromInline
 package struct FileSource: SourceConnector {
+    /// The endings of the names under which common tools write a file until it is complete.
+    private static let temporarySuffixes = [
+        ".tmp", ".temp", ".part", ".partial", ".filepart", ".crdownload", ".inprogress", ".gstmp",
+        "._copying_",
+    ]
+
     let location: FileLocation
     let syntax: FileSyntax
-    let pattern: FilePattern?
+    private(set) var pattern: FilePattern?
     let pollInterval: Duration
     let encoding: FileEncoding
     let readsAppendedLines: Bool
     let continuesPastBadFiles: Bool
+    let lastLineDelay: Duration
+    /// Whether a bad record is journaled as invalid JSON, which the lanes count and skip.
+    package var journalsBadRecords = false
     let badFiles = KnownBadFiles()
     /// How long a file must stay unchanged before it is read.
     package var settleTime = Duration.milliseconds(100)
@@ -94,8 +107,10 @@ package struct FileSource: SourceConnector {
     package init(
         _ location: FileLocation, _ syntax: FileSyntax, matching: String? = nil,
         pollInterval: Duration = .seconds(1), encoding: FileEncoding = .utf8,
-        readsAppendedLines: Bool = false, continuesPastBadFiles: Bool = false
+        readsAppendedLines: Bool = true, continuesPastBadFiles: Bool = false,
+        lastLineDelay: Duration = .seconds(10)
     ) {
+        self.lastLineDelay = lastLineDelay
         (self.location, self.syntax, self.pollInterval) = (location, syntax, pollInterval)
         (self.encoding, self.readsAppendedLines) = (encoding, readsAppendedLines)
         (self.continuesPastBadFiles, pattern) = (
@@ -103,7 +118,23 @@ package struct FileSource: SourceConnector {
         )
     }
 
+    /// Selects the files that a glob matches from the location's top, and those in the directories
+    /// that it matches.
+    package mutating func select(glob: String) { pattern = FilePattern(glob, isAnchored: true) }
+
+    /// Whether a file is read. One with a temporary name must be asked for by that ending.
+    func selects(_ path: String) -> Bool {
+        guard pattern?.matches(path) ?? true else { return false }
+        let name = path.lowercased()
+        guard let suffix = Self.temporarySuffixes.first(where: name.hasSuffix) else { return true }
+        return pattern?.text.lowercased().contains(suffix.dropFirst()) == true
+            || location.description.hasSuffix(path)
+    }
+
     @usableFromInline package var problem: String? {
+        guard lastLineDelay >= .zero, lastLineDelay <= .seconds(86_400) else {
+            return "lastLineDelay must be from 0 to 24 hours, not \(lastLineDelay)"
+        }
         guard pollInterval > .zero, pollInterval <= .seconds(86_400) else {
             return "pollInterval must be positive and at most 24 hours, not \(pollInterval)"
         }

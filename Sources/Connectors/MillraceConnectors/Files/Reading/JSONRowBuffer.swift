@@ -1,3 +1,5 @@
+internal import MillraceFormats
+
 /// The JSON of one row. Writes are not checked against the capacity: call `reserve` first.
 struct JSONRowBuffer: ~Copyable {
     private var base = UnsafeMutablePointer<UInt8>.allocate(capacity: 1024)
@@ -31,6 +33,13 @@ struct JSONRowBuffer: ~Copyable {
     }
 
     mutating func append(_ text: String) { for byte in text.utf8 { append(byte) } }
+
+    /// Replaces the content with that of a quoted CSV field.
+    mutating func unescape(_ field: TextBytes, with reader: CSVReader) -> TextBytes {
+        removeAll()
+        reserve(field.count)
+        return reader.unescape(field, into: base)
+    }
 
     /// Writes a JSON string of at most six bytes for each byte of `text`, plus the quotes.
     /// - Parameter quote: a character that is doubled in `text`.

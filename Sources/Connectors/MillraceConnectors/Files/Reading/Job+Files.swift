@@ -47,8 +47,8 @@ public enum FileEncoding: Hashable, Sendable {
 extension Job {
     /// Reads each file under a location exactly once, in name order, and watches for new files.
     ///
-    /// Files must appear atomically. gzip files are decompressed. Names that start with `.` or `_`
-    /// are skipped.
+    /// gzip files are decompressed. Names that start with `.` or `_` are skipped, and so are
+    /// temporary names such as `*.tmp`.
     /// - Parameters:
     ///   - name: identifies the checkpoint and the journal topic. The default is `files`.
     ///   - matching: a glob such as `*.{csv,csv.gz}`. It applies to the file's name, or to its
@@ -59,18 +59,21 @@ extension Job {
     ///   - continuesPastBadFiles: whether later files are read while a damaged file awaits a fix.
     ///     Its records then arrive out of order.
     ///   - partitions: of a new journal.
+    ///   - lastLineDelay: how long a local file must be unchanged before a last line without a line
+    ///     ending is read.
     @inlinable
     public func files<Element: ~Escapable>(
         _ location: FileLocation, as format: FileSourceFormat<Element>, name: String? = nil,
         matching: String? = nil, pollInterval: Duration = .seconds(1),
-        encoding: FileEncoding = .utf8, readsAppendedLines: Bool = false,
-        continuesPastBadFiles: Bool = false, partitions: Int = 1
+        encoding: FileEncoding = .utf8, readsAppendedLines: Bool = true,
+        continuesPastBadFiles: Bool = false, partitions: Int = 1,
+        lastLineDelay: Duration = .seconds(10)
     ) -> DataStream<Element> {
         let name = name ?? "files"
         let files = FileSource(
             location, format.syntax, matching: matching, pollInterval: pollInterval,
             encoding: encoding, readsAppendedLines: readsAppendedLines,
-            continuesPastBadFiles: continuesPastBadFiles)
+            continuesPastBadFiles: continuesPastBadFiles, lastLineDelay: lastLineDelay)
         if let problem = files.problem { refuse("source \(name): \(problem)") }
         return source(files, name: name, as: format.journal, partitions: partitions)
     }

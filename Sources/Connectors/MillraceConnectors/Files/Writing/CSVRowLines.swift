@@ -9,6 +9,9 @@ public struct CSVWriteOptions: Hashable, Sendable {
     public var header: Bool
     /// Whether text that a spreadsheet would run as a formula gets an apostrophe in front.
     public var escapeFormulas: Bool
+    /// Text that is quoted if a row spells it with `\u` escapes. A SQL table stores its null literal
+    /// as plain text, and an equal value in this way.
+    package var nullLiteral: [UInt8] = []
 
     /// Creates the options.
     public init(separator: Character = ",", header: Bool = true, escapeFormulas: Bool = false) {
@@ -31,12 +34,13 @@ struct CSVRowLines: LineFormat {
     private let fields: [(column: Int, isTimestamp: Bool)]
     private let separator: UInt8
     private let escapesFormulas: Bool
+    private let nullLiteral: [UInt8]
 
     init(_ reader: RowReader, columns: [Int], options: CSVWriteOptions) {
         self.reader = reader
         fields = columns.map { ($0, reader.schema.columns[$0].type == .timestamp) }
         separator = options.separator.asciiValue ?? UInt8(ascii: ",")
-        escapesFormulas = options.escapeFormulas
+        (escapesFormulas, nullLiteral) = (options.escapeFormulas, options.nullLiteral)
         guard options.header else { return }
         var line = ByteWriter()
         for column in columns {
@@ -52,6 +56,10 @@ struct CSVRowLines: LineFormat {
         for (column, isTimestamp) in fields {
             switch reader[column] {
             case .null: break
+            case .string(let text) where isValueLikeNull(text, at: column):
+                CSVWriter(separator: separator).write(text, quoting: .always) {
+                    out.writeBytes(UnsafeRawBufferPointer($0))
+                }
             case .string(let text): write(text, isText: true, to: &out)
             case .text(let json): write(json, isText: false, to: &out)
             case .int(let time) where isTimestamp: out.writeTimestamp(milliseconds: time)
@@ -65,6 +73,11 @@ struct CSVRowLines: LineFormat {
         Self.endLine(&out)
     }
 
+    private func isValueLikeNull(_ text: UnsafeBufferPointer<UInt8>, at column: Int) -> Bool {
+        text.count == nullLiteral.count && text.elementsEqual(nullLiteral)
+            && reader.json(at: column)?.starts(with: #""\u"#.utf8) == true
+    }
+
     /// Replaces the last separator with CRLF.
     private static func endLine(_ out: inout ByteWriter) {
         out.truncate(to: out.count - 1)
@@ -74,7 +87,7 @@ struct CSVRowLines: LineFormat {
     private func write(_ field: UnsafeBufferPointer<UInt8>, isText: Bool, to out: inout ByteWriter)
     {
         CSVWriter(separator: separator).write(
-            field, quoting: .whitespace, formulas: isText && escapesFormulas ? .extended : nil
+            field, quoting: .whitespace, guardsFormulas: isText && escapesFormulas
         ) { out.writeBytes(UnsafeRawBufferPointer($0)) }
     }
 }

@@ -1,0 +1,65 @@
+internal import MillracePostgres
+internal import MillraceStreams
+internal import SQLEngine
+internal import SQLLanguage
+
+/// Converts the text of SQL values to that of PostgreSQL columns, for sinks and lookup keys.
+///
+/// A wall time and an instant are converted in the script's time zone, as by `CAST`. The zone of
+/// the server never applies.
+struct PostgresTypes: Sendable {
+    let zone: ZoneRules
+
+    func rule(for fields: [SQLField]) -> PostgresConversion.Rule {
+        { conversion(from: fields[$0].type, to: PostgresTypeClass($1)) }
+    }
+
+    private func conversion(from type: SQLType, to column: PostgresTypeClass) -> PostgresConversion
+    {
+        let unfit = PostgresConversion.unfit(type.description)
+        switch (type, column) {
+        case (.string, _), (.null, _), (_, .other): return .unchanged
+        case (.array(.array(let inner)), .array): return conversion(from: .array(inner), to: column)
+        // In the JSON of an array, bytes are base64.
+        case (.array(.bytes), .array): return unfit
+        case (.array(let element), .array(let name)):
+            switch conversion(from: element, to: PostgresTypeClass(name)) {
+            case .unchanged: return .array { $0 }
+            case .converted(let convert): return .array(convert)
+            case .array, .unfit: return unfit
+            }
+        case (.boolean, .boolean), (.bytes, .bytes): return .unchanged
+        case (.boolean, _) where column.isNumber: return .converted { $0 == "true" ? "1" : "0" }
+        case (_, .boolean) where type.isInteger: return .unchanged
+        case (_, .integer) where type.isNumeric && !type.isInteger:
+            return .converted(Self.withoutZeroFraction)
+        case _ where type.isNumeric && column.isNumber: return .unchanged
+        case _ where type.isTemporal && column.isTime:
+            guard type.isInstant != (column == .instant) else { return .unchanged }
+            return .converted { [zone] in Self.moved($0, toWall: type.isInstant, in: zone) }
+        default: return unfit
+        }
+    }
+
+    /// The server rejects the text that is left with a fraction.
+    private static func withoutZeroFraction(_ text: String) -> String {
+        guard !text.utf8.contains(where: { $0 | 0x20 == UInt8(ascii: "e") }) else {
+            return Double(text).flatMap { Int64(exactly: $0) }.map { "\($0)" } ?? text
+        }
+        let whole = text.utf8.prefix { $0 != UInt8(ascii: ".") }
+        let isWhole = text.utf8.dropFirst(whole.count + 1).allSatisfy { $0 == UInt8(ascii: "0") }
+        return isWhole ? String(decoding: whole, as: UTF8.self) : text
+    }
+
+    private static func moved(_ text: String, toWall: Bool, in zone: ZoneRules) -> String {
+        var text = text
+        guard let time = text.withUTF8(ValueText.parseTimestamp)?.micros else { return text }
+        let moved = toWall ? zone.wallMicros(ofInstant: time) : zone.instantMicros(ofWall: time)
+        return String(unsafeUninitializedCapacity: 64) { buffer in
+            guard let start = buffer.baseAddress else { return 0 }
+            let count = ValueText.write(timestamp: moved, separator: 0x20, to: start)
+            buffer[count] = UInt8(ascii: "Z")
+            return toWall ? count : count + 1
+        }
+    }
+}

@@ -1,0 +1,58 @@
+internal import MillraceBase
+internal import MillraceStreams
+
+/// The path of a table's file, and the values in its Hive-style directories `name=value`.
+struct FilePath {
+    /// Relative to the table's path.
+    let text: String
+    /// The innermost comes first.
+    private let directories: [(name: String, value: [UInt8])]
+
+    /// - Parameter base: the table's path, whose directories count too.
+    init(_ text: String, under base: String) {
+        self.text = text
+        directories = "\(base)/\(text)".utf8.split(separator: UInt8(ascii: "/")).dropLast()
+            .reversed()
+            .compactMap { directory in
+                let parts = directory.split(separator: UInt8(ascii: "="), maxSplits: 1)
+                guard parts.count == 2 else { return nil }
+                let name = String(decoding: Self.unescaped(parts[0]), as: UTF8.self)
+                return (name, Self.unescaped(parts[1]))
+            }
+    }
+
+    var name: String { String(text.split(separator: "/").last ?? "") }
+
+    /// The value of the directory with a column's name, in any letter case.
+    func value(of column: String) -> [UInt8]? {
+        let exact = directories.first { $0.name == column }
+        return (exact ?? directories.first { $0.name.lowercased() == column.lowercased() })?.value
+    }
+
+    static func standsForNull(_ value: [UInt8]) -> Bool {
+        value.elementsEqual("__HIVE_DEFAULT_PARTITION__".utf8)
+    }
+
+    /// The path in a journal record, whose first header is `PATH:LINE`.
+    static func bytes(in details: RecordDetails) -> UnsafeRawBufferPointer {
+        var reader = ByteReader(details.headerBytes)
+        guard (try? reader.readSlice(Int(reader.readVarint()))) != nil,
+            let length = try? reader.readVarint(), length >= 0,
+            let location = try? reader.readSlice(Int(length))
+        else { return UnsafeRawBufferPointer(start: nil, count: 0) }
+        let end = location.lastIndex(of: UInt8(ascii: ":")) ?? location.endIndex
+        return UnsafeRawBufferPointer(rebasing: location[..<end])
+    }
+
+    private static func unescaped(_ text: Substring.UTF8View) -> [UInt8] {
+        var (bytes, rest) = ([UInt8](), text)
+        while let byte = rest.popFirst() {
+            let escaped =
+                byte == UInt8(ascii: "%") && rest.count >= 2
+                ? UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) : nil
+            bytes.append(escaped ?? byte)
+            if escaped != nil { rest = rest.dropFirst(2) }
+        }
+        return bytes
+    }
+}

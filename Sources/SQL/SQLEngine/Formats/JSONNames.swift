@@ -1,0 +1,140 @@
+internal import MillraceStreams
+internal import SQLValues
+
+/// Finds fields that JSON records spell differently, and notices those that they never have.
+final class JSONNames {
+    /// A declared field.
+    private struct Entry {
+        /// The name as `isAlike` compares it.
+        let folded: [UInt8]
+        /// The declared names that are alike. A member with such a name belongs to that field.
+        let rivals: [[UInt8]]
+        var misses = 0
+        /// The label that counts the objects, and the names in the first one without the field.
+        var firstMiss: (list: Int, found: String)?
+    }
+
+    private let tree: JSONFieldTree
+    private let entries: UnsafeMutableBufferPointer<Entry>
+    /// How many objects were read, by the label of the first field that is read from them.
+    let visits: UnsafeMutablePointer<Int>
+    private var losses: [(field: String, text: String)] = []
+    /// The labels in `losses`. An object with undeclared members has the complement of its list's.
+    private var reported: Set<Int> = []
+
+    init(_ tree: JSONFieldTree) {
+        self.tree = tree
+        entries = .allocate(capacity: tree.labels.count)
+        _ = entries.initialize(
+            fromContentsOf: tree.declarations.map { name, siblings in
+                let folded = Self.folded(name)
+                let rivals = siblings.filter { $0 != name && Self.isAlike($0.utf8, folded) }
+                return Entry(folded: folded, rivals: rivals.map { Array($0.utf8) })
+            })
+        visits = .allocate(capacity: tree.labels.count)
+        visits.initialize(repeating: 0, count: tree.labels.count)
+    }
+
+    deinit {
+        entries.deinitialize().deallocate()
+        visits.deallocate()
+    }
+
+    @inline(__always) private static func folded(_ byte: UInt8) -> UInt8? {
+        byte == 0x5F || byte == 0x2D || byte == 0x20 ? nil : byte &- 65 < 26 ? byte | 0x20 : byte
+    }
+
+    static func folded(_ name: String) -> [UInt8] { name.utf8.compactMap(folded) }
+
+    /// Whether two names differ at most in ASCII letter case, spaces, `_` and `-`.
+    @inline(__always)
+    static func isAlike(_ name: some Sequence<UInt8>, _ other: [UInt8]) -> Bool {
+        var count = 0
+        for byte in name {
+            guard let byte = folded(byte) else { continue }
+            guard count < other.count, other[count] == byte else { return false }
+            count += 1
+        }
+        return count == other.count && count > 0
+    }
+
+    /// The entry of the only name that is like that of a missing field. Without one, it notes that
+    /// the field is absent.
+    func substitute(for label: Int, list: Int, in json: ScannedJSON, object: Int) -> Int? {
+        var (name, found, count) = (object + 2, 0, 0)
+        let (end, folded) = (json.extent(object), entries[label].folded)
+        while name < end {
+            let text = json.bytes(name)
+            if Self.isAlike(text, folded),
+                !entries[label].rivals.contains(where: { $0.elementsEqual(text) })
+            {
+                (found, count) = (name, count + 1)
+            }
+            name = json.after(name + 1)
+        }
+        if count == 1 { return found }
+        entries[label].misses += 1
+        if entries[label].misses == 1 {
+            let names = Self.names(in: json, object: object)
+            entries[label].firstMiss = (list, Self.describe(names))
+        }
+        return nil
+    }
+
+    private static func names(in json: ScannedJSON, object: Int) -> [String] {
+        var names: [String] = []
+        json.forEach(in: object) { name, _ in names.append(String(decoding: name, as: UTF8.self)) }
+        return names
+    }
+
+    private static func describe(_ names: [String]) -> String {
+        guard !names.isEmpty else { return "no fields" }
+        let shown = names.prefix(12).map { String($0.unicodeScalars.prefix(40)) }
+        let isChange = names.contains("op") && names.contains("after")
+        return shown.joined(separator: ", ") + (names.count > shown.count ? ", …" : "")
+            + (isChange ? "; for Debezium's events, use 'format' = 'debezium-json'" : "")
+    }
+
+    // MARK: Inferred tables
+
+    /// Reports the members of an object that the sample did not have.
+    func noteUndeclared(in json: ScannedJSON, object: Int, list: Int) {
+        guard !hasLoss(~list) else { return }
+        let declared = tree.declarations[list]
+        let prefix = tree.labels[list].name.dropLast(declared.name.count)
+        let extra = Self.names(in: json, object: object).first { name in
+            !declared.siblings.contains { Self.isAlike(name.utf8, Self.folded($0)) }
+        }
+        guard let extra else { return }
+        addLoss(~list, "the field '\(prefix)\(extra.prefix(60))' is left out")
+    }
+
+    /// Reports that a field's inferred type has changed a value.
+    func noteChangedValue(of label: Int, _ change: @autoclosure () -> String) {
+        guard !hasLoss(label) else { return }
+        let field = tree.labels[label]
+        addLoss(label, "the field '\(field.name)' is \(field.type), which \(change())")
+    }
+
+    private func hasLoss(_ key: Int) -> Bool { reported.contains(key) }
+
+    private func addLoss(_ key: Int, _ text: String) {
+        reported.insert(key)
+        let fix =
+            "; the columns were inferred from a sample, so declare the table (SHOW CREATE TABLE "
+            + "prints a declaration to edit)"
+        losses.append(("", text + fix))
+    }
+
+    var warnings: [(field: String, text: String)] {
+        losses
+            + entries.enumerated().compactMap { label, entry in
+                guard let (list, found) = entry.firstMiss, entry.misses == visits[list] else {
+                    return nil
+                }
+                let path = tree.labels[label].name
+                let text = "no record so far has the field '\(path)', so it is NULL; the first has "
+                return (path, text + found)
+            }
+    }
+}

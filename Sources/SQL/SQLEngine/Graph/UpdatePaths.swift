@@ -1,0 +1,53 @@
+internal import MillraceStreams
+internal import SQLValues
+
+/// Records how retractions get from state to state and to sinks, so that `job upgrade` can refuse
+/// an edit after which they would no longer match the rows that they retract.
+struct UpdatePaths {
+    /// Where a relation's retractions come from.
+    private struct Lineage {
+        var states: Set<String> = []
+        /// The conditions that they have passed since.
+        var conditions: Set<String> = []
+    }
+
+    private var lineages: [Relation: Lineage] = [:]
+    /// The states of the relations that were added.
+    private var claimed: Set<String> = []
+
+    /// - Parameter nodes: those that were added for the relation and for its inputs.
+    mutating func didAdd(_ relation: Relation, nodes: ArraySlice<Node>, to job: Job) {
+        let own = nodes.compactMap(\.state).filter { claimed.insert($0).inserted }
+        var lineage = Lineage()
+        for input in relation.inputs {
+            lineage.states.formUnion(lineages[input]?.states ?? [])
+            lineage.conditions.formUnion(lineages[input]?.conditions ?? [])
+        }
+        // The description of a state covers its columns.
+        for state in own { add(to: state, isState: true, from: lineage, columns: [], job) }
+        guard !relation.isAppendOnly else { return }
+        if !own.isEmpty { lineage = Lineage(states: Set(own)) }
+        lineage.conditions.formUnion(relation.conditionDescriptions)
+        lineages[relation] = lineage
+    }
+
+    /// - Parameter columns: those by which the target finds the row that a retraction refers to.
+    func add(to target: String, isState: Bool, of relation: Relation, columns: [Int], _ job: Job) {
+        guard let lineage = lineages[relation] else { return }
+        add(to: target, isState: isState, from: lineage, columns: relation.describe(columns), job)
+    }
+
+    private func add(
+        to target: String, isState: Bool, from lineage: Lineage, columns: [String], _ job: Job
+    ) {
+        guard !lineage.states.isEmpty else { return }
+        var steps = columns.isEmpty ? [] : ["SELECT " + columns.joined(separator: ", ")]
+        if !lineage.conditions.isEmpty {
+            steps.append("WHERE " + lineage.conditions.sorted().joined(separator: " AND "))
+        }
+        job.updatePaths.append(
+            Manifest.UpdatePath(
+                to: target, isState: isState, from: lineage.states.sorted(),
+                steps: steps.isEmpty ? "no filter" : steps.joined(separator: " ")))
+    }
+}

@@ -1,0 +1,86 @@
+import MillraceStreamCore
+import MillraceStreams
+import SQLConnectors
+import SQLLanguage
+import SQLRuntime
+import Testing
+
+/// Which edits of a script `job upgrade` accepts.
+@Suite struct UpgradeTests {
+    private static let tables = """
+        CREATE TABLE i (id INT, p INT, v STRING, PRIMARY KEY (id) NOT ENFORCED) WITH (
+          'connector' = 'upsert-kafka', 'topic' = 'i', 'key.format' = 'json', 'format' = 'json');
+        CREATE TABLE e (id INT, p INT) WITH ('connector' = 'kafka', 'topic' = 'e', 'format' = 'json');
+        CREATE TABLE o (k INT, n BIGINT, PRIMARY KEY (k) NOT ENFORCED) WITH (
+          'connector' = 'upsert-kafka', 'topic' = 'o', 'key.format' = 'json', 'format' = 'json');
+        CREATE TABLE o2 (k INT, n BIGINT, PRIMARY KEY (k) NOT ENFORCED) WITH (
+          'connector' = 'upsert-kafka', 'topic' = 'o2', 'key.format' = 'json', 'format' = 'json');
+        """
+
+    private func plan(_ script: String) throws -> Plan {
+        let session = ScriptSession(
+            environment: RunningQuery.Environment(), settings: QuerySettings())
+        let outcomes = try Parser.statements(in: Self.tables + script).map(session.execute)
+        guard case .query(let query)? = outcomes.last else { throw ScriptError("no query") }
+        return try query.localPlan(directory: ".", defersResults: false, tables: SQLTables()) { _ in
+        }
+    }
+
+    /// - Returns: the refusal; nil if the edit is accepted.
+    private func refusal(
+        _ old: String, _ new: String, dropping: [String] = [], asReleased: Bool = false
+    ) throws -> String? {
+        let (before, after) = (try plan(old), try plan(new))
+        var (manifest, options) = (Manifest(before), UpgradeOptions())
+        if asReleased { manifest.updatePaths = nil }
+        options.dropped = dropping
+        let claim = JobClaim(plan: before.fingerprint, stateID: nil, manifest: manifest)
+        do {
+            _ = try Compatibility(of: after, Manifest(after), with: claim, options)
+            return nil
+        } catch { return error.description }
+    }
+
+    @Test(arguments: [
+        "SELECT 0, SUM(p) FROM i WHERE p > #", "SELECT id, p FROM i WHERE p > #",
+        "SELECT i.id, i.p + # FROM i JOIN e ON i.id = e.id",
+        "SELECT i.id, e.p FROM i JOIN e ON i.id = e.id AND i.p > e.p + #",
+        "SELECT id, COUNT(*) FROM e GROUP BY id HAVING COUNT(*) > #",
+    ])
+    func anEditOnTheWayOfRetractionsIsRefused(query: String) throws {
+        let scripts = ["10", "0"].map { "INSERT INTO o " + query.replacing("#", with: $0) }
+        let message = try #require(try refusal(scripts[0], scripts[1]))
+        #expect(message.contains("updating input") && message.contains("--name"), "\(message)")
+        #expect(try refusal(scripts[0], scripts[0]) == nil)
+        #expect(try refusal(scripts[0], scripts[0], asReleased: true) == nil)
+        let states = Manifest(try plan(scripts[0])).states.map(\.name)
+        #expect(try refusal(scripts[0], scripts[1], dropping: states) == nil)
+    }
+
+    @Test(arguments: [
+        "SELECT id, SUM(p) FROM e WHERE p > # GROUP BY id", "SELECT id, p + # FROM i",
+        "SELECT id, COUNT(*) + # FROM e GROUP BY id", "SELECT id, p FROM i AS alias# WHERE p > 1",
+    ])
+    func anEditThatAppliesToNewRowsIsAccepted(query: String) throws {
+        let scripts = ["10", "0"].map { "INSERT INTO o " + query.replacing("#", with: $0) }
+        #expect(try refusal(scripts[0], scripts[1]) == nil)
+    }
+
+    @Test func anEmptyStateMustNotFollowOneThatRetracts() throws {
+        let first = "INSERT INTO o SELECT p, COUNT(*) FROM i GROUP BY p;"
+        let both =
+            "EXECUTE STATEMENT SET BEGIN \(first) INSERT INTO o2 SELECT 0, SUM(p) FROM i; END"
+        #expect(try refusal(first, both)?.contains("would start empty") == true)
+        #expect(
+            try refusal(first, first, dropping: ["o.aggregate"])?.contains("o.normalize") == true)
+    }
+
+    @Test func aRenamedFileTableIsRefused() throws {
+        let scripts = ["a", "b"].map {
+            "CREATE TABLE \($0) (x INT) WITH ('connector' = 'filesystem', 'path' = '/in', "
+                + "'format' = 'csv'); INSERT INTO copied SELECT * FROM \($0)"
+        }
+        #expect(try refusal(scripts[0], scripts[1])?.contains("keep the name 'a'") == true)
+        #expect(try refusal(scripts[0], scripts[1], dropping: ["sql.in.a"]) == nil)
+    }
+}
