@@ -33,15 +33,25 @@ struct FilePath {
         value.elementsEqual("__HIVE_DEFAULT_PARTITION__".utf8)
     }
 
-    /// The path in a journal record, whose first header is `PATH:LINE`.
+    /// The path in a journal record.
     static func bytes(in details: RecordDetails) -> UnsafeRawBufferPointer {
+        let location = location(in: details)
+        let end = location.lastIndex(of: UInt8(ascii: ":")) ?? location.endIndex
+        return UnsafeRawBufferPointer(rebasing: location[..<end])
+    }
+
+    static func isFirstLine(_ details: RecordDetails) -> Bool {
+        location(in: details).suffix(2).elementsEqual(":1".utf8)
+    }
+
+    /// The first header of a journal record, which is `PATH:LINE`.
+    private static func location(in details: RecordDetails) -> UnsafeRawBufferPointer {
         var reader = ByteReader(details.headerBytes)
         guard (try? reader.readSlice(Int(reader.readVarint()))) != nil,
             let length = try? reader.readVarint(), length >= 0,
             let location = try? reader.readSlice(Int(length))
         else { return UnsafeRawBufferPointer(start: nil, count: 0) }
-        let end = location.lastIndex(of: UInt8(ascii: ":")) ?? location.endIndex
-        return UnsafeRawBufferPointer(rebasing: location[..<end])
+        return location
     }
 
     private static func unescaped(_ text: Substring.UTF8View) -> [UInt8] {

@@ -9,13 +9,14 @@ final class LocalSpelling: ValueSpelling {
     private let prefix: String
     private let text = ValueWriter()
     private var fault: CSVValueFault?
+    private var isDate = false
 
     init(_ format: RowFormat) {
         (values, prefix) = (CSVSpelling(format.readOptions), format.optionPrefix ?? "")
     }
 
     func standardText(of given: Bytes, as type: SQLType) -> Bytes? {
-        fault = nil
+        (fault, isDate) = (nil, type == .date)
         do {
             if type.isTemporal { return standardText(of: try values.time(in: given), as: type) }
             guard type.isNumeric || type == .boolean else { return nil }
@@ -50,8 +51,15 @@ final class LocalSpelling: ValueSpelling {
             "; it may have a decimal comma or a thousands separator, so set "
                 + "'\(prefix)decimal-separator' to ',' or '.'"
         case .ambiguousDate: "; set '\(prefix)date-order' to 'day-first' or 'month-first'"
+        case .ambiguousUnit where isDate:
+            "; for a spreadsheet's day number, declare it as INT and use TIMESTAMPADD(DAY, value, "
+                + "DATE '1899-12-30'); for digits such as 20260301, declare it as STRING and use "
+                + "TO_DATE(value, 'yyyyMMdd')"
         case .ambiguousUnit: "; for Unix time, set '\(prefix)timestamp-unit'"
-        case .notNumber where isCSV: "; if it stands for NULL, list it in '\(prefix)null-values'"
+        case .notNumber where isCSV:
+            "; declare it as STRING and convert it, or if it stands for NULL, list it as in "
+                + "'\(prefix)null-values' = 'n/a;-'"
+        case .notNumber: "; declare it as STRING and convert it"
         case .notInteger: " (it has a fraction); declare a wider type"
         case .rounded: "; a spreadsheet may have rounded it, so export it with all its digits"
         case .notTime:

@@ -113,7 +113,7 @@ final class RecordScan {
             } catch {
                 // The cursor is set only here: it would hide the origins of the rows of a batch.
                 records.cursor.pointee = records.start + index
-                reject(error, isInKey: isInKey)
+                reject(error, details, isInKey: isInKey)
                 records.cursor.pointee = nil
             }
         }
@@ -183,14 +183,24 @@ final class RecordScan {
         return .row
     }
 
-    private func reject(_ error: DataError, isInKey: Bool) {
+    private func reject(_ error: DataError, _ details: RecordDetails, isInKey: Bool) {
         let format = (isInKey ? layout.key : nil)?.format ?? layout.value.format
         // The option of the value's format also covers the key.
         guard !format.ignoresErrors, !layout.value.format.ignoresErrors else {
             return context.lane.skippedRecords += 1
         }
-        let advice = format.optionPrefix.map {
+        var advice = format.optionPrefix.map {
             "; to ignore such errors, set '\($0)ignore-parse-errors' = 'true'"
+        }
+        if format.kind == .parsedCSV {
+            // That option would keep a header or a row of totals, with NULL for its text.
+            advice =
+                FilePath.isFirstLine(details)
+                ? "; if this line is a header, set 'csv.header' = 'true' and 'csv.column-names'; "
+                : "; "
+            advice? +=
+                "'csv.ignore-parse-errors' = 'true' reads such fields as NULL, and SET "
+                + "'pipeline.bad-records' = 'dead-letter' skips such rows"
         }
         context.wiring.reject(
             context.node, DataError((isInKey ? "invalid key: " : "") + "\(error)\(advice ?? "")"))

@@ -78,6 +78,12 @@ struct FileTable {
             throw options.error(
                 "csv.column-names", "'csv.column-names' requires 'csv.header' = 'true' or 'false'")
         }
+        if let names = columnNames, names.count == 1, names[0].contains(","),
+            !table.columns.contains(where: { $0.name == names[0] })
+        {
+            throw options.error(
+                "csv.column-names", "separate 'csv.column-names' with semicolons: 'id;name'")
+        }
         if pattern != nil, path.contains("*") {
             throw options.error("path", "use * in 'path' or 'source.path.glob-pattern', not both")
         }

@@ -267,7 +267,9 @@ final class JSONRowDecoder: RowDecoder {
                     "; for Unix time, set '\(format.optionPrefix ?? "")timestamp-unit', or declare "
                     + "it as BIGINT and add a computed column with TO_TIMESTAMP_LTZ"
             } else if label.type == .date {
-                fix = "; for days since 1970, declare it as INT and add it to DATE '1970-01-01'"
+                fix =
+                    "; for days since 1970, declare it as INT and use TIMESTAMPADD(DAY, value, "
+                    + "DATE '1970-01-01')"
             } else if label.type.isInteger || label.type.storage == .decimal {
                 let isFraction = label.type.isInteger && text.bytes.contains(UInt8(ascii: "."))
                 fix = " (\(isFraction ? "it has a fraction" : "overflow")); declare a wider type"
