@@ -43,6 +43,7 @@ def hang(n: int) -> int:
     time.sleep(600)
 def untyped(n): return n
 def mapping(n: dict[str, int]) -> int: return 0
+def digest(text: str) -> int: return hash(text)
 '''
 VECTORS = '''\
 import numpy as np
@@ -87,6 +88,16 @@ def check_values(sql):
     rows = sql.rows(script("SELECT n, py_scale(n, s) AS v FROM t", "vectors.scale"))
     expected = {r["n"]: None if r["s"] is None or r["n"] == 1 else r["n"] / 2 + len(r["s"]) for r in RECORDS}
     assert {row["n"]: row["v"] for row in rows} == expected
+
+
+def check_hashes(sql):
+    """Strings have the same hashes in every process, and the user's seed is kept."""
+    os.environ.pop("PYTHONHASHSEED", None)
+    query = script("SELECT py_digest('alice') AS h FROM t WHERE n < 2", "udf.digest")
+    for seed, env in [("0", {}), ("7", {"PYTHONHASHSEED": "7"})]:
+        expected = subprocess.check_output([sys.executable, "-c", "print(hash('alice'))"],
+                                           env={**os.environ, "PYTHONHASHSEED": seed})
+        assert sql.rows(query, "--lanes", "2", env=env) == [{"h": int(expected)}] * 2
 
 
 def check_files(sql, directory):
@@ -159,6 +170,7 @@ def main():
     (options.dir / "udf.py").write_text(MODULE)
     (options.dir / "vectors.py").write_text(VECTORS)
     check_values(sql)
+    check_hashes(sql)
     check_files(sql, options.dir)
     check_failures(sql, options.dir)
     check_child_dies_with_parent(sql, options.dir)

@@ -51,6 +51,14 @@ def test_connectors_work_with_services_jobs_and_damaged_records(script):
     script("sql_connectors.py", "--services", environment="connectors", timeout=300)
 
 
+def test_ordinary_files_give_the_right_rows_or_name_the_cause(script):
+    script("sql_ordinary_files.py", environment="connectors", timeout=300)
+
+
+def test_jobs_warn_wait_or_refuse_instead_of_giving_wrong_results(script):
+    script("sql_job_guards.py", environment="connectors", timeout=300)
+
+
 def test_shell_runs_scripts_follow_mode_and_the_prompt(script):
     script("sql_shell.py", environment="connectors")
 
