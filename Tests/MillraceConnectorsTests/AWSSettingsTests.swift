@@ -40,7 +40,7 @@ import Testing
 
     @Test(arguments: [
         "s3://key:hunter2@logs/x", "s3://key:hunter2/x@logs/x", "s3://", "s3:///hunter2",
-        "s3:/hunter2", "gs://hunter2", "s3://logs?hunter2",
+        "s3:/hunter2", "gs://key:hunter2@logs", "ftp://hunter2", "s3://logs?hunter2",
     ])
     func invalidURLsAreRefusedAndNotRepeated(text: String) throws {
         let location = FileLocation.directoryOrS3(text)

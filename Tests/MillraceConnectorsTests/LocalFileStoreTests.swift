@@ -79,14 +79,14 @@ import Testing
         try store.write("file", contents: [1])
         let file = try #require(try listing().first)
         try store.write("file", contents: [1, 2])
-        let error = #expect(throws: ConnectorError.self) {
+        let error = #expect(throws: FileChanged.self) {
             try self.store.read(file, at: 0, count: 1)
         }
         #expect(error?.description.hasPrefix("\(root)/file changed") == true)
         #expect(unlink(root + "/file") == 0)
         #expect(try store.read(file, at: 0, count: 1) == nil)
         #expect(mkfifo(root + "/file", 0o600) == 0)
-        #expect(throws: ConnectorError.self) { try self.store.read(file, at: 0, count: 1) }
+        #expect(throws: FileChanged.self) { try self.store.read(file, at: 0, count: 1) }
     }
 
     @Test(arguments: ["../x", "a/../../x", "/x", "a//x", ".", "", "a/", "x\0y", "out/x"])

@@ -10,7 +10,8 @@ import Testing
     private static let tables = """
         CREATE TABLE i (id INT, p INT, v STRING, PRIMARY KEY (id) NOT ENFORCED) WITH (
           'connector' = 'upsert-kafka', 'topic' = 'i', 'key.format' = 'json', 'format' = 'json');
-        CREATE TABLE e (id INT, p INT) WITH ('connector' = 'kafka', 'topic' = 'e', 'format' = 'json');
+        CREATE TABLE e (id INT, p INT) WITH (
+          'connector' = 'kafka', 'topic' = 'e', 'format' = 'json');
         CREATE TABLE o (k INT, n BIGINT, PRIMARY KEY (k) NOT ENFORCED) WITH (
           'connector' = 'upsert-kafka', 'topic' = 'o', 'key.format' = 'json', 'format' = 'json');
         CREATE TABLE o2 (k INT, n BIGINT, PRIMARY KEY (k) NOT ENFORCED) WITH (

@@ -18,7 +18,7 @@ import Testing
     private func messages(in file: URL) throws -> [String] {
         let code = try String(contentsOf: file, encoding: .utf8)
             .replacing(/\/\/\/.*/, with: "").replacing(/"\s*\+ "/, with: "")
-            .replacing(/\\\((?:[^()]|\([^()]*\))*\)/, with: "")
+            .replacing(/\\\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)/, with: "")
         return code.matches(of: /"((?:[^"\\\n]|\\.){30,})"/).map { String($0.1) }
             .filter { $0.contains("; ") }
     }

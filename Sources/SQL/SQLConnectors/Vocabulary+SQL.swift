@@ -9,6 +9,8 @@ extension Vocabulary {
         ("set job.lostRecords = .skip", "SET 'pipeline.lost-records' = 'skip'"),
         ("pass aheadOfRecord: to eventTime", "SET 'pipeline.max-event-time-ahead' = '1 h'"),
         ("read the topic with .json(timestamps: .seconds)", "use TO_TIMESTAMP_LTZ(value, 0)"),
+        ("read the topic with .json(timestamps: .microseconds)", "use TO_TIMESTAMP_LTZ(value, 6)"),
+        ("read the topic with .json(timestamps: .nanoseconds)", "use TO_TIMESTAMP_LTZ(value, 9)"),
         ("the connector's name:", "the table's name"),
     ]
 

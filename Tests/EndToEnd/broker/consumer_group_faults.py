@@ -61,7 +61,8 @@ def main():
     group = Group(cluster, Jvm(cluster), "orders", partitions=12)
     for client in CLIENTS * 2:
         group.join(client)
-    group.settle()
+    # The JVM first compiles its program, which takes long on a loaded machine.
+    group.settle(timeout=240)
     for kill in range(1, options.kills + 1):
         cluster.wait_until_in_sync(OFFSETS, 3)
         node = kill_during_rebalance(cluster, group, *generator.sample(CLIENTS, 2), delay=generator.uniform(0, 0.4))

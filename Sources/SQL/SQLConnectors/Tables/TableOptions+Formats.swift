@@ -20,6 +20,7 @@ extension TableOptions {
     func checkWritable() throws(ScriptError) {
         let readOnly = [
             "csv.escape-character", "csv.decimal-separator", "csv.skip-lines", "csv.column-names",
+            "csv.null-values", "csv.trim-text",
         ]
         let found = table.options.first { option in
             readOnly.contains(where: option.key.hasSuffix)

@@ -165,8 +165,8 @@ final class ConnectJSON {
             else { return false }
             throw DataError(
                 "field '\(field.name)' is a decimal in base64, whose scale only a schema has; set "
-                    + "Debezium's decimal.handling.mode to string, or the converter's schemas.enable"
-            )
+                    + "Debezium's decimal.handling.mode to string, or the converter's "
+                    + "schemas.enable")
         }
         guard let bytes = Base64.decode(text, in: scratch), (1...16).contains(bytes.count) else {
             return false

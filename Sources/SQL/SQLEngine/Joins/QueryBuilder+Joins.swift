@@ -3,8 +3,8 @@ package import SQLValues
 
 /// An external table that a lookup join queries. Each lane has its own.
 package protocol LookupTable: AnyObject {
-    /// Finds the rows for some keys. Keys are in the text form of CSV fields, and columns in one that
-    /// CAST reads.
+    /// Finds the rows for some keys. Keys are in the text form of CSV fields, and columns in one
+    /// that CAST reads.
     /// - Returns: each row, with the index of its key.
     func rows(for keys: [[String]]) throws -> [(key: Int, columns: [String?])]
 }

@@ -9,8 +9,8 @@ public struct CSVWriteOptions: Hashable, Sendable {
     public var header: Bool
     /// Whether text that a spreadsheet would run as a formula gets an apostrophe in front.
     public var escapeFormulas: Bool
-    /// Text that is quoted if a row spells it with `\u` escapes. A SQL table stores its null literal
-    /// as plain text, and an equal value in this way.
+    /// Text that is quoted if a row spells it with `\u` escapes. A SQL table stores its null
+    /// literal as plain text, and an equal value in this way.
     package var nullLiteral: [UInt8] = []
 
     /// Creates the options.
