@@ -145,15 +145,22 @@ package final class PostgresLookup {
 
     // MARK: Connecting
 
+    /// PostgreSQL reads an offset with the POSIX sign, which is the opposite of ISO's, and requires
+    /// a colon before its minutes.
+    private var serverTimeZone: String {
+        guard let sign = timeZone.first, sign == "+" || sign == "-" else {
+            return timeZone == "Z" ? "UTC" : timeZone
+        }
+        let digits = timeZone.filter(\.isNumber) + "00"
+        return "UTC\(sign == "+" ? "-" : "+")\(digits.prefix(2)):\(digits.dropFirst(2).prefix(2))"
+    }
+
     private func connect() throws -> Session {
         let connection = try PostgresConnection(
             PostgresAddress(url), password: password, timeout: .seconds(10), context: context)
-        // PostgreSQL reads a bare offset with the POSIX sign, which is the opposite of ISO's.
-        let signs: [Character: String] = ["+": "-", "-": "+"]
-        let zone = timeZone.first.flatMap { signs[$0] }.map { "UTC" + $0 + timeZone.dropFirst() }
         try connection.execute(
             "SELECT set_config('TimeZone', $1, false), set_config('DateStyle', 'ISO', false), "
-                + "set_config('extra_float_digits', '3', false)", [zone ?? timeZone])
+                + "set_config('extra_float_digits', '3', false)", [serverTimeZone])
         guard let relation = try PostgresRelation(PostgresTableName(table), on: connection) else {
             throw ConnectorError(
                 "table \(table) does not exist; check 'table-name'", needsAction: true)

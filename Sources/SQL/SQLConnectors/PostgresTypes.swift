@@ -18,6 +18,8 @@ struct PostgresTypes: Sendable {
     {
         let unfit = PostgresConversion.unfit(type.description)
         switch (type, column) {
+        case (.string, .instant):
+            return .converted { [zone] in Self.moved($0, toWall: false, in: zone) }
         case (.string, _), (.null, _), (_, .other): return .unchanged
         case (.array(.array(let inner)), .array): return conversion(from: .array(inner), to: column)
         // In the JSON of an array, bytes are base64.
@@ -51,9 +53,11 @@ struct PostgresTypes: Sendable {
         return isWhole ? String(decoding: whole, as: UTF8.self) : text
     }
 
+    /// Text that is no ISO time, or that already is the required instant, is left to the server.
     private static func moved(_ text: String, toWall: Bool, in zone: ZoneRules) -> String {
         var text = text
-        guard let time = text.withUTF8(ValueText.parseTimestamp)?.micros else { return text }
+        guard let (time, offset) = text.withUTF8(ValueText.parseTimestamp), toWall || offset == nil
+        else { return text }
         let moved = toWall ? zone.wallMicros(ofInstant: time) : zone.instantMicros(ofWall: time)
         return String(unsafeUninitializedCapacity: 64) { buffer in
             guard let start = buffer.baseAddress else { return 0 }
