@@ -8,6 +8,15 @@ def test_postgres_sink(script, scenario):
     script("postgres_sink.py", scenario, environment="connectors", timeout=300)
 
 
+def test_sql_writes_and_looks_up_the_right_postgres_values(script):
+    script("postgres_values.py", environment="connectors", timeout=300)
+
+
+@pytest.mark.slow
+def test_idle_postgres_sink_restores_lost_commits(script):
+    script("postgres_values.py", "--lost-commits", environment="connectors", timeout=600)
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize("database", ["postgres", "sqlite"])
 def test_each_row_is_stored_once_through_faults(script, database):
