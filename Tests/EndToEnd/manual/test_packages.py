@@ -107,6 +107,7 @@ def test_job_is_recompiled_when_a_record_of_the_library_grows(new_job, library, 
     assert "1 test" in swift("test", new_job)
 
 
+@pytest.mark.slow
 @pytest.mark.compiles
 def test_swift_client_guide(cluster, directory, library, swift):
     """The package's targets have the names of the broker's."""
@@ -143,6 +144,7 @@ def repository(directory, run):
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.compiles
 def test_new_job_resolves_millrace_from_a_git_url_or_a_moved_directory(millrace, directory, repository, run, plan_build):
     run(millrace, "job", "new", "from-git", "--source", f"file://{repository}", cwd=directory)
