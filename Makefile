@@ -29,7 +29,9 @@ unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [
 	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') .ci/unit '$(T)' '$(value F)'
 
 e2e: deps ## Run end-to-end tests against built executables: make e2e F=name [BIN=.build/debug]
-	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') .venv/clients/bin/pytest -v --tb=short $(if $(F),-k '$(value F)')
+	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') exec python3 -I Tests/EndToEnd/harness/supervise.py \
+		.venv/clients/bin/pytest -v --tb=short \
+		$(if $(F),$(if $(findstring ::,$(value F)),Tests/EndToEnd/,-k )'$(subst ','\'',$(value F))')
 
 test: ## Run the static checks, build, and run the tests: make test [F=name] [SERIAL=1]
 	@.ci/test $(TEST_OPTIONS)

@@ -28,7 +28,7 @@ import Testing
                 index += 1
                 let field = try reader.field(in: text, at: &index, lines: &lines)
                 var content = UnsafeBufferPointer(rebasing: text[field.start..<field.end])
-                if field.hasDoubledQuotes { content = reader.unescape(content, into: scratch) }
+                if field.hasEscapes { content = reader.unescape(content, into: scratch) }
                 fields.append(String(decoding: content, as: UTF8.self))
             } while index < text.count && text[index] == separator
             return (fields, lines)

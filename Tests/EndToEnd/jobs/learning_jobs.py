@@ -122,7 +122,8 @@ class Run:
 
     def start(self):
         topics = [NewTopic(f"{job.name}.{kind}", PARTITIONS, 1) for job in self.jobs for kind in ("training", "queries")]
-        topics += [NewTopic(topic, 1, 1) for topic in self.outputs]
+        # The outputs carry old event times, by which retention would delete them.
+        topics += [NewTopic(topic, 1, 1, config={"retention.ms": "-1"}) for topic in self.outputs]
         for future in self.cluster.admin.create_topics(topics).values():
             future.result(self.options.timeout)
         directory = Path(self.options.examples_dir or Path(self.options.millrace).parent)
