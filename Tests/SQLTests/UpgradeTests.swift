@@ -67,6 +67,14 @@ import Testing
         #expect(try refusal(scripts[0], scripts[1]) == nil)
     }
 
+    @Test func theTimeZoneIsPartOfAnExpressionThatUsesIt() throws {
+        let zone = "SET 'table.local-time-zone' = '+09:00';"
+        let plain = "INSERT INTO o SELECT p, COUNT(*) FROM i GROUP BY p"
+        #expect(try refusal(plain, zone + plain) == nil)
+        let hourly = plain.replacing(" p", with: " CAST(HOUR(TO_TIMESTAMP_LTZ(p, 0)) AS INT)")
+        #expect(try refusal(hourly, zone + hourly)?.contains("in time zone +09:00") == true)
+    }
+
     @Test func anEmptyStateMustNotFollowOneThatRetracts() throws {
         let first = "INSERT INTO o SELECT p, COUNT(*) FROM i GROUP BY p;"
         let both =

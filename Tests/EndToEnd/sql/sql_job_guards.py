@@ -68,6 +68,19 @@ def check_lookup_waits_for_its_files(sql):
     sql.job("cancel", "look")
 
 
+def check_job_continues_past_a_bad_file(sql):
+    (sql.dir / "mixed").mkdir(mode=0o755)
+    (sql.dir / "mixed/a").write_text('[{"id":1}]\n')
+    (sql.dir / "mixed/b").write_text('{"id":2}\n')
+    script = f"""CREATE TABLE t (id INT) WITH ('connector' = 'filesystem', 'path' = '{sql.dir}/mixed', 'format' = 'json',
+        'source.monitor-interval' = '100 ms', 'source.last-line-delay' = '10 ms', 'source.continue-past-bad-files' = 'true');
+        INSERT INTO ids SELECT id FROM t;"""
+    sql.job("submit", "--no-wait", sql.write("mixed", script))
+    sql.wait_for_rows("SELECT id FROM ids", [{"id": 2}])
+    sql.wait_for_description("mixed", "JSON array")
+    sql.job("cancel", "mixed")
+
+
 def check_event_times(sql):
     now = int(time.time())
     sql.topic("future", [(None, {"ts": (now + offset) * 1000}) for offset in (-60, 31_536_000, -40, -20)])
@@ -150,8 +163,8 @@ def main():
         shutil.copy(options.millrace.with_name(name), options.dir / "bin")
     options.millrace = str(options.dir / "bin/millrace")
     sql = Jobs(options, workers=1)
-    for check in (check_lookup_waits_for_its_files, check_event_times, check_warnings_of_a_job,
-                  check_compacted_topic, check_diagnoses):
+    for check in (check_lookup_waits_for_its_files, check_job_continues_past_a_bad_file, check_event_times,
+                  check_warnings_of_a_job, check_compacted_topic, check_diagnoses):
         check(sql)
     print("SQL job guards: ok")
 

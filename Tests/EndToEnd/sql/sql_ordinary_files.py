@@ -170,10 +170,8 @@ def source_options_decide_about_appended_lines_and_bad_files():
             file.write("2\n")
         expect([(1,)], "'source.read-appended-lines' = 'true'")
     path = directory({"a": '[{"id":1}]', "b": '{"id":2}\n'})
-    for value, output in [("false", ""), ("true", '{"id":2}\n')]:
-        declaration = files("id INT", path, "json", {"source.continue-past-bad-files": value})
-        result = sql.run(declaration + ALL, "--bounded", "-o", "json")
-        assert (result.returncode, result.stdout) == (1, output) and "JSON array" in result.stderr, result
+    for value in ("false", "true"):
+        fails(files("id INT", path, "json", {"source.continue-past-bad-files": value}) + ALL, "JSON array")
 
 
 @case
@@ -307,6 +305,15 @@ def time_formats_follow_flink():
         TO_DATE(b, 'd MMM yyyy'), DATE_FORMAT(TO_TIMESTAMP(c, 'yyyy/MM/dd HH:mm[:ss]'), 'yyyy-MM-dd[ HH:mm]') FROM t"""
     check("SET 'table.local-time-zone' = 'UTC';" + files("a STRING, b STRING, c STRING", path, "csv") + query,
           [("2025-06-09", 1749479400, "2025-06-09T14:30:00.250", "2025-06-09", "2025-06-09 14:30")])
+
+
+@case
+def mistakes_in_time_formats_are_reported():
+    formats = {"yyyy-MM-DD": "day of the month is 'dd'", "yyyy-mm-dd": "month is 'MM'", "HH:MM": "minute is 'mm'",
+               "HH:mm:SS": "second is 'ss'", "hh:mm": "0 to 23 is 'HH'"}
+    columns = ", ".join(f"DATE_FORMAT(a, '{pattern}') IS NULL" for pattern in formats)
+    script = files("a TIMESTAMP(0), b STRING", directory({"a": "2026-03-15 12:30:00,03/01/2026\n"}), "csv")
+    check(f"{script}SELECT {columns}, TO_DATE(b) FROM t", [(False,) * 5 + (None,)], *formats.values(), "'03/01/2026' is not a time")
 
 
 @case

@@ -47,9 +47,8 @@ final class ExpressionCompiler {
         case .cast(let orNull):
             let convert = FunctionFactory.conversion(from: operands[0].type, to: type, frame)
             guard orNull else { return apply(operands, type: type, convert) }
-            return apply(operands, type: type) { [frame] call in
-                do { try convert(call) } catch { if frame.isOutOfMemory { throw error } }
-            }
+            let site = FunctionFactory(name: "CAST", operands: operands, type: type, frame: frame)
+            return apply(operands, type: type, site.givingNullOnFailure(convert))
         case .call(let kernel):
             let site = FunctionFactory(
                 name: kernel.name, operands: operands, type: type, frame: frame)

@@ -18,6 +18,23 @@ extension FunctionFactory {
             ? factory.timeConversion(from: source) : factory.numberConversion(from: source)
     }
 
+    /// TRY_CAST, and the time functions without a format. Text that is not a time is usually a
+    /// whole column in another format, so it causes a warning.
+    func givingNullOnFailure(_ convert: @escaping RowFunction) -> RowFunction {
+        let (warn, parsesTime) = (warningOnce(), operands[0].type == .string && type.isTemporal)
+        return { [frame] call in
+            do { try convert(call) } catch {
+                if frame.isOutOfMemory { throw error }
+                guard parsesTime, !call.text(0).trimmed.isEmpty else { return }
+                warn {
+                    String(decoding: call.text(0).prefix(60), as: UTF8.self).quotedLiteral
+                        + " is not a time like '2024-01-31 12:00:00' and gives NULL; pass its "
+                        + "format to TO_DATE or TO_TIMESTAMP"
+                }
+            }
+        }
+    }
+
     private func numberConversion(from source: SQLType) -> RowFunction {
         let (range, limit, overflow) = (range, decimalLimit, overflow)
         let (old, new, isFloat) = (source.scale, type.scale, type == .float)

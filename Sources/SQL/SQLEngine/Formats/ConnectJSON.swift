@@ -13,6 +13,11 @@ final class ConnectJSON {
         "org.apache.kafka.connect.data.Timestamp": 1000,
     ]
     private static let placeholder = "__debezium_unavailable_value"
+    /// The placeholder as text, as bytes in base64, and as the JSON of an hstore.
+    private static let placeholderTexts = [
+        placeholder, "X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ==",
+        "{\"\(placeholder)\":\"\(placeholder)\"}",
+    ]
 
     private let type: SQLType
     private let isDebezium: Bool
@@ -64,6 +69,11 @@ final class ConnectJSON {
     ) throws(DataError) {
         guard let field else { return json.append(value, to: out) }
         let kind = json.entries[value].kind
+        guard !Self.isPlaceholder(value, json) else {
+            throw DataError(
+                "the event omits the unchanged large value of '\(field.name)'; run ALTER TABLE "
+                    + "… REPLICA IDENTITY FULL in the database, or remove the column")
+        }
         if kind == .object, case .row(let fields) = field.type {
             out.append(ascii: "{")
             let start = out.count
@@ -86,12 +96,24 @@ final class ConnectJSON {
         } else if kind.isNumber, field.type.isTemporal, schema != nil || isDebezium {
             try appendTime(value, as: field, schemaName: json.string("name", of: schema), json)
         } else if try !appendDecimal(value, as: field, schema: schema, json) {
-            guard kind != .string || !json.bytes(value).elementsEqual(Self.placeholder.utf8) else {
-                throw DataError(
-                    "the event omits the unchanged large value of '\(field.name)'; run ALTER TABLE "
-                        + "… REPLICA IDENTITY FULL in the database, or remove the column")
-            }
             json.append(value, to: out)
+        }
+    }
+
+    /// Whether a value is what Debezium writes for one that PostgreSQL left out of an update.
+    private static func isPlaceholder(_ value: Int, _ json: ScannedJSON) -> Bool {
+        switch json.entries[value].kind {
+        case .string: return placeholderTexts.contains { json.bytes(value).elementsEqual($0.utf8) }
+        case .object: return json.member(placeholder, of: value) != nil
+        case .array:
+            var (rest, isEqual) = (placeholder.utf8[...], true)
+            json.forEach(in: value) { _, item in
+                isEqual =
+                    isEqual && json.entries[item].kind.isNumber && !rest.isEmpty
+                    && ValueText.parseInteger(json.literal(item)) == Int64(rest.removeFirst())
+            }
+            return isEqual && rest.isEmpty
+        default: return false
         }
     }
 

@@ -212,7 +212,7 @@ extension Kernel {
     fileprivate static let parseTime = Kernel("PARSE_TIME") { site in
         // TO_DATE and UNIX_TIMESTAMP, whose results have no fraction.
         let isLenient = site.type == .date || site.type.timePrecision == 0
-        let cache = PatternCache(for: site.operands[1]) { try TimeFormat($0, isLenient: isLenient) }
+        let cache = site.timeFormats(isLenient: isLenient)
         let (finish, warn) = (site.parsedTime(), site.warningOnce())
         return {
             let (text, format) = ($0.text(0), $0.text(1))
@@ -274,7 +274,7 @@ extension FunctionFactory {
     }
 
     /// A function that shows only its first warning.
-    fileprivate func warningOnce() -> (() -> String) -> Void {
+    func warningOnce() -> (() -> String) -> Void {
         var hasWarned = false
         return { [frame] text in
             if !hasWarned { frame.context.wiring.warn(text()) }
@@ -307,8 +307,21 @@ extension FunctionFactory {
         }
     }
 
+    /// Compiles the formats in the second operand, and warns about a likely mistake in one.
+    fileprivate func timeFormats(isLenient: Bool) -> PatternCache<TimeFormat> {
+        let warn = warningOnce()
+        return PatternCache(for: operands[1]) { pattern in
+            let format = try TimeFormat(pattern, isLenient: isLenient)
+            if let mistake = format.likelyMistake {
+                let shown = String(decoding: pattern.prefix(60), as: UTF8.self).quotedLiteral
+                warn { "in the time format \(shown), \(mistake)" }
+            }
+            return format
+        }
+    }
+
     fileprivate func formatting(isLenient: Bool) -> RowFunction {
-        let cache = PatternCache(for: operands[1]) { try TimeFormat($0, isLenient: isLenient) }
+        let cache = timeFormats(isLenient: isLenient)
         let zone = zone(of: operands[0].type)
         return { [frame] call in
             let (time, format) = (call.integer(0), try cache.compiled(call.text(1)))

@@ -33,11 +33,12 @@ package final class QueryBuilder {
     /// The sink whose nodes are being added. It starts the names of their states.
     package var sinkName = "select"
     private var streams: [ObjectIdentifier: RowStream] = [:]
-    private var updatePaths = UpdatePaths()
+    private var updatePaths: UpdatePaths
     private var stateCounts: [String: Int] = [:]
 
     package init(job: Job, query: QueryContext, connectors: any TableConnectors) {
         (self.job, self.query, self.connectors) = (job, query, connectors)
+        updatePaths = UpdatePaths(timeZone: query.settings.timeZone)
     }
 
     /// The rows of a relation. Its nodes are added at the first call.

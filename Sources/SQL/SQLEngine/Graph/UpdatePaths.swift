@@ -9,11 +9,17 @@ struct UpdatePaths {
         var states: Set<String> = []
         /// The conditions that they have passed since.
         var conditions: Set<String> = []
+        /// Whether an expression on their way may depend on the session's time zone.
+        var usesZone = false
     }
+
+    private let timeZone: String
 
     private var lineages: [Relation: Lineage] = [:]
     /// The states of the relations that were added.
     private var claimed: Set<String> = []
+
+    init(timeZone: String) { self.timeZone = timeZone }
 
     /// - Parameter nodes: those that were added for the relation and for its inputs.
     mutating func didAdd(_ relation: Relation, nodes: ArraySlice<Node>, to job: Job) {
@@ -22,7 +28,9 @@ struct UpdatePaths {
         for input in relation.inputs {
             lineage.states.formUnion(lineages[input]?.states ?? [])
             lineage.conditions.formUnion(lineages[input]?.conditions ?? [])
+            if lineages[input]?.usesZone == true { lineage.usesZone = true }
         }
+        if relation.usesZone { lineage.usesZone = true }
         // The description of a state covers its columns.
         for state in own { add(to: state, isState: true, from: lineage, columns: [], job) }
         guard !relation.isAppendOnly else { return }
@@ -45,9 +53,28 @@ struct UpdatePaths {
         if !lineage.conditions.isEmpty {
             steps.append("WHERE " + lineage.conditions.sorted().joined(separator: " AND "))
         }
+        if lineage.usesZone { steps.append("in time zone \(timeZone)") }
         job.updatePaths.append(
             Manifest.UpdatePath(
                 to: target, isState: isState, from: lineage.states.sorted(),
                 steps: steps.isEmpty ? "no filter" : steps.joined(separator: " ")))
+    }
+}
+
+extension Relation {
+    fileprivate var usesZone: Bool {
+        switch kind {
+        case .project(let expressions), .tableFunction(_, let expressions, _):
+            expressions.contains(where: \.usesZone)
+        case .filter(let condition): condition.usesZone
+        default: false
+        }
+    }
+}
+
+extension BoundExpression {
+    /// Whether it computes something from a TIMESTAMP_LTZ, or computes one.
+    fileprivate var usesZone: Bool {
+        operands.contains { type.isInstant || $0.type.isInstant || $0.usesZone }
     }
 }

@@ -44,7 +44,7 @@ extension OperatorSelection {
             guard !draft.keys.isEmpty else {
                 throw ScriptError(
                     "a lookup join requires an equality with a stored column of the right table; "
-                        + "add one to ON")
+                        + "add one to ON, and cast its left side to the type of that column")
             }
         } else {
             draft.timing = .temporal(left: time, right: clock == .event ? version : nil)

@@ -45,7 +45,7 @@ extension QueryPlan {
         (job.vocabulary, job.namesSourcesImplicitly) = (.sql, true)
         if settings.keepsStateOnDisk { job.state = .rocksDB() }
         let zone: ZoneRules
-        do { zone = try ZoneRules.load(settings.timeZone) } catch {
+        do { zone = try ZoneRules.named(settings.timeZone) } catch {
             throw ScriptError("invalid 'table.local-time-zone': \(error)")
         }
         let python = PythonRuntime(directory: directory, settings: settings)

@@ -78,6 +78,31 @@ package struct TimeFormat {
         guard !isQuoted else { throw ScriptError("the time format lacks a closing quote") }
     }
 
+    /// Describes a letter whose case is probably a mistake.
+    package var likelyMistake: String? {
+        var (letters, afterColon) = (Set<Unicode.Scalar>(), Set<Unicode.Scalar>())
+        for (index, part) in parts.enumerated() {
+            guard case .field(let letter, _) = part else { continue }
+            letters.insert(letter)
+            if index > 0, case .literal(UInt8(ascii: ":")) = parts[index - 1] {
+                afterColon.insert(letter)
+            }
+        }
+        let hasHour = !letters.isDisjoint(with: ["H", "h"])
+        if letters.isSuperset(of: ["D", "M"]), !letters.contains("d") {
+            return "'DD' is the day of the year; the day of the month is 'dd'"
+        } else if letters.isSuperset(of: ["m", "y"]), !letters.contains("M") {
+            return "'mm' is the minute; the month is 'MM'"
+        } else if hasHour, afterColon.contains("M"), !letters.contains("m") {
+            return "'MM' is the month; the minute is 'mm'"
+        } else if afterColon.contains("S"), !letters.contains("s") {
+            return "'SS' is the fraction of a second; the second is 'ss'"
+        } else if letters.contains("h"), !letters.contains("a") {
+            return "'hh' is the hour from 1 to 12 and needs 'a'; the hour from 0 to 23 is 'HH'"
+        }
+        return nil
+    }
+
     /// - Parameter offset: of the time zone, in seconds east of UTC.
     package func write(_ time: Int64, offset: Int64, to target: UnsafeMutablePointer<UInt8>) -> Int
     {
