@@ -313,7 +313,8 @@ def mistakes_in_time_formats_are_reported():
                "HH:mm:SS": "second is 'ss'", "hh:mm": "0 to 23 is 'HH'"}
     columns = ", ".join(f"DATE_FORMAT(a, '{pattern}') IS NULL" for pattern in formats)
     script = files("a TIMESTAMP(0), b STRING", directory({"a": "2026-03-15 12:30:00,03/01/2026\n"}), "csv")
-    check(f"{script}SELECT {columns}, TO_DATE(b) FROM t", [(False,) * 5 + (None,)], *formats.values(), "'03/01/2026' is not a time")
+    check(f"{script}SELECT {columns}, TO_DATE(b) FROM t", [(False,) * 5 + (None,)],
+          *formats.values(), "'03/01/2026' is not a time")
 
 
 @case
