@@ -72,7 +72,7 @@ def millrace():
     """The executable under test. The other executables of its build are in the same directory."""
     path = Path(os.environ.get("MILLRACE_BIN") or ROOT / ".build/release").resolve() / "millrace"
     if not path.exists():
-        pytest.exit(f"{path} does not exist; run `make build`, or set BIN (MILLRACE_BIN without make) to a directory of executables", 1)
+        pytest.exit(f"{path} does not exist; run `make build`, or name a directory of executables in BIN or MILLRACE_BIN", 1)
     return path
 
 
