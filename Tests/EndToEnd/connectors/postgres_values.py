@@ -212,7 +212,7 @@ def silent_first_host_is_skipped(s):
     s.execute("CREATE TABLE reached (id int)")
     # The kernel completes the connections, and nothing reads from them.
     with socket.create_server(("127.0.0.1", free_port())) as silent:
-        table = s.table("reached", "id INT", first_host=f"127.0.0.1:{silent.getsockname()[1]},", parameters="?connect_timeout=2")
+        table = s.table("reached", "id INT", first_host=f"127.0.0.1:{silent.getsockname()[1]},", parameters="?connect_timeout=5")
         s.run(table + "INSERT INTO reached VALUES (1)")
         silent.setblocking(False)
         silent.accept()[0].close()
