@@ -66,12 +66,18 @@ import Testing
 
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
-        "controller.compareLastEpochOnly": 10, "node.openEarly": 17,
-        "replicas.keepProducersOfCut": 51, "transactions.markUndecided": 19,
+        "controller.compareLastEpochOnly": 11, "node.openEarly": 19,
+        "controller.admitFenced": 17, "controller.ignoreBrokerEpochs": 21,
+        "controller.ignorePartitionEpoch": 14, "controller.declineIsFinal": 21,
+        "controller.registrationFirst": 6, "replicas.listUnproved": 6,
+        "replicas.joinBelowEpochStart": 6, "replicas.ignoreBrokerEpochs": 6,
+        "replicas.unknownProducerAtAnySequence": 9, "replicas.countEarlierLives": 14,
+        "transactions.answerUndecided": 29,
+        "replicas.keepProducersOfCut": 57, "transactions.markUndecided": 19,
         "replicas.keepCompactedHoles": 8,
         "node.deliverGivenUp": 5, "node.trustOldMetadata": 326,
         "transactions.tellUnproved": 221,
-        "transactions.takeLateMarkers": 20, "transactions.trustOvertaken": 188,
+        "transactions.takeLateMarkers": 31, "transactions.trustOvertaken": 188,
     ]
 
     /// Checks all injected bugs but two. An appended response of an earlier epoch harms no whole
