@@ -9,6 +9,7 @@ final class JSONNames {
         let folded: [UInt8]
         /// The declared names that are alike. A member with such a name belongs to that field.
         let rivals: [[UInt8]]
+        let bit: UInt64
         var misses = 0
         /// The label that counts the objects, and the names in the first one without the field.
         var firstMiss: (list: Int, found: String)?
@@ -29,7 +30,9 @@ final class JSONNames {
             fromContentsOf: tree.declarations.map { name, siblings in
                 let folded = Self.folded(name)
                 let rivals = siblings.filter { $0 != name && Self.isAlike($0.utf8, folded) }
-                return Entry(folded: folded, rivals: rivals.map { Array($0.utf8) })
+                return Entry(
+                    folded: folded, rivals: rivals.map { Array($0.utf8) },
+                    bit: folded.withUnsafeBufferPointer(Self.bits))
             })
         visits = .allocate(capacity: tree.labels.count)
         visits.initialize(repeating: 0, count: tree.labels.count)
@@ -58,9 +61,38 @@ final class JSONNames {
         return count == other.count && count > 0
     }
 
+    /// A filter: names that are alike have a bit in common.
+    @inline(__always) private static func bits(of name: Bytes) -> UInt64 {
+        guard let first = name.first.flatMap(folded), let last = name.last.flatMap(folded) else {
+            return .max
+        }
+        return 1 &<< (UInt64(first) &* 7 &+ UInt64(last))
+    }
+
     /// The entry of the only name that is like that of a missing field. Without one, it notes that
     /// the field is absent.
-    func substitute(for label: Int, list: Int, in json: ScannedJSON, object: Int) -> Int? {
+    /// - Parameter filter: 0 at first; it keeps the bits of the object's names for the next field.
+    @inline(__always)
+    func substitute(
+        for label: Int, list: Int, in json: ScannedJSON, object: Int, filter: inout UInt64
+    ) -> Int? {
+        if filter == 0 {
+            var name = object + 2
+            let end = json.extent(object)
+            while name < end {
+                filter |= Self.bits(of: json.bytes(name))
+                name = json.after(name + 1)
+            }
+        }
+        guard filter & entries[label].bit == 0, entries[label].misses > 0 else {
+            return search(for: label, list: list, in: json, object: object)
+        }
+        entries[label].misses &+= 1
+        return nil
+    }
+
+    @inline(never)
+    private func search(for label: Int, list: Int, in json: ScannedJSON, object: Int) -> Int? {
         var (name, found, count) = (object + 2, 0, 0)
         let (end, folded) = (json.extent(object), entries[label].folded)
         while name < end {

@@ -59,7 +59,7 @@ final class JSONRowDecoder: RowDecoder {
     ) throws(DataError) {
         guard let start = fields.baseAddress, !fields.isEmpty else { return }
         let (first, end, list) = (object + 2, json.extent(object), start.pointee.label)
-        var (next, found) = (first, fields.count)
+        var (next, found, filter) = (first, fields.count, UInt64(0))
         visits[list] &+= 1
         for index in 0..<fields.count {
             let field = start + index
@@ -71,7 +71,8 @@ final class JSONRowDecoder: RowDecoder {
                 if name >= next {
                     guard !matchesNamesExactly,
                         let other = names.substitute(
-                            for: field.pointee.label, list: list, in: json, object: object)
+                            for: field.pointee.label, list: list, in: json, object: object,
+                            filter: &filter)
                     else {
                         found -= 1
                         try setMissing(field.pointee, row: row)
