@@ -51,6 +51,18 @@ def violations(events, ends):
     return found
 
 
+def first_repeat(events):
+    """The last events of a partition before the first record that is read twice. They show whether its owner changed."""
+    history, read = collections.defaultdict(list), set()
+    for event in sorted(events, key=lambda event: event.time):
+        history[event.partition].append(f"{event.time / 1e9:.3f} {event.member} {event.kind} {event.offset}")
+        if event.kind == "read":
+            if (event.partition, event.offset) in read:
+                return "\n".join(history[event.partition][-12:])
+            read.add((event.partition, event.offset))
+    return ""
+
+
 class Member:
     """The state that the members of both clients share."""
 
@@ -304,7 +316,7 @@ class Group:
         self.wait("the last commits", lambda: self.committed == ends)
         self.leave(*self.members)
         found = self.failures + violations(self.events, ends)
-        assert not found, f"{self.name}: {len(found)} violations: {found[:5]}\n{self.cluster.logs()}"
+        assert not found, f"{self.name}: {len(found)} violations: {found[:5]}\n{first_repeat(self.events)}\n{self.cluster.logs()}"
         request = self.cluster.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(self.name)], require_stable=True)
         stored = {(entry.topic, entry.partition): entry.offset for entry in request[self.name].result(TIMEOUT).topic_partitions}
         assert stored == ends, f"{self.name}: the coordinator has {stored}, but the members committed {ends}"
