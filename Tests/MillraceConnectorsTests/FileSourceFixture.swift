@@ -10,7 +10,7 @@ final class FileSourceFixture {
             var files: [[UInt8]: (content: [UInt8], version: Int)] = [:]
             var (writes, listings, bytesRead) = (0, 0, 0)
             var warnings: [String] = []
-            /// Of all files, in Unix milliseconds.
+            /// The modification time of every file, in Unix milliseconds.
             var modified: Int64?
         }
         let state = Mutex(State())

@@ -20,7 +20,7 @@ struct FileTable {
     private let encoding: FileEncoding
     private let (pollInterval, lastLineDelay, roll): (Duration, Duration, Duration)
     private let (readsAppendedLines, continuesPastBadFiles): (Bool, Bool)
-    /// Of a new journal.
+    /// The number of partitions with which the journal topic is created.
     let partitions: Int
     private let rollBytes: Int
 

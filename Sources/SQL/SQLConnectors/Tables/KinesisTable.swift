@@ -10,7 +10,7 @@ struct KinesisTable {
     let layout: RecordLayout
     let start: KinesisStart
     let misrouted: KinesisMisroutedAggregates
-    /// Of a new journal.
+    /// The number of partitions with which the journal topic is created.
     let partitions: Int
     /// Separates the values of the `PARTITIONED BY` columns in a partition key.
     let keyDelimiter: String

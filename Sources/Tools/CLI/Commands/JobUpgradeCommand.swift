@@ -106,7 +106,7 @@ enum JobUpgradeCommand {
         return .done
     }
 
-    /// The check only prepares the upgrade and says so, but this command goes on to perform it.
+    /// Whether a line reports a deferred upgrade. It is hidden because this command performs it.
     private static func isAboutDeferral(_ line: String) -> Bool {
         line.hasSuffix("so there is nothing to upgrade")
             || line == "the next start of this build performs the upgrade"

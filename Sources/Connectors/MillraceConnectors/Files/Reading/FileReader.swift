@@ -94,7 +94,7 @@ package final class FileReader: SourceReader {
         return hasUnsettledFiles ? .more : .caughtUp
     }
 
-    /// Until when a writer may still add to a file; nil if the file counts as complete.
+    /// The deadline for further writes to a file, or nil if the file is considered complete.
     private func endOfGrowth(_ file: FileEntry) -> ContinuousClock.Instant? {
         guard context.runner.isContinuous, let modified = file.modified else { return nil }
         var now = timespec()
