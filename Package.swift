@@ -42,6 +42,8 @@ let targets: [Target] = [
 
     // Formats, streams and connectors
     library("Formats/MillraceFormats", "CMillrace"),
+    library("Formats/MillraceSchemas", "MillraceFormats"),
+    library("Client/MillraceSchemaClient", "MillraceNet MillraceHTTP MillraceFormats MillraceSchemas"),
     library("Streams/MillraceStreams", "CMillrace MillraceFormats"),
     library("Streams/MillraceStreamCore", "@wire MillraceClientCore MillraceStreams"),
     library("Streams/MillraceRuntime", "@client MillraceStreams MillraceStreamCore"),
@@ -75,7 +77,7 @@ let targets: [Target] = [
     library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceRocksDB @sql SQLPython SQLConnectors"),
 
     // Spark Connect
-    library("Spark/SparkWire", "CMillrace CMillraceHTTP2 SQLValues"),
+    library("Spark/SparkWire", "CMillrace CMillraceHTTP2 MillraceSchemas SQLValues"),
     library("Spark/SparkPlans", "MillraceStreams @sql SparkWire", .unoptimized),
     library("Spark/SparkRuntime", "CMillrace @client @lanes MillraceConnectors MillracePostgres MillraceAWS @sql SQLConnectors SQLRuntime SparkWire SparkPlans", .testable),
     library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceStreams @sql SQLPython SQLRuntime @spark", .assets, .unoptimized),

@@ -93,11 +93,11 @@ struct WireTests {
     }
 
     @Test func protobufLimitsDepth() throws {
-        let bytes = (0...ProtoMessage.depthMax).reduce([UInt8]()) { inner, _ in
+        let bytes = (0...SparkError.depthMax).reduce([UInt8]()) { inner, _ in
             ProtoWriter { $0.add(1, bytes: inner) }.bytes
         }
         var message = try ProtoMessage(bytes[...])
-        for _ in 0..<ProtoMessage.depthMax { message = try message.child(1) }
+        for _ in 0..<SparkError.depthMax { message = try message.child(1) }
         #expect(throws: SparkError.self) { try message.child(1) }
     }
 

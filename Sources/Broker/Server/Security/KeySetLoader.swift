@@ -20,7 +20,7 @@ struct KeySetSource: Sendable {
     var path: String? {
         guard url.lowercased().hasPrefix("file:") else { return nil }
         let rest = url.dropFirst(5)
-        return HTTPSDownload.percentDecoded(String(rest.hasPrefix("//") ? rest.dropFirst(2) : rest))
+        return HTTPCall.percentDecoded(String(rest.hasPrefix("//") ? rest.dropFirst(2) : rest))
     }
 
     /// Blocks until the keys are read.
@@ -30,7 +30,7 @@ struct KeySetSource: Sendable {
             json = try Self.read(path)
         } else {
             json = try NodeProcess.net { () throws(NetError) in
-                try HTTPSDownload.get(
+                try HTTPCall.get(
                     url, alsoTrusting: trusted, bytesMax: Self.bytesMax, timeout: Self.timeout)
             }
         }

@@ -3,10 +3,12 @@ internal import CMillraceTLS
 internal import Glibc
 package import MillraceNet
 
-/// Downloads one small document over HTTPS with libevent's client, blocking the calling thread.
+/// Sends one HTTP or HTTPS request with libevent's client, blocking the calling thread.
 ///
 /// It verifies the server's certificate and name. It uses no proxy and follows no redirect.
-package final class HTTPSDownload {
+package final class HTTPCall {
+    package typealias Response = (status: Int, body: [UInt8])
+
     /// `SSL_OP_IGNORE_UNEXPECTED_EOF`, a macro that Swift does not import.
     private static let ignoreUnexpectedEOF: UInt64 = 1 << 7
 
@@ -23,21 +25,46 @@ package final class HTTPSDownload {
 
     deinit { event_base_free(base) }
 
-    /// Returns the body of a response with status 200. Errors omit the URL's path and query.
+    /// Returns the body of an HTTPS response with status 200. Errors omit the URL's path and query.
     /// - Parameters:
     ///   - trusted: CAs to trust in addition to the system's.
     ///   - timeout: for everything but the name lookup, which has the resolver's own limit.
     package static func get(
         _ url: String, alsoTrusting trusted: PEMSource?, bytesMax: Int, timeout: Duration
     ) throws(NetError) -> [UInt8] {
-        let target = try Target(url)
+        let origin = try Target(url, requiresTLS: true).origin
+        let (status, body) = try send(
+            "GET", url, alsoTrusting: trusted, bytesMax: bytesMax, timeout: timeout)
+        guard status == 200 else { throw .tls("\(origin): HTTP status \(status)") }
+        return body
+    }
+
+    /// Like `get`, for any method, scheme and status.
+    package static func send(
+        _ method: String, _ url: String, headers: [(String, String)] = [], body: [UInt8] = [],
+        alsoTrusting trusted: PEMSource?, bytesMax: Int, timeout: Duration
+    ) throws(NetError) -> Response {
+        let target = try Target(url, requiresTLS: false)
         var settings = TLSSettings()
         settings.trusted = trusted
-        let context = try TLSContext(settings, role: .client)
-        SSL_CTX_set_default_verify_paths(context.pointer)
-        let download = try HTTPSDownload()
-        defer { withExtendedLifetime((context, download)) {} }
-        return try download.run(target, context, bytesMax: bytesMax, timeout: timeout)
+        let context = target.usesTLS ? try TLSContext(settings, role: .client) : nil
+        if let context { SSL_CTX_set_default_verify_paths(context.pointer) }
+        let call = try HTTPCall()
+        defer { withExtendedLifetime((context, call)) {} }
+        let methods = ["POST": EVHTTP_REQ_POST, "PUT": EVHTTP_REQ_PUT, "DELETE": EVHTTP_REQ_DELETE]
+        let message = (methods[method] ?? EVHTTP_REQ_GET, headers, body)
+        return try call.run(message, target, context, bytesMax: bytesMax, timeout: timeout)
+    }
+
+    private typealias Message = (
+        method: evhttp_cmd_type, headers: [(String, String)], body: [UInt8]
+    )
+
+    /// Escapes a text for one segment of a URL's path.
+    package static func percentEncoded(_ text: String) -> String {
+        guard let encoded = evhttp_uriencode(text, text.utf8.count, 0) else { return "" }
+        defer { free(encoded) }
+        return String(cString: encoded)
     }
 
     /// Decodes the `%XX` escapes of a URL's path.
@@ -47,16 +74,19 @@ package final class HTTPSDownload {
         return String(cString: decoded)
     }
 
-    /// The parts of an `https:` URL.
+    /// The parts of a URL.
     private struct Target {
         /// Without the brackets of an IPv6 address.
         let host: String
         let port: UInt16
+        let usesTLS: Bool
         /// The value of the Host header.
         let authority: String
         let pathAndQuery: String
 
-        init(_ url: String) throws(NetError) {
+        var origin: String { "\(usesTLS ? "https" : "http")://\(authority)" }
+
+        init(_ url: String, requiresTLS: Bool) throws(NetError) {
             let invalid = NetError.tls("the URL must have the form https://HOST[:PORT]/PATH")
             guard let uri = evhttp_uri_parse(url) else { throw invalid }
             defer { evhttp_uri_free(uri) }
@@ -64,8 +94,10 @@ package final class HTTPSDownload {
                 part.map { String(cString: $0) } ?? ""
             }
             let (name, number) = (text(evhttp_uri_get_host(uri)), evhttp_uri_get_port(uri))
-            guard text(evhttp_uri_get_scheme(uri)).lowercased() == "https", !name.isEmpty,
-                let port = UInt16(exactly: number < 0 ? 443 : number)
+            let scheme = text(evhttp_uri_get_scheme(uri)).lowercased()
+            usesTLS = scheme == "https"
+            guard usesTLS || scheme == "http" && !requiresTLS, !name.isEmpty,
+                let port = UInt16(exactly: number < 0 ? (usesTLS ? 443 : 80) : number)
             else { throw invalid }
             let (path, query) = (text(evhttp_uri_get_path(uri)), text(evhttp_uri_get_query(uri)))
             (host, self.port) = (name.filter { $0 != "[" && $0 != "]" }, port)
@@ -75,32 +107,36 @@ package final class HTTPSDownload {
     }
 
     private func run(
-        _ target: Target, _ context: TLSContext, bytesMax: Int, timeout: Duration
-    ) throws(NetError) -> [UInt8] {
-        let ssl = try Self.session(for: target.host, context)
+        _ message: Message, _ target: Target, _ context: TLSContext?, bytesMax: Int,
+        timeout: Duration
+    ) throws(NetError) -> Response {
+        var ssl: OpaquePointer?
+        if let context { ssl = try Self.session(for: target.host, context) }
         let options = Int32(BEV_OPT_CLOSE_ON_FREE.rawValue | BEV_OPT_DEFER_CALLBACKS.rawValue)
-        guard
-            let stream = bufferevent_openssl_socket_new(
-                base, -1, ssl, BUFFEREVENT_SSL_CONNECTING, options),
+        let stream =
+            ssl == nil
+            ? bufferevent_socket_new(base, -1, options)
+            : bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_CONNECTING, options)
+        guard let stream,
             let connection = evhttp_connection_base_bufferevent_new(
                 base, nil, stream, target.host, target.port)
         else { throw .system("evhttp_connection_new", ENOMEM) }
         defer { evhttp_connection_free(connection) }
-        // Many servers end a response by closing the socket without a TLS alert.
-        SSL_set_options(ssl, Self.ignoreUnexpectedEOF)
-        bufferevent_openssl_set_allow_dirty_shutdown(stream, 1)
+        if let ssl {
+            // Many servers end a response by closing the socket without a TLS alert.
+            SSL_set_options(ssl, Self.ignoreUnexpectedEOF)
+            bufferevent_openssl_set_allow_dirty_shutdown(stream, 1)
+        }
         evhttp_connection_set_max_body_size(connection, bytesMax)
         evhttp_connection_set_max_headers_size(connection, 64 << 10)
-        try send(target, on: connection)
+        try send(message, to: target, on: connection)
         var limit = timeval(tv_sec: Int(timeout.components.seconds), tv_usec: 0)
         event_base_loopexit(base, &limit)
         if !hasEnded { event_base_dispatch(base) }
-        if status == 200 { return body }
-        let verified = SSL_get_verify_result(ssl)
+        if status != 0 { return (Int(status), body) }
+        let verified = ssl.map(SSL_get_verify_result) ?? Int(X509_V_OK)
         let cause =
-            if status != 0 {
-                "HTTP status \(status)"
-            } else if isTooLarge {
+            if isTooLarge {
                 "the response is larger than \(bytesMax) bytes"
             } else if verified != Int(X509_V_OK) {
                 "the server's certificate is not trusted: "
@@ -110,7 +146,7 @@ package final class HTTPSDownload {
             } else {
                 "no complete response within \(limit.tv_sec) s"
             }
-        throw .tls("https://\(target.authority): \(cause)")
+        throw .tls("\(target.origin): \(cause)")
     }
 
     private static func session(
@@ -128,24 +164,28 @@ package final class HTTPSDownload {
         return ssl
     }
 
-    private func send(_ target: Target, on connection: OpaquePointer) throws(NetError) {
+    private func send(
+        _ message: Message, to target: Target, on connection: OpaquePointer
+    ) throws(NetError) {
         let request = evhttp_request_new(
-            { request, context in HTTPSDownload.from(context)?.ended(request) },
+            { request, context in HTTPCall.from(context)?.ended(request) },
             Unmanaged.passUnretained(self).toOpaque())
         guard let request else { throw .system("evhttp_request_new", ENOMEM) }
         evhttp_request_set_error_cb(request) { error, context in
-            HTTPSDownload.from(context)?.isTooLarge = error == EVREQ_HTTP_DATA_TOO_LONG
+            HTTPCall.from(context)?.isTooLarge = error == EVREQ_HTTP_DATA_TOO_LONG
         }
         let headers = evhttp_request_get_output_headers(request)
         evhttp_add_header(headers, "Host", target.authority)
         evhttp_add_header(headers, "Accept", "application/json")
         evhttp_add_header(headers, "Connection", "close")
-        guard evhttp_make_request(connection, request, EVHTTP_REQ_GET, target.pathAndQuery) == 0
-        else { throw .tls("https://\(target.authority): the connection failed") }
+        for (name, value) in message.headers { evhttp_add_header(headers, name, value) }
+        evbuffer_add(evhttp_request_get_output_buffer(request), message.body, message.body.count)
+        guard evhttp_make_request(connection, request, message.method, target.pathAndQuery) == 0
+        else { throw .tls("\(target.origin): the connection failed") }
     }
 
-    private static func from(_ context: UnsafeMutableRawPointer?) -> HTTPSDownload? {
-        context.map { Unmanaged<HTTPSDownload>.fromOpaque($0).takeUnretainedValue() }
+    private static func from(_ context: UnsafeMutableRawPointer?) -> HTTPCall? {
+        context.map { Unmanaged<HTTPCall>.fromOpaque($0).takeUnretainedValue() }
     }
 
     private func ended(_ request: OpaquePointer?) {
