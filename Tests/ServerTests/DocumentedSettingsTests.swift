@@ -54,6 +54,8 @@ struct DocumentedSettingsTests {
 
     /// Fields that the code reads under another name.
     private static let aliases = [
+        "config.validatesKeySchemas": "if config.validatesKeySchemas",
+        "config.validatesValueSchemas": "if config.validatesValueSchemas",
         ".samples": "sampleLength * samples", "config.segmentMs": "config.rollMs",
         "replication.fetchBytesMax": "partitionMaxBytes = Int32(clamping: settings.fetchBytesMax)",
     ]

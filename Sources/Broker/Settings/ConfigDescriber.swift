@@ -96,7 +96,7 @@ package struct ConfigDescriber {
         guard let overrides = stored(.topic, name) else {
             throw Refusal(code: .unknownTopicOrPartition, text: "")
         }
-        return ConfigTable.topic.keys.filter { !$0.isInternal }.map { key in
+        return ConfigTable.topic.keys.filter { $0.isDescribed(in: overrides) }.map { key in
             var synonyms = key.brokerKeys.first.map { view.synonyms(of: $0.name) } ?? []
             let value = view.topicValue(key.name, overrides: overrides)?.text
             if overrides[key.name] != nil {

@@ -34,7 +34,7 @@ extension ConfigRules: ConfigJudging {
 
     package func described(topic overrides: [String: String]) -> [CreateTopicsResponse.Topic.Config]
     {
-        ConfigTable.topic.keys.filter { !$0.isInternal }.map { key in
+        ConfigTable.topic.keys.filter { $0.isDescribed(in: overrides) }.map { key in
             var config = CreateTopicsResponse.Topic.Config()
             config.name = key.name
             config.value = view.topicValue(key.name, overrides: overrides)?.text

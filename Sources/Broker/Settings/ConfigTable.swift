@@ -45,6 +45,10 @@ package struct ConfigKey: Sendable {
 
     /// Hidden from DescribeConfigs, as Kafka's internal settings are.
     package var isInternal: Bool { importance == "internal" }
+    /// Whether a topic's description lists it. Settings that Kafka lacks appear only if set.
+    func isDescribed(in overrides: [String: String]) -> Bool {
+        !isInternal && (!name.hasPrefix("confluent.") || overrides[name] != nil)
+    }
     package var isSensitive: Bool { type == .password }
     /// The documentation that clients and the reference show.
     package var shownDocumentation: String {

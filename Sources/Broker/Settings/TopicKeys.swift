@@ -83,6 +83,10 @@ enum TopicKeys {
         local.retention.bytes|long|-2|cluster-wide|[-2,...]|medium|log.local.retention.bytes
         remote.log.copy.disable|boolean|false|cluster-wide|-|medium|
         remote.log.delete.on.disable|boolean|false|cluster-wide|-|medium|
+        confluent.key.schema.validation|boolean|false|cluster-wide|-|medium|
+          Whether each non-null key must name a schema of the subject `TOPIC-key`.
+        confluent.value.schema.validation|boolean|false|cluster-wide|-|medium|
+          Whether each non-null value must name a schema of the subject `TOPIC-value`.
         internal.segment.bytes|int|null|cluster-wide|-|internal|
           Segment size without a lower limit, for tests.
         """#

@@ -11,6 +11,11 @@ extension LogConfig {
             }
             return nil
         }
+        func isSet(_ name: String) -> Bool {
+            overrides[name] != nil && view.topicValue(name, overrides: overrides) == .boolean(true)
+        }
+        validatesKeySchemas = isSet("confluent.key.schema.validation")
+        validatesValueSchemas = isSet("confluent.value.schema.validation")
         segmentBytes = integer("internal.segment.bytes") ?? integer("segment.bytes") ?? segmentBytes
         segmentMs = integer("segment.ms") ?? segmentMs
         segmentJitterMs = integer("segment.jitter.ms") ?? segmentJitterMs

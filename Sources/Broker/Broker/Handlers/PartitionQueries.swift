@@ -9,6 +9,8 @@ package enum PartitionQuery: Sendable {
     case logEnds([LogEndQuestion])
     case epochEnds([EpochQuestion])
     case producers([ProducersQuestion])
+    /// Stable batches of `_schemas`.
+    case schemas(from: Offset)
     /// Answered when they are committed.
     case writeMarkers([MarkerQuestion])
     /// Answered when the followers have deleted them too, at the latest at that time.
@@ -67,6 +69,7 @@ package enum PartitionAnswer: Sendable {
     case logEnds([(question: LogEndQuestion, epoch: LeaderEpoch, end: Offset)])
     case epochEnds([(index: Int, errorCode: Int16, epoch: Int32, end: Int64)])
     case producers([(index: Int, Result<[ProducerDescription], ErrorCode>)])
+    case schemas(Result<[UInt8], ErrorCode>)
     case markers([(index: Int, errorCode: ErrorCode)])
     case deletions([(index: Int, errorCode: Int16, lowWatermark: Int64)])
     case sizes([(topic: String, partition: Int32, bytes: Int64)])
@@ -127,6 +130,7 @@ final class PartitionQueries {
         case .epochEnds(let questions): answer = .epochEnds(questions.map { epochEnd($0, shard) })
         case .producers(let questions):
             answer = .producers(questions.map { ($0.index, producers($0, shard)) })
+        case .schemas(let offset): answer = .schemas(SchemaTopic.read(from: offset, shard))
         case .writeMarkers(let questions):
             return shard.markers.append(questions, for: (origin, operation), shard)
         case .deleteRecords(let questions, let deadline):

@@ -130,17 +130,40 @@ final class ProduceRequests {
             }
             let waiter = AppendWaiter.produce(
                 shard: shard.identity.index, operation: operation, item: item)
-            let outcome =
-                header.attributes.isTransactional
-                ? admit(
-                    header, bytes, to: entry.id, transaction, waitsForAll: acks == -1,
-                    waiter: waiter, shard)
-                : append(
-                    header, bytes, to: entry.slot, waitsForAll: acks == -1, waiter: waiter, shard)
+            let outcome = route(
+                header, bytes, to: entry.id, entry.slot, transaction, waitsForAll: acks == -1,
+                waiter: waiter, shard)
             if let outcome { complete(operation, item, outcome, shard) }
         } catch {
             complete(operation, item, outcome(of: error, startOffset: nil), shard)
         }
+    }
+
+    /// Passes a batch through schema validation and transaction checks to its partition.
+    /// - Returns: as `append`.
+    private func route(
+        _ header: RecordBatchHeader, _ bytes: UnsafeMutableRawBufferPointer, to id: TopicPartition,
+        _ slot: PartitionSlot?, _ transaction: ProduceTransaction?, waitsForAll: Bool,
+        waiter: AppendWaiter, _ shard: Shard
+    ) -> ProduceOutcome? {
+        func pass(
+            _ bytes: UnsafeMutableRawBufferPointer, _ slot: PartitionSlot?, _ shard: Shard
+        ) -> ProduceOutcome? {
+            header.attributes.isTransactional
+                ? admit(
+                    header, bytes, to: id, transaction, waitsForAll: waitsForAll, waiter: waiter,
+                    shard)
+                : append(header, bytes, to: slot, waitsForAll: waitsForAll, waiter: waiter, shard)
+        }
+        guard let partition = slot.flatMap({ shard.replicas[$0] }),
+            !shard.schemas.admits(header, UnsafeRawBufferPointer(bytes), to: partition, shard)
+        else { return pass(bytes, slot, shard) }
+        let batch = Array(UnsafeRawBufferPointer(rebasing: bytes[..<header.byteCount]))
+        shard.schemas.hold(header, batch, for: partition, shard) { [self] shard, refusal in
+            let outcome = refusal ?? pass(shard.hold(batch), shard.topics.slot(of: id), shard)
+            if let outcome { tell(outcome, waiter, shard) }
+        }
+        return nil
     }
 
     /// Appends a batch to a partition of this shard.
@@ -247,7 +270,7 @@ final class ProduceRequests {
         return nil
     }
 
-    private func outcome(of error: RecordsError, startOffset: Offset?) -> ProduceOutcome {
+    func outcome(of error: RecordsError, startOffset: Offset?) -> ProduceOutcome {
         var outcome = ProduceOutcome(errorCode: error.errorCode, message: error.text)
         if let startOffset, error.isFoundByLog { outcome.logStartOffset = startOffset.rawValue }
         outcome.recordErrors = error.refusals.map { refusal in
@@ -271,14 +294,9 @@ final class ProduceRequests {
                 let header = try RecordBatchHeader(reading: UnsafeRawBufferPointer(bytes))
                 let waiter = AppendWaiter.produce(
                     shard: part.shard, operation: part.operation, item: item.index)
-                outcome =
-                    header.attributes.isTransactional
-                    ? admit(
-                        header, bytes, to: item.partition, part.transaction,
-                        waitsForAll: part.waitsForAll, waiter: waiter, shard)
-                    : append(
-                        header, bytes, to: shard.topics.slot(of: item.partition),
-                        waitsForAll: part.waitsForAll, waiter: waiter, shard)
+                outcome = route(
+                    header, bytes, to: item.partition, shard.topics.slot(of: item.partition),
+                    part.transaction, waitsForAll: part.waitsForAll, waiter: waiter, shard)
             } catch {
                 outcome = self.outcome(of: error, startOffset: nil)
             }

@@ -38,6 +38,8 @@ package enum PeerChannel: Hashable, Sendable {
     case transactions
     /// Who leads, as others know it: asked while a client waits.
     case leadership
+    /// Reads of `_schemas`, for schema validation.
+    case schemas
     /// The ends of transactions, in the partitions that took part.
     case markers
 

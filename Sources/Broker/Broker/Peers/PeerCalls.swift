@@ -24,6 +24,18 @@ final class PeerCalls {
         _ node: NodeID, _ message: some Message, api: ApiKey, version: Int16, oldest: Int16? = nil,
         timeout: Duration, _ shard: Shard, then: @escaping (Shard, Answer?) -> Void
     ) {
+        send(node, message, api: api, version: version, oldest: oldest, timeout: timeout, shard) {
+            shard, response in
+            guard let (frame, version) = response else { return then(shard, nil) }
+            then(shard, Self.read(frame, api, version, from: node, shard))
+        }
+    }
+
+    /// Like `ask`, but passes on the response's frame, which contains its records.
+    func send(
+        _ node: NodeID, _ message: some Message, api: ApiKey, version: Int16, oldest: Int16? = nil,
+        timeout: Duration, _ shard: Shard, then: @escaping (Shard, Response?) -> Void
+    ) {
         let ticket = PeerTicket(shard.newOperation())
         // A node whose life has ended may never answer, and only a later life leads again. But who
         // asks whether it still leads itself cannot trust what it knows of the others.
@@ -34,10 +46,7 @@ final class PeerCalls {
                 ticket, to: address, Self.channel(of: api), message, api: api, version: version,
                 oldest: oldest, from: shard.identity.settings.nodeID, timeout: timeout)
         else { return then(shard, nil) }
-        waiting[ticket] = { shard, response in
-            guard let (frame, version) = response else { return then(shard, nil) }
-            then(shard, Self.read(frame, api, version, from: node, shard))
-        }
+        waiting[ticket] = then
         shard.effects.append(.call(call))
     }
 
@@ -47,6 +56,7 @@ final class PeerCalls {
         switch api {
         case .writeTxnMarkers: .markers
         case .offsetForLeaderEpoch: .leadership
+        case .fetch, .listOffsets: .schemas
         default: .transactions
         }
     }

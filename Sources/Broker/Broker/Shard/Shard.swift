@@ -84,6 +84,7 @@ package final class Shard {
     let transactions = TransactionRequests()
     let fetchers = ReplicaFetchers()
     let deferredReads = DeferredReads()
+    let schemas = SchemaAdmissions()
     var throttles: ThrottleRules
     let peerCalls = PeerCalls()
     let leadershipProofs = LeadershipProofs()
@@ -251,6 +252,11 @@ package final class Shard {
 
     // MARK: Partitions
 
+    /// This shard's replica of a partition, in any role.
+    func replica(_ id: TopicPartition) -> Partition? {
+        topics.slot(of: id).flatMap { replicas[$0] }
+    }
+
     /// Why a partition that this node leads is not there: its log could not be opened.
     var notServed: ErrorCode {
         identity.directory.offlineCause == nil ? .notLeaderOrFollower : .kafkaStorageError
@@ -386,6 +392,7 @@ package final class Shard {
             case .replicas(let leader): fetchers.tick(leader, self)
             case .leadership(let id): leadershipProofs.tick(id, self)
             case .deletion(let id): deletions.expire(id, self)
+            case .schemas: schemas.tick(self)
             case .throttledReads: deferredReads.resumeThrottled(self)
             case .throttle(let key): quotas.unmute(connection(key), self)
             }

@@ -34,6 +34,8 @@ enum ShardTimer: Equatable {
     case throttle(ConnectionKey)
     /// Followers that exceeded a replication throttle are served again.
     case throttledReads
+    /// The next step of schema validation is due.
+    case schemas
 }
 
 /// Timers of a shard, and the intervals of what is done from time to time.
@@ -94,6 +96,7 @@ struct Upkeep {
     mutating func repeatLater(_ timer: ShardTimer, now: Instant) {
         let interval: Duration
         switch timer {
+        case .schemas: return
         case .retention: interval = work.retentionCheckInterval
         case .cleaning: interval = work.cleaningInterval
         case .recoveryPoints: interval = work.recoveryPointInterval

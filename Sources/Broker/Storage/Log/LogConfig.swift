@@ -50,8 +50,14 @@ package struct LogConfig: Hashable, Sendable {
     package var timestampAfterMaxMs: Int64 = 3_600_000
     /// `producer.id.expiration.ms`, a setting of the broker.
     package var producerExpirationMs: Int64 = 86_400_000
+    /// `confluent.key.schema.validation`
+    package var validatesKeySchemas = false
+    /// `confluent.value.schema.validation`
+    package var validatesValueSchemas = false
 
     package init() {}
+
+    package var validatesSchemas: Bool { validatesKeySchemas || validatesValueSchemas }
 
     /// How long a segment is written to at most: what a log is to forget soon must be in one that
     /// is finished.
