@@ -20,9 +20,9 @@ help: ## List the targets
 deps: ## Install the Debian and Python packages for all targets
 	@.ci/deps
 
-build: ## Build millrace, millrace-sql and the example jobs in .build/release
+build: ## Build millrace, millrace-sql, millrace-registry and the example jobs in .build/release
 	@.ci/deps build
-	$(call release,millrace millrace-sql Examples/)
+	$(call release,millrace millrace-sql millrace-registry Examples/)
 
 unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter] [BIN=directory]
 	@.ci/deps build
@@ -84,7 +84,7 @@ docs: ## Regenerate the generated pages in docs/reference/ and the tables of SQL
 
 package: ## Build a Debian package, a tar archive and a Python wheel in .build/package/
 	@.ci/deps package
-	$(call release,millrace millrace-sql)
+	$(call release,millrace millrace-sql millrace-registry)
 	@deploy/package
 
 clean: ## Remove .build; keep the Python environments in .venv

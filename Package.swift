@@ -10,6 +10,7 @@ let targets: [Target] = [
     c("C/CMillrace"),
     c("C/CMillraceKernels", links: "m"),
     c("C/CMillraceRegex", links: "re2"),
+    c("C/CMillraceProtobuf", links: "protobuf"),
     system("C/CMillraceCodecs", apt: "liblz4-dev libzstd-dev zlib1g-dev libsnappy-dev"),
     system("C/CMillraceTLS", apt: "libssl-dev", pkgConfig: "openssl"),
     system("C/CMillraceHTTP", apt: "libevent-dev", pkgConfig: "libevent_openssl"),
@@ -83,16 +84,20 @@ let targets: [Target] = [
     library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceStreams @sql SQLPython SQLRuntime @spark", .assets, .unoptimized),
     program("SQL/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime SparkServer", .unoptimized),
 
+    // Schema registry
+    library("Registry/RegistryCore", "CMillraceProtobuf CMillraceTLS MillraceFormats MillraceSchemas"),
+    program("Registry/RegistryServer", named: "millrace-registry", "@client MillraceHTTP MillraceFormats RegistryCore"),
+
     // Workers and tools
     library("Streams/Workers", "CMillrace @client @lanes MillraceConfig MillraceHTTP Settings", .unoptimized),
     library("Tools/Deployment", "CMillrace MillraceProtocol MillraceAuth MillraceNet Storage Metadata Settings Server", .unoptimized),
     library("Tools/OperationsCore", "@client MillraceConfig MillraceStreams"),
-    library("Tools/Operations", "@client @lanes Workers OperationsCore", .unoptimized),
+    library("Tools/Operations", "@client @lanes MillraceSchemaClient Workers OperationsCore", .unoptimized),
     library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers @operations", .assets, .unoptimized),
     library("Tools/CommandIO", "@client Storage Metadata Settings OperationsCore"),
     program(
         "Tools/CLI", named: "millrace",
-        "@client @lanes Storage Raft Metadata Settings Broker Simulator Server Workers Deployment @operations Console CommandIO",
+        "@client @lanes MillraceSchemaClient Storage Raft Metadata Settings Broker Simulator Server Workers Deployment @operations Console CommandIO",
         .version, .unoptimized),
 
     // Jobs, with what each needs in addition to the Millrace product

@@ -1,4 +1,4 @@
-# A development cluster: three nodes, a worker and the web console. docs/install.md describes it.
+# A development cluster: three nodes, a worker, a schema registry and the web console. docs/install.md describes it.
 # Clients are not authenticated and jobs are not signed, so all ports are published on loopback only.
 name: millrace
 
@@ -68,6 +68,13 @@ services:
       - --override=millrace.worker.allow.unsigned=true
     volumes: ["worker:/var/lib/millrace-worker"]
 
+  registry:
+    <<: *service
+    command: [registry, "--listen=:8081", --allow-anonymous]
+    environment:
+      MILLRACE_BOOTSTRAP_SERVER: node-1:9092,node-2:9092,node-3:9092
+    ports: ["127.0.0.1:8081:8081"]
+
   console:
     <<: *service
     # A console that does not listen on loopback requires HTTPS and a login. Its first start creates the files for both.
@@ -83,6 +90,7 @@ services:
           --http-cert console.crt --http-key console.key --password-file password
     environment:
       MILLRACE_BOOTSTRAP_SERVER: node-1:9092,node-2:9092,node-3:9092
+      MILLRACE_SCHEMA_REGISTRY: http://registry:8081
     ports: ["127.0.0.1:9646:9646"]
     volumes: ["console:/var/lib/millrace"]
 

@@ -3,7 +3,7 @@
 auditwheel copies the libraries and chooses the platform tag. It would put executables behind Python wrappers, so they
 pass through it as package data and then move to the wheel's scripts, which pip installs unchanged:
 
-    PREFIX/bin/millrace, PREFIX/bin/millrace-sql
+    PREFIX/bin/millrace, PREFIX/bin/millrace-sql, PREFIX/bin/millrace-registry
     PREFIX/libexec/millrace/    libraries, including that of environment.c, and time zones
 
 `pip install --target` would discard a directory named lib.
@@ -22,7 +22,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TOOLS = Path(sys.executable).parent
-PROGRAMS = ("millrace", "millrace-sql")
+PROGRAMS = ("millrace", "millrace-sql", "millrace-registry")
 ENVIRONMENT_LIBRARY = "libmillrace-environment.so"
 # The Debian packages whose code or data is part of the executables or is copied without auditwheel.
 EMBEDDED_PACKAGES = ("libjs-chart.js", "librocksdb-dev", "tzdata")
@@ -119,7 +119,7 @@ def write_licenses(directory: Path, packages: list[str]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("executables", type=Path, help="the directory of millrace and millrace-sql")
+    parser.add_argument("executables", type=Path, help="the directory of the executables")
     parser.add_argument("version")
     parser.add_argument("out", type=Path, help="the directory for the wheel")
     options = parser.parse_args()

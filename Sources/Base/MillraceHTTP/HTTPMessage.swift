@@ -3,6 +3,8 @@ package struct HTTPRequest: Sendable {
     /// `GET`, `HEAD`, `POST`, `PUT` or `DELETE`; a deferred handler also sees other methods.
     package var method: String
     package var path: String
+    /// The components of the path, decoded one by one, so that they may contain slashes.
+    package var pathComponents: [String] = []
     /// Names and values in their order, percent-decoded.
     package var query: [(name: String, value: String)]
     package var body: [UInt8]

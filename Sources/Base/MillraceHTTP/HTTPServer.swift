@@ -241,6 +241,9 @@ final class HTTPCore: @unchecked Sendable {
             path: HTTPRequest.decoded(path.utf8, isQuery: false),
             query: HTTPRequest.query(query), body: Self.body(request),
             peer: address.map { String(cString: $0) } ?? "")
+        parsed.pathComponents = path.utf8.split(separator: UInt8(ascii: "/")).map {
+            HTTPRequest.decoded($0, isQuery: false)
+        }
         var header = evhttp_request_get_input_headers(request)?.pointee.tqh_first
         while let entry = header?.pointee {
             parsed.headers.append(

@@ -10,6 +10,7 @@ enum Millrace {
         ServerCommand.command,
         WorkerCommand.command,
         ConsoleCommand.command,
+        RegistryCommand.command,
         ProduceCommand.command,
         ConsumeCommand.command,
         SQLCommand.command,
@@ -45,6 +46,9 @@ enum Millrace {
             name: "job", summary: "Create, submit and monitor streaming jobs",
             commands: [JobNewCommand.command] + JobPoolCommand.all
                 + [JobProgressCommand.command, JobUpgradeCommand.command] + JobStateCommands.all),
+        Noun(
+            name: "schema", summary: "Register, compare and delete schemas",
+            commands: SchemaCommand.all),
         Noun(
             name: "spark", summary: "Run PySpark programs and serve notebooks",
             commands: SparkCommand.all),

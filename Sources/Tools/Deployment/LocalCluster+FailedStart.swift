@@ -16,14 +16,14 @@ extension LocalCluster {
         let saved = "\(directory)/\(Self.failureLog)"
         let logs =
             found.nodes.map(\.logFile) + found.workers.map(\.logFile)
-            + (found.console.map { [$0.logFile] } ?? [])
+            + found.services.values.map(\.logFile).sorted()
         let sections = logs.compactMap { log in
             LocalFiles.text(of: log).map { "==> \(log.dropFirst(directory.count + 1)) <==\n\($0)" }
         }
         try LocalFiles.write(sections.joined(separator: "\n"), to: saved)
         let folders =
             nodes.map(\.folder) + workers.map(\.folder)
-            + ["ca", "users", "console"].map { "\(directory)/\($0)" }
+            + ["ca", "users", "console", "registry"].map { "\(directory)/\($0)" }
         for folder in folders where access(folder, F_OK) == 0 {
             do throws(FileFault) {
                 try PosixFileSystem().removeTree(folder)
@@ -48,7 +48,9 @@ extension LocalCluster {
         {
             usleep(1000)
         }
-        if before?.console?.processID == nil { try stopConsole(graceful: false, timeout: timeout) }
+        for service in Service.allCases where before?.services[service]?.processID == nil {
+            try stop(service, graceful: false, timeout: timeout)
+        }
         let names = workers.map(\.name).filter { name in
             before?.workers.first { $0.name == name }?.processID == nil
         }

@@ -54,8 +54,8 @@ package struct LocalCluster {
         package var ca: String?
         package var nodes: [Node]
         package var workers: [Worker]
-        /// Nil if the cluster never had a web console.
-        package var console: WebConsole?
+        /// The services that have been started at least once.
+        package var services: [Service: ServiceState]
         /// Of somebody who may submit jobs; nil where nobody asks for a signature.
         package var submitter: (certificate: String, key: String)?
         /// Nil if the cluster was created without `--secure`.
@@ -128,7 +128,7 @@ package struct LocalCluster {
             plaintext: joined(members.compactMap(\.plaintext)),
             tls: joined(members.compactMap(\.tls)),
             ca: access(ca, R_OK) == 0 ? ca : nil, nodes: found, workers: describeWorkers(),
-            console: describeConsole(),
+            services: describeServices(),
             submitter: access("\(submitter).key", R_OK) == 0
                 ? ("\(submitter).crt", "\(submitter).key") : nil,
             security: try describeSecurity())

@@ -93,14 +93,16 @@ class Clients:
 
 
 class Cluster(Clients):
-    def __init__(self, program, folder, nodes, tls=False, settings=(), workers=0):
+    def __init__(self, program, folder, nodes, tls=False, settings=(), workers=0, registry=False):
         self.program, self.folder = program, folder
         arguments = ["--nodes", str(nodes), "-o", "json"] + (["--tls"] if tls else [])
         arguments += ["--workers", str(workers)] if workers else []
+        arguments += ["--registry"] if registry else []
         for setting in settings:
             arguments += ["--config", setting]
         self.description = json.loads(self.local("up", *arguments))
         atexit.register(self.end)
+        self.registry_url = self.description["registry"]["url"] if registry else None
         kind = "tls" if tls else "plaintext"
         self.ids = [node["id"] for node in self.description["nodes"]]
         super().__init__(self.description["bootstrap"][kind], self.description["ca"] if tls else None)

@@ -138,6 +138,7 @@ def check_compose(options, containers):
     millrace("job", "submit", options.dir / "upper.py", "--no-wait")
     check_line("one\n", "ONE\n")
     check_console(containers["console"])
+    assert output(options.millrace, "schema", "compatibility", "--schema-registry", "http://127.0.0.1:8081") == "BACKWARD\n"
     nodes[0].kill()
     check_line("two\n", "ONE\nTWO\n")
 

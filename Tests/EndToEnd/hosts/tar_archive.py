@@ -43,7 +43,8 @@ def main():
     stripped = options.dir / "stripped"
     unpack_over_root(archive, stripped, "--strip-components=1")
     for path in ("bin/millrace", "bin/millrace-sql", "lib/systemd/system/millrace.service",
-                 "lib/systemd/system/millrace-worker.service"):
+                 "lib/systemd/system/millrace-worker.service", "bin/millrace-registry",
+                 "lib/systemd/system/millrace-registry.service"):
         assert (stripped / path).is_file(), f"{path} is missing"
     print("tar archive: ok")
 

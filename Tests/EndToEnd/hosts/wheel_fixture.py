@@ -44,11 +44,12 @@ def install_wheel(directory):
     (directory / "program.c").write_text(PROGRAM)
     subprocess.run(["gcc", "-o", directory / "millrace", directory / "program.c", "-llz4"], check=True)
     os.link(directory / "millrace", directory / "millrace-sql")
+    os.link(directory / "millrace", directory / "millrace-registry")
     subprocess.run([ROOT / "deploy/package", directory / "millrace", directory, "wheel"], check=True)
     [wheel] = directory.glob("millrace-9.8.7-py3-none-manylinux*.whl")
     prefix = directory / "installed"
     subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-index", "--target", prefix, wheel], check=True)
-    for name in ("millrace", "millrace-sql"):
+    for name in ("millrace", "millrace-sql", "millrace-registry"):
         program = prefix / "bin" / name
         assert f"=> {prefix}/bin/../libexec/millrace/liblz4-" in subprocess.check_output(["ldd", program], text=True)
         assert subprocess.check_output([program], env={"PATH": "/bin"}, text=True).endswith(f"\n{prefix}/bin:/bin")

@@ -39,13 +39,15 @@ package struct DecodedRecords {
 }
 
 /// Reads records out of fetched batches.
-enum RecordDecoder {
+package enum RecordDecoder {
     /// What one batch may become when it is decompressed.
     static let inflatedMax = 256 << 20
 
     /// The records from `fetched.from` on, as far as they can be read; those that mark ends of
     /// transactions are left out.
-    static func records(of fetched: FetchedRecords, contexts: CodecContexts) -> DecodedRecords {
+    package static func records(
+        of fetched: FetchedRecords, contexts: CodecContexts
+    ) -> DecodedRecords {
         fetched.bytes.withUnsafeBytes { bytes in
             var decoded = DecodedRecords(next: fetched.from)
             do throws(RecordsError) {

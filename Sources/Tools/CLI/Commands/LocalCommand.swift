@@ -12,7 +12,8 @@ enum LocalCommand {
         "timeout", .duration, "Wait this long for the nodes (default: 60s)")
     private static let nodes = Argument(
         "id", optional: true, variadic: true,
-        "Node IDs, worker names such as worker-1, or console (default: all nodes and workers)")
+        "Node IDs, worker names such as worker-1, console or registry (default: all nodes and "
+            + "workers)")
     private static let pausable = Argument(
         "id", optional: true, variadic: true, "Node IDs, or worker names such as worker-1")
     private static let node = Flag(
@@ -40,7 +41,8 @@ enum LocalCommand {
                 anonymous. The console connects as admin.
 
                 --console also starts the read-only web console, on port 9646 if that port is free.
-                It can be added to an existing cluster.
+                --registry starts a schema registry; with --secure, it requires a user's login.
+                Both can be added to an existing cluster.
 
                   millrace local up --dir /tmp/m --tls -o json
                   millrace local up --dir /tmp/n --nodes 3 --workers 2
@@ -53,6 +55,7 @@ enum LocalCommand {
                 Flag("tls", "Add a TLS listener with certificates from a development CA"),
                 Flag("secure", "Require authentication and ACLs; implies --tls"),
                 Flag("console", "Start the web console and print its URL"),
+                Flag("registry", "Start a schema registry and print its URL"),
                 Flag(
                     "config", .text("KEY=VALUE"), repeated: true,
                     "Override a setting on all nodes"),
@@ -60,7 +63,7 @@ enum LocalCommand {
             ], run: up),
         LocalAddCommand.command,
         Command(
-            path: ["local", "down"], summary: "Stop all nodes, workers and the console",
+            path: ["local", "down"], summary: "Stop all processes of a cluster",
             details: """
                 Keeps the data unless --delete is given. The exit code is 1 if a node does not stop
                 cleanly. A node that had already crashed is reported but does not change the exit
@@ -72,14 +75,15 @@ enum LocalCommand {
             path: ["local", "status"], summary: "Show the nodes of a cluster",
             details:
                 "The exit code is 2 if a node is not serving, a worker is not running or the "
-                + "console has crashed.",
+                + "console or registry has crashed.",
             flags: [directory], run: status
         ),
         Command(
             path: ["local", "env"], summary: "Print shell variables for connecting to a cluster",
             details: """
                 The variables select the TLS listener if the cluster has one. On a secure cluster,
-                they select the MTLS listener and the certificate of the super user admin.
+                they select the MTLS listener and the certificate of the super user admin. They also
+                name the schema registry, if the cluster has one.
 
                   eval "$(millrace local env --dir /tmp/m)"
                   millrace cluster health
@@ -132,7 +136,7 @@ enum LocalCommand {
 
     private static func up(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let config = try invocation.pairs("config")
-        let existing = clusterForConsole(invocation)
+        let existing = clusterForServices(invocation)
         let cluster = try command { () throws(CommandError) in
             if let existing { return existing }
             return try LocalCluster.make(
@@ -145,7 +149,9 @@ enum LocalCommand {
         do throws(CommandError) {
             try cluster.start(timeout: timeout(invocation))
             try cluster.startWorkers(timeout: timeout(invocation))
-            if invocation.has("console") { try cluster.startConsole(timeout: timeout(invocation)) }
+            for service in LocalCluster.Service.allCases where invocation.has(service.rawValue) {
+                try cluster.start(service, timeout: timeout(invocation))
+            }
         } catch let failure {
             var message = failure.description
             do throws(CommandError) {
@@ -167,9 +173,9 @@ enum LocalCommand {
         return .done
     }
 
-    /// The existing cluster that `up --console` adds a console to, if it matches the other flags.
-    private static func clusterForConsole(_ invocation: Invocation) -> LocalCluster? {
-        guard invocation.has("console"), !invocation.has("config"),
+    /// The existing cluster that `up` adds a service to, if it matches the other flags.
+    private static func clusterForServices(_ invocation: Invocation) -> LocalCluster? {
+        guard invocation.has("console") || invocation.has("registry"), !invocation.has("config"),
             let cluster = try? open(invocation), let found = try? cluster.describe(),
             invocation.integer("nodes") ?? found.nodes.count == found.nodes.count,
             invocation.integer("workers") ?? found.workers.count == found.workers.count,
@@ -193,6 +199,13 @@ enum LocalCommand {
             let line = path.map { "export \(variable)=\(quoted($0))\n" } ?? "unset \(variable)\n"
             Terminal.write(Array(line.utf8))
         }
+        guard let registry = found.services[.registry] else { return .done }
+        let variable = "MILLRACE_SCHEMA_REGISTRY"
+        let login = found.security.map {
+            "export \(variable)_LOGIN=\"admin:$(cat \(quoted($0.users[0].passwordFile)))\"\n"
+        }
+        Terminal.write("export \(variable)=\(quoted(registry.url))\n")
+        Terminal.write(Array((login ?? "unset \(variable)_LOGIN\n").utf8))
         return .done
     }
 
@@ -205,9 +218,11 @@ enum LocalCommand {
         let cluster = try open(invocation)
         let removing = invocation.has("delete")
         let problems = try command { () throws(CommandError) in
-            try cluster.stopConsole(graceful: true, timeout: timeout(invocation))
             // They need the nodes to hand over.
             try cluster.stopWorkers(graceful: true, timeout: timeout(invocation))
+            for service in LocalCluster.Service.allCases {
+                try cluster.stop(service, graceful: true, timeout: timeout(invocation))
+            }
             let problems = try cluster.stop(
                 graceful: true, removing: removing, timeout: timeout(invocation))
             if removing { try cluster.remove() }
@@ -229,7 +244,7 @@ enum LocalCommand {
         let isWhole =
             description.nodes.allSatisfy { $0.isServing || $0.isDecommissioned }
             && description.workers.allSatisfy { $0.processID != nil && !$0.isPaused }
-            && description.console?.hasDied != true
+            && !description.services.values.contains(where: \.hasDied)
         return isWhole ? .done : .unhealthy
     }
 
@@ -244,8 +259,9 @@ enum LocalCommand {
                 try cluster.startWorkers(only: workers, timeout: timeout(invocation))
             }
             let isAll = chosen.nodes == [] && chosen.workers == []
-            if chosen.console || isAll && cluster.hasConsole {
-                try cluster.startConsole(timeout: timeout(invocation))
+            let known = LocalCluster.Service.allCases.filter(cluster.has)
+            for service in isAll ? known : chosen.services {
+                try cluster.start(service, timeout: timeout(invocation))
             }
             return running
         }
@@ -274,8 +290,8 @@ enum LocalCommand {
         _ invocation: Invocation, resuming: Bool
     ) throws(CLIError) -> ExitCode {
         let (cluster, chosen) = (try open(invocation), try chosen(invocation))
-        guard !chosen.console else {
-            throw .usage("the console cannot be paused or resumed: specify nodes or workers")
+        if let service = chosen.services.first {
+            throw .usage("the \(service) cannot be paused or resumed: specify nodes or workers")
         }
         try command { () throws(CommandError) in
             if let workers = chosen.workers, resuming || !workers.isEmpty {
@@ -291,26 +307,30 @@ enum LocalCommand {
     private struct Chosen {
         var nodes: [Int32]?
         var workers: [String]?
-        var console = false
+        var services: [LocalCluster.Service] = []
     }
 
     private static func chosen(_ invocation: Invocation) throws(CLIError) -> Chosen {
         var ids = invocation.integer("node").map { [Int32(clamping: $0)] } ?? []
         let workers = invocation.arguments.filter { $0.hasPrefix("worker-") }
-        let console = invocation.arguments.contains("console")
-        for text in invocation.arguments where !text.hasPrefix("worker-") && text != "console" {
+        let services = LocalCluster.Service.allCases.filter {
+            invocation.arguments.contains($0.rawValue)
+        }
+        for text in invocation.arguments
+        where !text.hasPrefix("worker-") && LocalCluster.Service(rawValue: text) == nil {
             guard let id = Int32(text) else {
                 throw .usage(
-                    "\"\(text)\" is not a node ID or a worker name such as worker-1, or console")
+                    "\"\(text)\" is not a node ID or a worker name such as worker-1, console or "
+                        + "registry")
             }
             ids.append(id)
         }
-        guard !ids.isEmpty || !workers.isEmpty || console else {
+        guard !ids.isEmpty || !workers.isEmpty || !services.isEmpty else {
             return Chosen(nodes: [], workers: [])
         }
         return Chosen(
             nodes: ids.isEmpty ? nil : ids, workers: workers.isEmpty ? nil : workers,
-            console: console)
+            services: services)
     }
 
     private static func end(
@@ -319,8 +339,8 @@ enum LocalCommand {
         let (cluster, chosen) = (try open(invocation), try chosen(invocation))
         let problems = try command {
             () throws(CommandError) -> (died: [String], unclean: [String]) in
-            if chosen.console {
-                try cluster.stopConsole(graceful: graceful, timeout: timeout(invocation))
+            for service in chosen.services {
+                try cluster.stop(service, graceful: graceful, timeout: timeout(invocation))
             }
             if let workers = chosen.workers {
                 try cluster.stopWorkers(
@@ -354,12 +374,13 @@ enum LocalCommand {
                 }
                     + otherRows(found), json: json(found, members)))
         if let security = found.security, invocation.output != .json { note(security) }
-        if let console = found.console, console.processID != nil, invocation.output != .json {
-            Terminal.note("Console: \(console.url)")
+        for service in LocalCluster.Service.allCases where invocation.output != .json {
+            guard let running = found.services[service], running.processID != nil else { continue }
+            Terminal.note("\(service == .console ? "Console" : "Schema registry"): \(running.url)")
         }
     }
 
-    /// The rows of the workers and the console.
+    /// The rows of the workers and the services.
     private static func otherRows(_ found: LocalCluster.Description) -> [[String]] {
         var rows = found.workers.map { worker -> [String] in
             [
@@ -367,10 +388,12 @@ enum LocalCommand {
                 worker.logFile, worker.configFile, "", found.ca ?? "",
             ]
         }
-        guard let console = found.console else { return rows }
-        let process = console.processID.map { "\($0)" } ?? ""
-        rows.append(
-            ["console", state(console), process, console.url, "", console.logFile, "", "", ""])
+        for name in LocalCluster.Service.allCases {
+            guard let service = found.services[name] else { continue }
+            let process = service.processID.map { "\($0)" } ?? ""
+            rows.append(
+                ["\(name)", state(service), process, service.url, "", service.logFile, "", "", ""])
+        }
         return rows
     }
 
@@ -392,15 +415,15 @@ enum LocalCommand {
         return worker.processID != nil ? "running" : worker.hasDied ? "died" : "stopped"
     }
 
-    private static func state(_ console: LocalCluster.WebConsole) -> String {
-        console.processID != nil ? "running" : console.hasDied ? "died" : "stopped"
+    private static func state(_ service: LocalCluster.ServiceState) -> String {
+        service.processID != nil ? "running" : service.hasDied ? "died" : "stopped"
     }
 
-    private static func json(console: LocalCluster.WebConsole?) -> JSONValue {
-        guard let console else { return .null }
+    private static func json(service: LocalCluster.ServiceState?) -> JSONValue {
+        guard let service else { return .null }
         return .object([
-            ("url", .text(console.url)), ("pid", JSONValue(console.processID)),
-            ("log_file", .text(console.logFile)), ("state", .text(state(console))),
+            ("url", .text(service.url)), ("pid", JSONValue(service.processID)),
+            ("log_file", .text(service.logFile)), ("state", .text(state(service))),
         ])
     }
 
@@ -434,7 +457,8 @@ enum LocalCommand {
                         ])
                     })
             ),
-            ("console", json(console: found.console)),
+            ("console", json(service: found.services[.console])),
+            ("registry", json(service: found.services[.registry])),
         ] + (found.security.map(credentials) ?? []) + members)
     }
 }

@@ -46,21 +46,23 @@ enum SQLCommand {
         try execute(words)
     }
 
-    /// Replaces this process with `millrace-sql`.
-    static func execute(_ arguments: [String]) throws(CLIError) -> Never {
-        let program = try programPath()
+    /// Replaces this process with an executable from the same directory.
+    static func execute(
+        _ arguments: [String], in name: String = "millrace-sql"
+    ) throws(CLIError) -> Never {
+        let program = try programPath(name)
         execv(program, ([program] + arguments).map { strdup($0) } + [nil])
         throw CLIError(
-            "cannot start \(program): \(String(cString: strerror(errno))); install millrace-sql "
+            "cannot start \(program): \(String(cString: strerror(errno))); install \(name) "
                 + "in the same directory as millrace, or run make build in a source checkout")
     }
 
-    private static func programPath() throws(CLIError) -> String {
+    private static func programPath(_ name: String) throws(CLIError) -> String {
         guard let own = realpath("/proc/self/exe", nil) else {
             throw CLIError("cannot find this executable: \(String(cString: strerror(errno)))")
         }
         defer { free(own) }
         let directory = String(cString: own).reversed().drop { $0 != "/" }.reversed()
-        return String(directory) + "millrace-sql"
+        return String(directory) + name
     }
 }

@@ -1,0 +1,12 @@
+#pragma once
+#include <string>
+
+namespace google::protobuf {
+class FileDescriptor;
+}
+
+/// The text of a confluent/ or google/type/ file that clients import without a reference; empty for other names.
+std::string known_import(const std::string &name);
+
+/// One line for each reason that `reader` cannot read the data of `writer`.
+std::string incompatibilities(const google::protobuf::FileDescriptor *reader, const google::protobuf::FileDescriptor *writer);

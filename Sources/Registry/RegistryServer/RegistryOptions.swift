@@ -1,0 +1,45 @@
+internal import MillraceClient
+internal import MillraceNet
+
+/// The arguments of `millrace-registry`, which `millrace registry` has checked.
+struct RegistryOptions {
+    /// As in a URL: an IPv6 address has brackets. Empty for all interfaces.
+    let host: String
+    let port: UInt16
+    let requiresLogin: Bool
+    let writesJSON: Bool
+    private(set) var https: TLSSettings?
+    private(set) var client: ClientSettings
+
+    init(_ words: [String]) throws(ClientError) {
+        var values: [String: String] = [:]
+        var rest = words[...]
+        while let name = rest.popFirst()?.dropFirst(2) {
+            if name.hasPrefix("listen=") {
+                values["listen"] = String(name.dropFirst("listen=".count))
+            } else {
+                values[String(name)] = ["tls", "sasl-login"].contains(name) ? "" : rest.popFirst()
+            }
+        }
+        guard let listen = values["listen"], let colon = listen.lastIndex(of: ":"),
+            let port = UInt16(listen[colon...].dropFirst()),
+            let servers = values["bootstrap-server"], let timeout = Int(values["timeout-ms"] ?? "")
+        else { throw .settings("millrace-registry is started by `millrace registry`; run that") }
+        (host, self.port) = (String(listen[..<colon]), port)
+        (requiresLogin, writesJSON) = (values["sasl-login"] != nil, values["output"] == "json")
+        let flags = ConnectionFlags(
+            values.filter { ConnectionFlags.names.contains($0.key) },
+            requiresTLS: values["tls"] != nil)
+        client = try ClientSettings(
+            servers: servers, properties: try flags.properties(), flags: flags)
+        (client.clientID, client.requestTimeout) = ("millrace-registry", .milliseconds(timeout))
+        client.connectTimeout = min(.seconds(3), client.requestTimeout)
+        guard let certificate = values["http-cert"] else { return }
+        https = TLSSettings()
+        https?.certificateChain = .file(certificate)
+        https?.key = .file(values["http-key"] ?? certificate)
+        if let path = values["http-key-password-file"] {
+            https?.keyPassword = try ClientFiles.password(at: path)
+        }
+    }
+}
