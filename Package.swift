@@ -52,6 +52,7 @@ let targets: [Target] = [
     library("Connectors/MillracePostgres", "CMillracePostgres MillraceStreams"),
     library("Connectors/MillraceSQLite", "CMillraceSQLite MillraceStreams"),
     library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS MillraceStreams MillraceConnectors"),
+    library("Connectors/MillraceSchemaFormats", "MillraceNet MillraceSchemas MillraceSchemaClient MillraceStreams"),
     library("Streams/Millrace", "@client MillraceStreams MillraceConnectors MillraceRuntime"),
     library("Streams/MillraceML", "CMillraceKernels MillraceStreams"),
     library("Streams/MillraceGraph", "CMillraceKernels MillraceStreams"),
@@ -71,10 +72,10 @@ let targets: [Target] = [
 
     // SQL
     library("SQL/SQLValues", "CMillraceRegex"),
-    library("SQL/SQLEngine", "CMillraceRegex CMillraceTLS MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
+    library("SQL/SQLEngine", "CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
-    library("SQL/SQLConnectors", "MillraceStreams MillraceConnectors MillracePostgres MillraceAWS @sql"),
+    library("SQL/SQLConnectors", "@schemas MillraceStreams MillraceConnectors MillracePostgres MillraceAWS @sql"),
     library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceRocksDB @sql SQLPython SQLConnectors"),
 
     // Spark Connect
@@ -155,7 +156,7 @@ let targets: [Target] = [
 
 // The executables have no declared product. SwiftPM creates one only where this package is the root, so a package that
 // depends on the client may have targets with the names of the broker's.
-let optionalProducts = "MillraceClient MillraceTestKit MillraceRocksDB MillracePostgres MillraceSQLite MillraceAWS MillraceML MillraceGraph"
+let optionalProducts = "MillraceClient MillraceTestKit MillraceRocksDB MillracePostgres MillraceSQLite MillraceAWS MillraceML MillraceGraph MillraceSchemaFormats"
 // SwiftPM recompiles a job only for changes to the modules that a product lists. `@job` must therefore name every module
 // whose inlinable code reaches a job.
 let products: [Product] =
@@ -190,6 +191,7 @@ func expand(_ list: String) -> [String] {
         "@client": "@wire MillraceAuth MillraceNet MillraceClientCore MillraceClient",
         "@cores": "@wire MillraceAuth Storage Raft Metadata Replication Coordinators Settings",
         "@lanes": "MillraceStreams MillraceStreamCore MillraceRuntime",
+        "@schemas": "MillraceSchemas MillraceSchemaClient MillraceSchemaFormats",
         "@sql": "SQLValues SQLEngine SQLLanguage",
         "@spark": "SparkWire SparkPlans SparkRuntime",
         "@job": "Millrace MillraceStreams MillraceConnectors MillraceFormats MillraceBase",

@@ -1,5 +1,6 @@
 internal import MillraceAWS
 internal import MillraceConnectors
+internal import MillraceSchemaFormats
 package import MillraceStreams
 package import SQLEngine
 package import SQLLanguage
@@ -10,6 +11,8 @@ package final class SQLTables: TableConnectors {
     package internal(set) var compactedTopics: Set<String> = []
     /// The addresses that the tables name. A query uses only one cluster.
     package private(set) var bootstrapServers: [String] = []
+    /// The URL of each format that has a schema registry; nil stands for the default one.
+    package private(set) var registries: [String?] = []
     let print: (@Sendable (Bytes) -> Void)?
     private let secrets: @Sendable (Secret) throws -> String?
     private let secretsPlace: String?
@@ -34,6 +37,10 @@ package final class SQLTables: TableConnectors {
 
     func connector(of table: TableDefinition) throws(ScriptError) -> Connector {
         let connector = try Connector(TableOptions(table))
+        if case .topic(let topic) = connector {
+            registries += [topic.layout.key, topic.layout.value].compactMap { $0?.registry }.map(
+                \.url)
+        }
         if case .topic(let topic) = connector, let servers = topic.bootstrapServers,
             !bootstrapServers.contains(servers)
         {

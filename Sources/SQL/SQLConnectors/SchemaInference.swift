@@ -41,6 +41,12 @@ package enum SchemaInference {
         }
         let format = fields.isEmpty ? "raw" : "json"
         if fields.isEmpty { fields = [SQLField("value", isText ? .string : .bytes)] }
+        return statement(topic, fields: fields, format: format, isCompacted: isCompacted)
+    }
+
+    static func statement(_ topic: String, fields: [SQLField], format: String, isCompacted: Bool)
+        -> String
+    {
         let (time, key) = (Catalog.timeColumn.quotedName, Catalog.keyColumn.quotedName)
         let keyColumn = "  \(key) BYTES,\n  PRIMARY KEY (\(key)) NOT ENFORCED,\n"
         let keyOptions = "  'key.format' = 'raw',\n  'value.fields-include' = 'EXCEPT_KEY',\n"

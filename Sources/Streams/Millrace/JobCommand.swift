@@ -65,6 +65,8 @@ package struct JobCommand {
                                             (default: MILLRACE_STATE_DIR or ~/.cache/millrace)
         --secrets-dir DIR                   Read each secret from a file in this directory
                                             (default: MILLRACE_SECRETS_DIR)
+        --schema-registry URL               Use this schema registry (default:
+                                            MILLRACE_SCHEMA_REGISTRY)
         -h, --help                          Show this help
         """
     }
@@ -77,7 +79,7 @@ package struct JobCommand {
 
         private static let flags = [
             "--bootstrap-server", "--name", "--lanes", "--interval", "--param", "--state-dir",
-            "--secrets-dir", "--session-timeout",
+            "--secrets-dir", "--session-timeout", "--schema-registry",
         ] + ConnectionFlags.names.map { "--\($0)" }
 
         package init(_ words: [String]) throws(Usage) {
@@ -150,6 +152,10 @@ package struct JobCommand {
         let job = Job(
             name: arguments.values["--name"] ?? name,
             parameters: JobParameters(arguments.parameters))
+        let values = arguments.values
+        job.registry = RegistryAccess(
+            url: values["--schema-registry"], caFile: values["--ca"] ?? variable("MILLRACE_CA"),
+            secretsDirectory: values["--secrets-dir"] ?? variable("MILLRACE_SECRETS_DIR"))
         try build(job)
         try job.parameters.requireAllRead()
         let plan = try Plan(job)

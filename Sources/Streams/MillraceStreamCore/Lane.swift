@@ -182,7 +182,7 @@ package final class Lane {
         case .stopped(let until), .retryingSink(let until): return min(until, network)
         case .flushed: return (batch?.began ?? .zero) + .nanoseconds(1)
         case .ready:
-            let due = inputs.map { trigger.deadline(task, $0) } ?? network
+            let due = inputs.map { $0.obstacle?.nextCheck ?? trigger.deadline(task, $0) } ?? network
             return min(network, due, groupOffsets.deadline)
         case .initializing, .locating, .marking, .loading, .committing: return network
         }
@@ -338,7 +338,8 @@ package final class Lane {
         guard let inputs else { return }
         inputs.releaseFetches(nextBatch: nextBatch, at: now, into: &out)
         guard phase == .ready else { return }
-        guard trigger.isDue(task, inputs, isLeaving: isLeaving) else {
+        let isFree = try !inputs.isObstructed(at: now) || isLeaving
+        guard isFree, trigger.isDue(task, inputs, isLeaving: isLeaving) else {
             if now >= groupOffsets.deadline { try commitGroupOffsets(at: now, time, into: &out) }
             return
         }

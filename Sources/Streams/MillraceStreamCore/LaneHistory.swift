@@ -52,6 +52,9 @@ struct LaneHistory {
         status.waitingFor =
             task.isBehind
             ? "its operators to work off a backlog of results or timers" : inputs?.pauseCause
+        if case .retrying(let cause) = inputs?.obstacle?.kind {
+            (status.warnings, status.waitingFor) = (warnings + [cause], "the schema registry")
+        }
         return status
     }
 }

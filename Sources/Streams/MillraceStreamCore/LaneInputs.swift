@@ -31,6 +31,7 @@ final class LaneInputs {
     /// When each unanswered request was sent.
     private var sentAt: [RequestToken: Instant] = [:]
     private var paused: Set<NamedPartition> = []
+    private(set) var obstacle: (kind: Obstacle, nextCheck: Instant)?
     /// What paused partitions wait for.
     private(set) var pauseCause: String?
     /// Whether a partition that ends before the position stops the lane, instead of restarting it.
@@ -82,15 +83,26 @@ final class LaneInputs {
 
     // MARK: Batches
 
+    /// Whether batches must wait for something that an operator needs.
+    func isObstructed(at now: Instant) throws(LaneFailure) -> Bool {
+        obstacle = try task.obstacle().map { ($0, now + .milliseconds($0 == .pending ? 5 : 100)) }
+        return obstacle != nil
+    }
+
     /// Runs pending fetches through the task until its batch is full.
     func feed(_ batch: inout LaneBatch) throws(LaneFailure) {
         var count = 0
         while count < pending.count, count == 0 || !task.isBatchFull {
             let fetched = pending[count]
+            let held: Offset?
+            do throws(ClientError) { held = try task.read(fetched) } catch { throw .client(error) }
+            if let held {
+                pending[count].from = held
+                break
+            }
             count += 1
             batch.bytes += fetched.bytes.count
             if fetched.partition == scope.shuffle { batch.shuffleBytes += fetched.bytes.count }
-            do throws(ClientError) { try task.read(fetched) } catch { throw .client(error) }
         }
         pending.removeFirst(count)
         noteCaughtUp()

@@ -99,6 +99,8 @@ package final class StreamTask {
     private func connect() {
         wiring.onReject = { [rejections] in rejections.reject($0, $1) }
         wiring.onFailure = { [rejections, scope] in rejections.fail(scope.labels[$0], $1) }
+        wiring.registry = scope.plan.registry
+        wiring.sourceDetails = { [chunk] in chunk.current?.1 ?? .none }
         wiring.sourceOrigin = { [rejections] in rejections.sourceOrigin }
         changelog.onNumber = { [unowned self] key, number in
             if key.name == Self.lateCountName {
@@ -158,21 +160,38 @@ package final class StreamTask {
         wiring.wallTime.pointee = max(wiring.wallTime.pointee, time.rawValue)
     }
 
+    /// What the operators wait for. A job that drains waits only for a first attempt, so that an
+    /// upgrade can correct a wrong address.
+    package func obstacle() throws(LaneFailure) -> Obstacle? {
+        let all = wiring.prerequisites.compactMap { $0.obstacle() }
+        guard mode != .draining else { return all.first { $0 == .pending } }
+        for case .failed(let cause) in all {
+            throw .record(BadRecord(node: "the format", cause: cause, isFatal: true))
+        }
+        return all.first
+    }
+
     /// Runs a batch of a source partition or of the shuffle partition through the operators.
     /// - Throws: `.refused(.corruptMessage)` if the records are damaged.
-    package func read(_ fetched: FetchedRecords) throws(ClientError) {
+    /// - Returns: the first unread offset, if the rest must wait until there is no `obstacle`.
+    @discardableResult
+    package func read(_ fetched: FetchedRecords) throws(ClientError) -> Offset? {
         CurrentRead.note(lane: scope.lane, fetched)
         if let index = scope.partitions.firstIndex(of: fetched.partition) {
-            try readSource(fetched, index: index)
+            if let held = try readSource(fetched, index: index) {
+                if held > fetched.from { changelog.move(fetched.partition, to: held) }
+                return held
+            }
         } else {
             watermarks.willRead(partition: scope.partitions.count)
             try forEachChunk(of: fetched) { exchange.receive(chunk, onSignal: receiveSignal) }
             backpressure.didReadShuffle(fetched.bytes.count)
         }
         changelog.move(fetched.partition, to: fetched.next, epoch: fetched.leaderEpoch)
+        return nil
     }
 
-    private func readSource(_ fetched: FetchedRecords, index: Int) throws(ClientError) {
+    private func readSource(_ fetched: FetchedRecords, index: Int) throws(ClientError) -> Offset? {
         let partition = fetched.partition
         rejections.source = (partition, Origin.hash(ofTopic: partition.topic))
         defer { rejections.source = nil }
@@ -181,8 +200,13 @@ package final class StreamTask {
         let (recordsBefore, lateBefore) = (counts.recordsIn, wiring.lateCount.pointee)
         let hasBuffers = scope.hasExchange
         let isJournal = scope.plan.connectors.source(of: partition.topic) != nil
-        var bytes = 0
+        var (bytes, held) = (0, Offset?.none)
         try forEachChunk(of: fetched) {
+            for needed in wiring.prerequisites where held == nil {
+                guard !needed.admits(chunk.records, of: partition.topic) else { continue }
+                held = Offset(chunk.offset(at: 0))
+            }
+            guard held == nil else { return }
             if isJournal, let node = nodes.first { rejections.rejectJournaled(node) }
             let marks = isJournal ? Journal.markCount(in: chunk) : 0
             if marks > 0 { progress.didReadMark(in: partition) }
@@ -195,11 +219,15 @@ package final class StreamTask {
             if let last = chunk.all.last { lastTimes[partition] = Timestamp(last.time) }
         }
         for finish in wiring.afterRead { finish() }
-        watermarks.clocks.noteUnseen(fetched, index: index, since: seen)
+        if held == nil {
+            watermarks.clocks.noteUnseen(fetched, index: index, since: seen)
+            for needed in wiring.prerequisites { needed.didRead() }
+        }
         // Late records are not buffered.
         if wiring.lateCount.pointee - lateBefore < counts.recordsIn - recordsBefore {
             backpressure.didRead(bytes, partition: index)
         }
+        return held
     }
 
     private func forEachChunk(of fetched: FetchedRecords, _ body: () -> Void) throws(ClientError) {

@@ -12,14 +12,14 @@ extension Timestamp {
 }
 
 /// A parsed RFC 3339 date and time.
-struct RFC3339Time {
+package struct RFC3339Time {
     /// Since 1970.
-    private(set) var seconds: Int64
-    private(set) var nanoseconds: Int64
+    package private(set) var seconds: Int64
+    package private(set) var nanoseconds: Int64
 
     var timestamp: Timestamp { Timestamp(seconds * 1000 + nanoseconds / 1_000_000) }
 
-    init?(_ text: UnsafeBufferPointer<UInt8>) {
+    package init?(_ text: UnsafeBufferPointer<UInt8>) {
         var cursor = Cursor(text: text)
         guard let days = cursor.date(), cursor.skip("T") || cursor.skip("t") || cursor.skip(" "),
             let hour = cursor.number(2, in: 0...23), cursor.skip(":"),

@@ -11,6 +11,8 @@ package struct WireSchema: Sendable {
     /// What a number or bytes stand for.
     package enum Logical: UInt8, Sendable {
         case none, date, time, timestamp, localTimestamp, decimal, uuid
+        /// Protobuf's `Struct`, `Value` and `ListValue`.
+        case json
     }
 
     /// How Protobuf stores a value.

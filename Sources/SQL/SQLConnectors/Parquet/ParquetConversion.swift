@@ -51,33 +51,6 @@ enum ParquetConversion {
     }
 }
 
-extension SQLType {
-    /// The type that holds the values of a column.
-    init(_ column: RowSchema.Column) {
-        switch (column.logicalType, column.type) {
-        case (.date, _): self = .date
-        case (.time(let unit), _): self = .time(precision: unit == .milliseconds ? 3 : 6)
-        case (.timestamp(let unit, let isUTC), _):
-            let digits = unit == .milliseconds ? 3 : 6
-            self = isUTC ? .timestampLTZ(precision: digits) : .timestamp(precision: digits)
-        case (.decimal(let precision, let scale), _):
-            self = .decimal(precision: precision, scale: scale)
-        case (.binary, _): self = .bytes
-        case (.list(let element), _): self = .array(SQLType(element))
-        case (.map(let key, let value), _): self = .map(key: SQLType(key), value: SQLType(value))
-        case (.row(let fields), _): self = .row(fields.map { SQLField($0.name, SQLType($0)) })
-        case (_, .bool): self = .boolean
-        case (_, .int32): self = .int
-        case (_, .int64): self = .bigint
-        case (_, .uint64): self = .decimal(precision: 20, scale: 0)
-        case (_, .float): self = .float
-        case (_, .double): self = .double
-        case (_, .timestamp): self = .timestampLTZ(precision: 3)
-        case (_, .string), (_, .decimal), (_, .json): self = .string
-        }
-    }
-}
-
 extension BadFile {
     init(_ field: ParquetField, doesNotFit type: SQLType) {
         let stored = SQLType(field.column)

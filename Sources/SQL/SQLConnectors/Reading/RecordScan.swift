@@ -1,5 +1,6 @@
 internal import MillraceBase
 internal import MillraceConnectors
+internal import MillraceSchemaFormats
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
@@ -10,6 +11,8 @@ final class RecordScan {
     private let output: BatchBuilder
     private let (key, value): ((any RowDecoder)?, any RowDecoder)
     private let (keyColumns, valueColumns): ([Column], [Column])
+    /// Those of the two decoders that need each record's headers.
+    private let framed: [RegistryRowDecoder]
     private let extras: RecordExtras?
     private let runs: CSVRunDecoder?
     /// Splits the records of a `debezium-json` table, and reads the key of a deleted row.
@@ -49,13 +52,14 @@ final class RecordScan {
                 others.append((scanned, column))
             }
         }
-        func decoder(_ part: RecordLayout.Part, _ targets: [FieldTarget]) -> any RowDecoder {
-            part.format.decoder(
-                part.fields, into: targets, spelling: LocalSpelling(part.format),
-                isInferred: table.isInferred)
+        func decoder(_ part: RecordLayout.Part, _ targets: [FieldTarget], isKey: Bool = false)
+            -> any RowDecoder
+        {
+            part.decoder(into: targets, of: table, context.wiring, topic: topic, isKey: isKey)
         }
-        key = keys.isEmpty ? nil : layout.key.map { decoder($0, keys) }
+        key = keys.isEmpty ? nil : layout.key.map { decoder($0, keys, isKey: true) }
         (value, tableName) = (decoder(layout.value, values), table.name.text)
+        framed = [key, value].compactMap { $0 as? RegistryRowDecoder }
         let hasRuns = layout.value.format.kind == .parsedCSV && context.query.defersResults
         runs = hasRuns ? CSVRunDecoder(layout.value, targets: values, general: value) : nil
         primaryKey = zip(columns, output.columns).compactMap { scanned, column in
@@ -103,7 +107,7 @@ final class RecordScan {
     }
 
     private func read(_ records: borrowing Records) {
-        let (value, hasChanges) = (value, changes != nil)
+        let (value, framed, hasChanges) = (value, framed, changes != nil)
         for index in 0..<records.count {
             let (record, details) = (records.start[index], records.details?[index] ?? .none)
             guard record.value != nil || readsTombstones else { continue }
@@ -111,6 +115,7 @@ final class RecordScan {
                 read(run, by: runs, at: index, of: records)
                 continue
             }
+            for decoder in framed { decoder.details = details }
             var isInKey = false
             do throws(DataError) {
                 if hasChanges {
@@ -244,5 +249,19 @@ final class RecordScan {
         }
         context.wiring.reject(
             context.node, DataError((isInKey ? "invalid key: " : "") + "\(error)\(advice ?? "")"))
+    }
+}
+
+extension RecordLayout.Part {
+    fileprivate func decoder(
+        into targets: [FieldTarget], of table: TableDefinition, _ wiring: Wiring, topic: String,
+        isKey: Bool
+    ) -> any RowDecoder {
+        let plain = format.decoder(
+            fields, into: targets, spelling: LocalSpelling(format),
+            isInferred: table.isInferred && registry == nil)
+        guard let registry else { return plain }
+        let input = SchemaInput(registry, wiring, topic: topic, isKey: isKey)
+        return RegistryRowDecoder(input, fields: fields, targets: targets, json: plain)
     }
 }

@@ -1,3 +1,4 @@
+internal import MillraceSchemaFormats
 internal import SQLEngine
 internal import SQLLanguage
 
@@ -107,6 +108,8 @@ struct RecordLayout: Sendable {
         var columns: [Int]
         /// Those columns, with the names that they have in the record.
         var fields: [SQLField]
+        /// Set if the records name their schemas. `format` is then that of their JSON form.
+        var registry: RegistryFormat?
     }
 
     var key: Part?

@@ -1,3 +1,4 @@
+internal import MillraceSchemas
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
@@ -5,11 +6,13 @@ internal import SQLLanguage
 // The options of formats.
 extension TableOptions {
     private static let unsupportedFormats = [
-        "avro": "Avro", "avro-confluent": "Avro", "debezium-avro-confluent": "Avro",
-        "protobuf": "Protobuf", "orc": "ORC", "parquet": "Parquet in records",
+        "avro": "Avro without a registry", "debezium-avro-confluent": "change events in Avro",
+        "protobuf": "Protobuf without a registry", "orc": "ORC", "parquet": "Parquet in records",
         "canal-json": "Canal JSON",
         "maxwell-json": "Maxwell JSON", "ogg-json": "Ogg JSON",
     ]
+
+    private static let registryFormats = RecordSchema.Language.allCases.map(\.formatName)
 
     private static let timeUnits: [String: TimestampFormat] = [
         "seconds": .seconds, "milliseconds": .milliseconds, "microseconds": .microseconds,
@@ -41,7 +44,8 @@ extension TableOptions {
         let name = option.value.lowercased()
         if let title = Self.unsupportedFormats[name] {
             throw ScriptError(
-                "the format '\(name)' (\(title)) is not supported; use 'json', 'csv' or 'raw'",
+                "the format '\(name)' (\(title)) is not supported; use 'json', 'csv', 'raw', "
+                    + "'avro-confluent', 'proto-registry' or 'json-registry'",
                 at: option.position)
         }
         let prefix = "\(option.key.dropLast("format".count))\(name)."
@@ -51,9 +55,11 @@ extension TableOptions {
         case "debezium-json": format = try debezium(prefix, option)
         case "csv": format = try csv(prefix)
         case "raw": format = try raw(prefix)
+        case _ where Self.registryFormats.contains(name): format = try framed(prefix, option)
         default:
             throw .unknown(
-                "format", option.value, among: ["json", "csv", "raw", "debezium-json"],
+                "format", option.value,
+                among: ["json", "csv", "raw", "debezium-json"] + Self.registryFormats,
                 at: option.position)
         }
         if let problem = Self.problem(storing: fields, in: format.kind) {
@@ -94,6 +100,22 @@ extension TableOptions {
         format.isDebezium = true
         // Each record shows whether it has a schema.
         _ = try flag(prefix + "schema-include")
+        return format
+    }
+
+    /// `registryFormat` reads the other options.
+    private func framed(_ prefix: String, _ option: SQLOption) throws(ScriptError) -> RowFormat {
+        guard table[option: "connector"]?.hasSuffix("kafka") == true else {
+            throw ScriptError(
+                "the format '\(option.value)' requires the connector 'kafka' or 'upsert-kafka'",
+                at: option.position)
+        }
+        guard option.value.lowercased() != "json-registry" else {
+            return try lenient(.json, prefix)
+        }
+        var format = RowFormat(.json)
+        format.optionPrefix = prefix
+        format.ignoresErrors = try flag(prefix + "ignore-parse-errors") ?? false
         return format
     }
 

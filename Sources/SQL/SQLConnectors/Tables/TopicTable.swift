@@ -80,9 +80,15 @@ struct TopicTable {
         let format = options.require(
             try options.format(["format", "value.format"], of: fields),
             isUpsert ? "'value.format' = 'json'" : "'format' = 'json'")
+        let keyRegistry = try options.registryFormat(["key.format"])
+        let registry = try options.registryFormat(["format", "value.format"])
         return RecordLayout(
-            key: keyFormat.map { .init(format: $0, columns: keys, fields: keyFields) },
-            value: .init(format: format ?? RowFormat(.json), columns: values, fields: fields),
+            key: keyFormat.map {
+                .init(format: $0, columns: keys, fields: keyFields, registry: keyRegistry)
+            },
+            value: .init(
+                format: format ?? RowFormat(.json), columns: values, fields: fields,
+                registry: registry),
             isUpsert: isUpsert)
     }
 

@@ -1,4 +1,6 @@
 internal import MillraceBase
+internal import MillraceSchemaFormats
+internal import MillraceSchemas
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
@@ -15,7 +17,7 @@ struct EncodedRecord {
 protocol RecordEncoder: AnyObject {
     /// Prepares for the rows of a batch.
     func begin(_ columns: [Column])
-    func record(at row: Int, isDeletion: Bool) -> EncodedRecord
+    func record(at row: Int, isDeletion: Bool) throws(DataError) -> EncodedRecord
 }
 
 /// The columns of a sink that must not be NULL.
@@ -70,7 +72,11 @@ final class RecordWriter {
         for row in batch.rows {
             if checksNulls, required?.accepts(batch, at: row, context) == false { continue }
             let details = allDetails[row]
-            let record = encoder.record(at: row, isDeletion: details.weight < 0)
+            let record: EncodedRecord
+            do { record = try encoder.record(at: row, isDeletion: details.weight < 0) } catch {
+                context.reject(details, DataError("cannot write to topic \(topic.topic): \(error)"))
+                continue
+            }
             // If the topic refuses the record, the error names the source record.
             subject.pointee = ExchangeElement(
                 time: 0, origin: details.origin, key: record.key ?? .empty, value: record.value)
@@ -92,13 +98,25 @@ final class FormattedRecords: RecordEncoder {
         let encoder: any RowEncoder
         let buffer = ValueWriter()
         var columns: [Column] = []
+        var framed: (output: SchemaOutput, json: JSONRowEncoder)?
 
         init(_ layout: RecordLayout.Part) {
             (self.layout, encoder) = (layout, layout.format.encoder(layout.fields))
         }
 
         /// - Parameter allowsNil: whether a raw NULL is nil instead of empty.
-        func encode(_ row: Int, allowsNil: Bool) -> Bytes? {
+        func encode(_ row: Int, allowsNil: Bool) throws(DataError) -> Bytes? {
+            if let (output, json) = framed {
+                output.isBare
+                    ? json.appendValue(0, of: columns[0], at: row, to: buffer.reset())
+                    : json.append(columns, at: row, to: buffer.reset())
+                do {
+                    try output.record(buffer.bytes).withUnsafeBufferPointer {
+                        buffer.reset().append(raw: $0)
+                    }
+                } catch { throw DataError("\(error)") }
+                return buffer.bytes
+            }
             if allowsNil, layout.format.kind == .raw, columns[0].nulls[row] { return nil }
             encoder.append(columns, at: row, to: buffer.reset())
             return buffer.bytes
@@ -118,6 +136,24 @@ final class FormattedRecords: RecordEncoder {
         self.writesTombstones = writesTombstones
     }
 
+    /// Makes the lane wait for the schemas of the formats that have a registry.
+    func registerSchemas(of table: TableDefinition, topic: String, _ context: OperatorContext) {
+        for case let part? in [key, value] {
+            guard let format = part.layout.registry else { continue }
+            let fields = zip(part.layout.fields, part.layout.columns).map {
+                $0.type.column(
+                    named: $0.name,
+                    isOptional: !table.requiredColumns.contains($1)
+                        && !table.primaryKey.contains($1))
+            }
+            let output = SchemaOutput(
+                format, context.wiring, node: context.node, topic: topic, isKey: part === key,
+                value: .init(part === key ? "\(topic) key" : topic, .json, as: .row(fields)),
+                unwrapsRows: true)
+            part.framed = (output, JSONRowEncoder(part.layout.fields))
+        }
+    }
+
     func begin(_ columns: [Column]) {
         for case let part? in [key, value] {
             part.columns = part.layout.columns.map { columns[$0] }
@@ -125,10 +161,10 @@ final class FormattedRecords: RecordEncoder {
         (times, headers) = (timeColumn.map { columns[$0] }, headerColumn.map { columns[$0] })
     }
 
-    func record(at row: Int, isDeletion: Bool) -> EncodedRecord {
-        var record = EncodedRecord(key: key?.encode(row, allowsNil: true))
+    func record(at row: Int, isDeletion: Bool) throws(DataError) -> EncodedRecord {
+        var record = EncodedRecord(key: try key?.encode(row, allowsNil: true))
         guard !isDeletion else { return record }
-        record.value = value.encode(row, allowsNil: writesTombstones)
+        record.value = try value.encode(row, allowsNil: writesTombstones)
         if let times, !times.nulls[row] {
             var time = times.integers[row]
             if case .timestamp = times.type { time = zone?.instantMicros(ofWall: time) ?? time }
@@ -167,8 +203,8 @@ final class KinesisRecords: RecordEncoder {
         values.begin(columns)
     }
 
-    func record(at row: Int, isDeletion: Bool) -> EncodedRecord {
-        var record = values.record(at: row, isDeletion: isDeletion)
+    func record(at row: Int, isDeletion: Bool) throws(DataError) -> EncodedRecord {
+        var record = try values.record(at: row, isDeletion: isDeletion)
         key.reset()
         for (position, part) in keys.enumerated() {
             if position > 0 { key.append(text: delimiter) }

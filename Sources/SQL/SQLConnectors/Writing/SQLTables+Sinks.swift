@@ -95,6 +95,7 @@ extension SQLTables {
             let records = FormattedRecords(layout, writesTombstones: true)
             (records.timeColumn, records.headerColumn) = (time ?? eventTime, headers)
             records.zone = context.query.zone
+            records.registerSchemas(of: table, topic: topic.topics[0], context)
             return records
         }
     }

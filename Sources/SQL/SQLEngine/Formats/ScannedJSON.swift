@@ -11,7 +11,8 @@ package struct ScannedJSON {
             let isFramed = bytes.first == 0 && bytes.count > 5
             throw DataError(
                 isFramed
-                    ? "the record has a Schema Registry prefix, which the json format cannot read"
+                    ? "the record has a Schema Registry prefix; use the format 'avro-confluent', "
+                        + "'proto-registry' or 'json-registry'"
                     : "\(error)")
         }
     }

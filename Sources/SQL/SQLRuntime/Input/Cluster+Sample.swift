@@ -2,6 +2,7 @@ internal import MillraceBase
 internal import MillraceClient
 package import MillraceClientCore
 internal import MillraceRecords
+internal import MillraceStreams
 
 // Samples a topic for schema inference.
 extension Cluster {
@@ -41,10 +42,12 @@ extension Cluster {
             }
             for (partition, result) in await reader.fetch(extents, isolation: .readCommitted) {
                 guard case .records(let fetched) = try result.get() else { continue }
-                let isComplete = try forEachValue(in: fetched) { offset, _, value in
-                    values[partition, default: []].append(Array(value))
+                let isComplete = try scan(fetched) { details, _, value in
+                    guard let value else { return true }
+                    let prefix = details.headers.last { $0.name == "__value_schema_id" }?.value
+                    values[partition, default: []].append((prefix ?? []) + value)
                     sizes[partition, default: 0] += value.count
-                    positions[partition] = offset + 1
+                    positions[partition] = details.offset + 1
                     return values[partition, default: []].count < limit
                         && sizes[partition, default: 0] < share
                 }
@@ -70,6 +73,13 @@ extension Cluster {
         in fetched: FetchedRecords,
         _ body: (Int64, _ key: UnsafeRawBufferPointer?, UnsafeRawBufferPointer?) -> Bool
     ) throws -> Bool {
+        try scan(fetched) { body($0.offset, $1, $2) }
+    }
+
+    private static func scan(
+        _ fetched: FetchedRecords,
+        _ body: (RecordDetails, _ key: UnsafeRawBufferPointer?, UnsafeRawBufferPointer?) -> Bool
+    ) throws -> Bool {
         let contexts = CodecContexts()
         var continues = true
         try fetched.bytes.withUnsafeBytes { bytes in
@@ -84,7 +94,10 @@ extension Cluster {
                     while continues, let record = try records.next() {
                         let offset = header.baseOffset + Int64(record.offsetDelta)
                         guard offset >= fetched.from else { continue }
-                        continues = body(offset.rawValue, record.key, record.value)
+                        let details = RecordDetails(
+                            offset: offset.rawValue, partition: fetched.partition.index,
+                            headerBytes: record.headerBytes)
+                        continues = body(details, record.key, record.value)
                     }
                 }
             }

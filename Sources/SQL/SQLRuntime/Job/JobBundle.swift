@@ -9,6 +9,7 @@ internal import SQLLanguage
 struct JobBundle {
     /// The limit of a job's executable, whose place the bundle takes.
     static let bytesMax = 512 << 20
+    static let registryKey = "schema.registry.url"
     static let filesMax = 100_000
     private static let magic = Array("millrace sql bundle\n".utf8)
     private static let version: Int64 = 1
@@ -27,7 +28,7 @@ struct JobBundle {
     var interpreter = "python3"
     /// Replaces `python.files`, with paths inside the bundle.
     var listedFiles: [String] = []
-    /// The session settings of a PySpark program.
+    /// The session settings of a PySpark program, or the `registryKey` of a script.
     var settings: [String: String] = [:]
 
     init() {}

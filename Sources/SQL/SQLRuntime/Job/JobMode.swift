@@ -71,6 +71,9 @@ package enum JobMode {
             let code = await JobCommand.main(
                 name: bundle.scriptName, words, compactedTopics: compacted
             ) { job in
+                if job.registry?.url == nil {
+                    job.registry?.url = bundle.settings[JobBundle.registryKey]
+                }
                 let tables = SQLTables(
                     secretsPlace: secrets.place, secrets: { try secrets.value(of: $0) })
                 try plan.addNodes(to: job, directory: directory, tables: tables)

@@ -41,6 +41,14 @@ final class JobScript: ScriptEnvironment {
         let (plan, job, tables) = (try plan(), Job(name: "sql"), SQLTables())
         do {
             try plan.addNodes(to: job, directory: script.directory, tables: tables)
+            if !isFrozen, !tables.registries.isEmpty {
+                let registryURL = RegistryAccess.ofShell.url
+                guard registryURL != nil || !tables.registries.contains(nil) else {
+                    throw ScriptError(
+                        "the script needs a schema registry; pass --schema-registry URL")
+                }
+                bundle.settings[JobBundle.registryKey] = registryURL
+            }
             let nodes = try Plan(job)
             inputs = nodes.inputTopics.filter {
                 nodes.connectors.source(of: $0) == nil && !nodes.outputTopics.contains($0)

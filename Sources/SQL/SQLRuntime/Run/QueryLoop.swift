@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
@@ -68,6 +69,8 @@ struct QueryLoop {
     /// - Parameter tick: is called between the steps, with the partitions that have not ended.
     mutating func run(tick: ([NamedPartition]) throws(ShellError) -> Void) throws(ShellError) {
         scheduler.endUnneededPartitions()
+        lanes.pause = Self.registryPause()
+        try awaitSchemas()
         while !scheduler.hasEnded {
             try Interrupt.check()
             try queues.takeWarnings().forEach(Console.warn)
@@ -88,6 +91,25 @@ struct QueryLoop {
             try tick(scheduler.openPartitions)
         }
         try lanes.finishQuery(commit: commitUntilSettled)
+    }
+
+    private func awaitSchemas() throws(ShellError) {
+        do { try lanes.awaitPrerequisites() } catch { throw ShellError(error, in: lanes.plan) }
+    }
+
+    /// Waits for an unreachable schema registry for about 30 s, with one warning.
+    private static func registryPause() -> (Obstacle, Int) -> String? {
+        var failures = 0
+        return { obstacle, earlierCalls in
+            if earlierCalls == 0 { failures = 0 }
+            if case .retrying(let cause) = obstacle {
+                if failures == 0 { Console.warn("\(cause); retrying") }
+                failures += 1
+                if failures > 600 { return cause }
+            }
+            usleep(obstacle == .pending ? 1000 : 50_000)
+            return Interrupt.isSet ? "interrupted" : nil
+        }
     }
 
     private var now: Timestamp { Timestamp(wallMilliseconds()) }
@@ -131,6 +153,7 @@ struct QueryLoop {
         uncounted = Counts(records: counts.records, bad: counts.bad)
         advanceClocks()
         do { try lanes.restart() } catch { throw ShellError(error, in: lanes.plan) }
+        try awaitSchemas()
     }
 
     private mutating func read(_ fetched: FetchedRecords) throws(ShellError) {

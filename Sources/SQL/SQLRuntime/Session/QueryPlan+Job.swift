@@ -21,6 +21,7 @@ extension QueryPlan {
         // A local run has no state directory.
         query.settings.keepsStateOnDisk = false
         let job = Job(name: settings.jobName ?? "sql")
+        job.registry = .ofShell
         try query.addNodes(
             to: job, directory: directory, defersResults: defersResults, tables: tables,
             isCancelled: isCancelled

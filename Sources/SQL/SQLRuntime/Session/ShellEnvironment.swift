@@ -1,5 +1,7 @@
 internal import MillraceClient
 internal import MillraceProtocol
+internal import MillraceRuntime
+internal import MillraceStreams
 internal import SQLConnectors
 package import SQLLanguage
 internal import SQLPython
@@ -22,8 +24,17 @@ package final class ShellEnvironment: ScriptEnvironment {
                 "table '\(topic)' is not declared, and its topic cannot be read: \(error.message)")
         }
         guard let values else { return nil }
+        let isCompacted = isCompacted(topic)
+        let registered = try SchemaInference.registeredDeclaration(
+            ofTopic: topic, values: values, isCompacted: isCompacted, registry: .ofShell)
+        if let registered { return registered }
+        if SchemaInference.seemFramed(values) {
+            Console.warn(
+                "the records of topic \(topic) seem to have schema IDs; to get their columns, name "
+                    + "the producer's registry with --schema-registry URL")
+        }
         return try SchemaInference.declaration(
-            ofTopic: topic, values: values, isCompacted: isCompacted(topic))
+            ofTopic: topic, values: values, isCompacted: isCompacted)
     }
 
     private func isCompacted(_ topic: String) -> Bool {
@@ -57,5 +68,14 @@ package final class ShellEnvironment: ScriptEnvironment {
         _ name: String, path: String, settings: QuerySettings
     ) throws(ScriptError) -> PythonFunction {
         try PythonRuntime(directory: directory, settings: settings).function(name, path: path)
+    }
+}
+
+extension RegistryAccess {
+    /// `millrace` puts the values of its flags into the environment.
+    static var ofShell: RegistryAccess {
+        RegistryAccess(
+            url: environmentVariable("MILLRACE_SCHEMA_REGISTRY").flatMap { $0.isEmpty ? nil : $0 },
+            caFile: nil, secretsDirectory: environmentVariable("MILLRACE_SECRETS_DIR"))
     }
 }

@@ -62,3 +62,10 @@ package struct SecretFiles: Sendable {
         throw failure("it is larger than \(Self.bytesMax) bytes")
     }
 }
+
+extension RegistryAccess {
+    package init(url: String?, caFile: String?, secretsDirectory: String?) {
+        let files = SecretFiles(directory: secretsDirectory)
+        self.init(url: url, caFile: caFile) { try files.value(of: $0) }
+    }
+}

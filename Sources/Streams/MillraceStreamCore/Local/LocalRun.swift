@@ -28,6 +28,10 @@ package final class LocalRun {
     package var onChanges: ((UnsafeBufferPointer<BorrowedRecord>, _ lane: Int32) -> Void)?
     /// Gets each sink's records at a commit. Those that it removes are not copied to the results.
     package var onOutput: ((TopicWriter) -> Void)?
+    /// Sleeps briefly during an obstacle, or returns why the run stops waiting.
+    package var pause: (Obstacle, _ earlierCalls: Int) -> String? = { _, _ in
+        "this run cannot use a schema registry"
+    }
 
     /// The partition count of the topics in memory.
     let partitions: Int32
@@ -157,8 +161,26 @@ package final class LocalRun {
     }
 
     func read(_ fetched: FetchedRecords, by task: StreamTask) throws(LaneFailure) {
-        do { try task.read(fetched) } catch { throw .client(error) }
-        if let failure = task.failure { throw failure }
+        var rest = fetched
+        while true {
+            let held: Offset?
+            do { held = try task.read(rest) } catch { throw .client(error) }
+            if let failure = task.failure { throw failure }
+            guard let held else { return }
+            rest.from = held
+            try awaitPrerequisites()
+        }
+    }
+
+    /// Waits until the operators have what they need from outside.
+    package func awaitPrerequisites() throws(LaneFailure) {
+        var attempts = 0
+        for task in tasks {
+            while let obstacle = try task.obstacle() {
+                if let cause = pause(obstacle, attempts) { throw .client(.settings(cause)) }
+                attempts += 1
+            }
+        }
     }
 
     /// The records as a broker returns them, with the first at `offset`.

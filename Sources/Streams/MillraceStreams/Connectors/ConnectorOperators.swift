@@ -12,7 +12,8 @@ extension Job {
         let (id, topic) = (nextID, addSource(connector, name: name, partitions: partitions))
         if let warning = format.readWarning() { warn("source \(name): \(warning)") }
         add("source", topic: topic, types: "\(Element.self)", role: .source) { wiring in
-            wiring.source(id, format.reader(wiring, id, wiring.checkedSourceOutput(of: id)))
+            let output: Receive<Element> = wiring.checkedSourceOutput(of: id)
+            wiring.source(id, format.read(topic, in: wiring, node: id, to: output))
         }
         return DataStream(job: self, node: id)
     }
@@ -55,7 +56,7 @@ extension Sink where Element: ~Escapable {
         _ connector: some SinkConnector, name: String, as format: Format<Element>
     ) -> Sink<Element> {
         var sink = Sink(topic: name, problem: format.writeProblem) { writer in
-            let write = format.writer()
+            let write = format.write(to: writer)
             return { element, key, time in
                 do {
                     try write(element) { writer.write(key: key, value: $0, time: time) }

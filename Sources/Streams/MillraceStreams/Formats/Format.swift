@@ -14,6 +14,11 @@ public struct Format<Element: ~Escapable>: Sendable {
     @usableFromInline package var readWarning: @Sendable () -> String? = { nil }
     /// Why this format cannot be written.
     @usableFromInline package var writeProblem: String?
+    /// Replace `decoder` and `writer` in a lane, for a format that needs a schema registry.
+    @usableFromInline
+    package var laneDecoder: (@Sendable (Wiring, _ topic: String, _ isKey: Bool) -> Read<Element>)?
+    @usableFromInline
+    package var laneWriter: (@Sendable (TopicWriter, _ isKey: Bool) -> Write<Element>)?
 
     @inlinable
     package init(

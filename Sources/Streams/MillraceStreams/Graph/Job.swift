@@ -34,6 +34,7 @@ public final class Job {
     /// their input again.
     package var namesSourcesImplicitly = false
     package var vocabulary = Vocabulary.swift
+    package var registry: RegistryAccess?
     package private(set) var warnings: [String] = []
     package private(set) var nodes: [Node] = []
     package private(set) var problems: [String] = []

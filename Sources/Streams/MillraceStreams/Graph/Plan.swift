@@ -24,6 +24,7 @@ public struct Plan: Sendable {
     package let updatePaths: [Manifest.UpdatePath]
     package let namesSourcesImplicitly: Bool
     package let vocabulary: Vocabulary
+    package let registry: RegistryAccess?
 
     /// Why there is no plan; a sentence for the job's author.
     public struct Invalid: Error, CustomStringConvertible {
@@ -35,7 +36,7 @@ public struct Plan: Sendable {
     package init(_ job: Job) throws(Invalid) {
         self.job = job.name
         (nodes, connectors, panels) = (job.nodes, job.connectors, job.panels)
-        connectorBacklogBytes = job.connectorBacklogBytes
+        (connectorBacklogBytes, registry) = (job.connectorBacklogBytes, job.registry)
         (badRecords, lostRecords) = (job.badRecords, job.lostRecords)
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)

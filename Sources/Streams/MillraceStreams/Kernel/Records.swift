@@ -47,16 +47,24 @@ package struct RecordDetails {
         RecordDetails(offset: -1, partition: -1, headerBytes: .init(start: nil, count: 0))
     }
 
-    /// Copies the headers. Their lengths were checked when the batch was read.
+    /// Copies the headers.
     @usableFromInline package var headers: [TopicHeader] {
-        var (headers, reader) = ([TopicHeader](), ByteReader(headerBytes))
+        var headers: [TopicHeader] = []
+        forEachHeader { name, value in
+            let text = String(decoding: name, as: UTF8.self)
+            headers.append(TopicHeader(text, value: value.map { Array($0) }))
+        }
+        return headers
+    }
+
+    /// Passes each name and value. Their lengths were checked when the batch was read.
+    package func forEachHeader(_ body: (UnsafeRawBufferPointer, UnsafeRawBufferPointer?) -> Void) {
+        var reader = ByteReader(headerBytes)
         while !reader.isAtEnd, let name = try? reader.readSlice(Int(reader.readVarint())),
             let length = try? reader.readVarint()
         {
-            let value = length < 0 ? nil : try? reader.readBytes(Int(length))
-            headers.append(TopicHeader(String(decoding: name, as: UTF8.self), value: value))
+            body(name, length < 0 ? nil : try? reader.readSlice(Int(length)))
         }
-        return headers
     }
 }
 

@@ -18,9 +18,9 @@ public final class TopicWriter {
     package var limits = TopicLimits()
     /// Returns the source record that is being read, if there is one.
     package var sourceRecord: () -> (RawRecord, RecordDetails)? = { nil }
-    private unowned(unsafe) let wiring: Wiring
+    @usableFromInline package unowned(unsafe) let wiring: Wiring
     package let records = WrittenRecords()
-    private let node: Int
+    package let node: Int
     private let made: UnsafeMutablePointer<Int>
     /// The slice of a record with headers is their index plus one.
     private var headers: [[TopicHeader]] = []

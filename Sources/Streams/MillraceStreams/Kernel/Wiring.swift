@@ -57,6 +57,12 @@ public final class Wiring {
     /// Each returns warnings that may cease to apply, such as about a field that no record has had.
     package var conditions: [() -> [String]] = []
     package var vocabulary = Vocabulary.swift
+    package var prerequisites: [any Prerequisite] = []
+    /// Nil in a `JobTest`.
+    package var registry: RegistryAccess?
+    @usableFromInline package var hasRegistry: Bool { registry != nil }
+    /// The position and headers of the source record that is being read.
+    package var sourceDetails: () -> RecordDetails = { .none }
     /// The origin of the source record that is being read.
     package var sourceOrigin: () -> Origin = { .none }
     /// The shuffled or buffered element that is being processed, for dead letters and origins.
@@ -149,7 +155,7 @@ public final class Wiring {
         (peers, afterRestore, afterRead, attachment) = ([:], [], [], nil)
         (onReject, onFailure) = ({ _, _ in }, { _, _ in })
         (sourceOrigin, openStoredEntries, textCounters) = ({ .none }, nil, [:])
-        (conditions, pendingBytes) = ([], [])
+        (conditions, pendingBytes, prerequisites) = ([], [], [])
         let frees = cells
         cells = []
         for free in frees { free() }

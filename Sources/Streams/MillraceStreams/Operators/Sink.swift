@@ -32,7 +32,7 @@ public struct Sink<Element: ~Escapable> {
     @inlinable
     public static func topic(_ name: String, as format: Format<Element>) -> Sink<Element> {
         Sink(topic: name, problem: format.writeProblem) { writer in
-            let write = format.writer()
+            let write = format.write(to: writer)
             return { element, key, time in
                 do {
                     try write(element) { writer.write(key: key, value: $0, time: time) }
@@ -101,7 +101,8 @@ extension Sink {
         _ name: String, key keyFormat: Format<Key>, as format: Format<Value>
     ) -> Sink where Element == TopicRecord<Key, Value> {
         Sink(topic: name, problem: format.writeProblem ?? keyFormat.writeProblem) { writer in
-            let (writeKey, writeValue) = (keyFormat.writer(), format.writer())
+            let writeKey = keyFormat.write(to: writer, isKey: true)
+            let writeValue = format.write(to: writer)
             return { record, tableKey, eventTime in
                 let time = record.timestamp == .none ? eventTime : record.timestamp
                 func write(_ key: Bytes?) {

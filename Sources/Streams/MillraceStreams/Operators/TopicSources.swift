@@ -11,7 +11,8 @@ extension Job {
         let id = nextID
         prepareSource(name, warning: format.readWarning(), from: start)
         add("topic", topic: name, types: "\(Element.self)", role: .source) { wiring in
-            wiring.source(id, format.reader(wiring, id, wiring.checkedSourceOutput(of: id)))
+            let output: Receive<Element> = wiring.checkedSourceOutput(of: id)
+            wiring.source(id, format.read(name, in: wiring, node: id, to: output))
         }
         return DataStream(job: self, node: id)
     }
@@ -28,7 +29,8 @@ extension Job {
         prepareSource(name, warning: format.readWarning() ?? keyFormat.readWarning(), from: start)
         add("topic", topic: name, types: "TopicRecord<\(Key.self), \(Value.self)>", role: .source) {
             wiring in
-            let (readKey, readValue) = (keyFormat.decoder(), format.decoder())
+            let readKey = keyFormat.decode(name, in: wiring, isKey: true)
+            let readValue = format.decode(name, in: wiring)
             let output: Receive<TopicRecord<Key, Value>> = wiring.checkedSourceOutput(of: id)
             wiring.source(id) { records in
                 records.forEachWithDetails { raw, details in

@@ -10,6 +10,19 @@ extension RowSchema {
     }
 }
 
+extension RowSchema.Column {
+    /// A type's whole value, named after the type.
+    package init(_ type: any Decodable.Type) throws {
+        let derived = try TypeColumns(type)
+        self.init("\(type)", .json)
+        if derived.isScalar {
+            self = derived.columns[0]
+        } else {
+            logicalType = .row(derived.columns)
+        }
+    }
+}
+
 /// The columns of one type.
 struct TypeColumns: Sendable {
     var columns: [RowSchema.Column]

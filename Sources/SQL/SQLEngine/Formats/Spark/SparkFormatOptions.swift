@@ -33,7 +33,7 @@ struct SparkFormatOptions {
     ]
 
     /// By name in lower case.
-    private var values: [String: String] = [:]
+    private(set) var values: [String: String] = [:]
 
     /// Reads what `literal` has returned.
     init(_ literal: BoundExpression) {

@@ -41,7 +41,7 @@ extension Job {
         _ name: String, key: Key.Type = String.self, as format: Format<Value>,
         outOfOrderness: Duration = .zero
     ) -> TopicTable<Key, Value> {
-        table(name, as: format, outOfOrderness: outOfOrderness, keyWarning: nil) {
+        table(name, as: format, outOfOrderness: outOfOrderness, keyWarning: nil) { _ in
             let coding = KeyCoding<Key>()
             return { bytes in
                 guard Key.self == Int.self else { return try coding.key(bytes) }
@@ -58,7 +58,7 @@ extension Job {
     ) -> TopicTable<Key, Value> {
         table(name, as: format, outOfOrderness: outOfOrderness, keyWarning: keyFormat.readWarning())
         {
-            let read = keyFormat.decoder()
+            let read = keyFormat.decode(name, in: $0, isKey: true)
             return { try Format<Key>.element(from: $0, by: read) }
         }
     }
@@ -66,14 +66,14 @@ extension Job {
     @inlinable
     package func table<Key: StreamKey, Value: Codable & Sendable>(
         _ name: String, as format: Format<Value>, outOfOrderness: Duration, keyWarning: String?,
-        keyDecoder: @escaping @Sendable () -> (Bytes) throws -> Key
+        keyDecoder: @escaping @Sendable (Wiring) -> (Bytes) throws -> Key
     ) -> TopicTable<Key, Value> {
         let id = nextID
         let disorder = milliseconds(outOfOrderness, parameter: "outOfOrderness", of: "table")
         prepareSource(name, warning: format.readWarning() ?? keyWarning, from: nil)
         tableTopics.insert(name)
         add("table", topic: name, types: "\(Key.self):\(Value.self)", role: .source) { wiring in
-            let (readKey, readValue) = (keyDecoder(), format.decoder())
+            let (readKey, readValue) = (keyDecoder(wiring), format.decode(name, in: wiring))
             let output: Receive<KeyValue<Key, Value?>> = wiring.sourceOutput(of: id)
             func row(_ record: borrowing RawRecord) throws -> KeyValue<Key, Value?> {
                 guard let bytes = record.keyBytes else {

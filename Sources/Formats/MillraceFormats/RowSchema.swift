@@ -53,6 +53,8 @@ public struct RowSchema: Hashable, Sendable {
         public var logicalType: LogicalType?
         /// The database type that error messages suggest, if `type` is not specific enough.
         package var databaseType: String?
+        /// Identifies the column in an Iceberg table.
+        package var fieldID: Int32?
 
         /// Creates a column.
         public init(_ name: String, _ type: ColumnType, isOptional: Bool = false) {

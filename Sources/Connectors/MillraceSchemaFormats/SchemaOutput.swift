@@ -1,0 +1,101 @@
+internal import MillraceSchemaClient
+package import MillraceSchemas
+package import MillraceStreams
+
+/// Finds or registers a sink's schema before its lane runs a batch, and then encodes its records.
+package final class SchemaOutput: Prerequisite {
+    private struct Choice {
+        let schema: RecordSchema
+        let message: String?
+        var isBare = false
+    }
+
+    /// Whether the schema describes the row's only field instead of the row.
+    package private(set) var isBare = false
+    private let choose: @Sendable () throws(RegistryError) -> Choice
+    private lazy var task = RegistryTask(choose)
+    private var writer: FramedWriter?
+    private unowned let wiring: Wiring
+    private let node: Int
+
+    /// - Parameter unwrapsRows: whether the caller can write a row's only field, for `isBare`.
+    package init(
+        _ format: RegistryFormat, _ wiring: Wiring, node: Int, topic: String, isKey: Bool,
+        value: RowSchema.Column,
+        unwrapsRows: Bool = false
+    ) {
+        (self.wiring, self.node) = (wiring, node)
+        let (access, subject) = (wiring.registry, format.subject(of: topic, isKey: isKey))
+        let bare = unwrapsRows && value.children.count == 1 ? value.children.first : nil
+        choose = { () throws(RegistryError) in
+            do throws(RegistryError) {
+                return try Self.choice(
+                    format, try format.client(access), subject, value, bare: bare, isKey: isKey)
+            } catch {
+                if case .unreachable = error { throw error }
+                let fix =
+                    [409, 40901].contains(error.code)
+                    ? "; match the sink's columns to that subject, or use another subject" : ""
+                throw .invalid("cannot register the schema of subject \(subject): \(error)\(fix)")
+            }
+        }
+        wiring.prerequisites.append(self)
+    }
+
+    private static func choice(
+        _ format: RegistryFormat, _ client: RegistryClient, _ subject: String,
+        _ value: RowSchema.Column,
+        bare: RowSchema.Column?, isKey: Bool
+    ) throws(RegistryError) -> Choice {
+        let versions: [RecordSchema]
+        if let text = format.schema {
+            versions = [try client.register(text, in: format.language, under: subject)]
+        } else {
+            versions = try client.versions(of: subject).filter { $0.language == format.language }
+        }
+        // The ID is part of a key's bytes, so a new version must not change it.
+        for schema in isKey ? versions.reversed() : versions {
+            let names: [String?] = format.message == nil ? schema.messages.map(\.name) : []
+            for message in names.isEmpty ? [format.message] : names {
+                if schema.holds(value, message: message) {
+                    return Choice(schema: schema, message: message)
+                }
+                if let bare, bare.fields == nil, schema.holds(bare, message: message) {
+                    return Choice(schema: schema, message: message, isBare: true)
+                }
+            }
+        }
+        if format.schema != nil { return Choice(schema: versions[0], message: format.message) }
+        let text: String
+        do {
+            text = try DerivedSchema.text(of: value, in: format.language, after: versions.first)
+        } catch {
+            throw .invalid("\(error)")
+        }
+        return Choice(
+            schema: try client.register(text, in: format.language, under: subject), message: nil)
+    }
+
+    package func obstacle() -> Obstacle? {
+        guard writer == nil else { return nil }
+        let (choice, obstacle) = task.progress
+        guard let choice else { return obstacle }
+        do { writer = try FramedWriter(choice.schema, message: choice.message) } catch {
+            return .failed(cause: "\(error)")
+        }
+        writer?.dropsNulls = true
+        isBare = choice.isBare
+        return nil
+    }
+
+    package func admits(_: borrowing Records, of _: String) -> Bool { true }
+    package func didRead() {}
+
+    package func record(_ json: Bytes) throws(SchemaError) -> [UInt8] {
+        if let writer { return try writer.record(json) }
+        // A lane that drains or leaves does not wait for the registry. It must not commit this batch.
+        let error = SchemaError("the sink's schema is not registered; check the schema registry")
+        wiring.onFailure(node, error)
+        throw error
+    }
+}

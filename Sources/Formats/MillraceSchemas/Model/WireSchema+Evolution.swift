@@ -1,0 +1,77 @@
+extension WireSchema {
+    /// Gives each record the fields that other versions have, so that readers can match by name.
+    ///
+    /// A renamed field, found by an alias or its Protobuf number, repeats the stored value. Any
+    /// other field has its default.
+    /// - Parameter versions: the first one that has a field decides.
+    package func extended(by versions: [WireSchema]) -> WireSchema {
+        var result = self
+        for other in versions where other.isProtobuf == isProtobuf {
+            var (pairs, seen) = ([(root, other.root)], Set<[Int]>())
+            var offset: Int?
+            while let (mine, theirs) = pairs.popLast(), seen.count < SchemaLimits.columns {
+                guard seen.insert([mine, theirs]).inserted else { continue }
+                guard nodes[mine].kind == .record, other.nodes[theirs].kind == .record else {
+                    pairs += parts(of: mine, matching: theirs, in: other)
+                    continue
+                }
+                let stored = nodes[mine].fields
+                let names = Set(result.nodes[mine].fields.map(\.name))
+                for var field in other.nodes[theirs].fields {
+                    let match = counterpart(of: field, among: stored)
+                    if let match { pairs.append((stored[match].type, field.type)) }
+                    guard !names.contains(field.name) else { continue }
+                    if let match {
+                        (field.source, field.type) = (.field(match), stored[match].type)
+                    } else {
+                        let start = offset ?? result.append(other)
+                        (field.source, field.type, offset) = (
+                            .defaultValue, field.type + start, start
+                        )
+                    }
+                    (field.number, field.isRequired, field.oneof) = (0, false, nil)
+                    result.nodes[mine].fields.append(field)
+                }
+            }
+        }
+        return result
+    }
+
+    private func counterpart(of field: Field, among stored: [Field]) -> Int? {
+        stored.firstIndex { $0.name == field.name }
+            ?? stored.firstIndex {
+                isProtobuf
+                    ? $0.number == field.number
+                    : field.aliases.contains($0.name) || $0.aliases.contains(field.name)
+            }
+    }
+
+    /// Pairs the elements of two collections, or the branches of unions.
+    private func parts(of mine: Int, matching theirs: Int, in other: WireSchema) -> [(Int, Int)] {
+        let (own, foreign) = (nodes[mine], other.nodes[theirs])
+        guard own.kind == .union || foreign.kind == .union else {
+            return own.kind == foreign.kind ? Array(zip(own.children, foreign.children)) : []
+        }
+        let candidates = foreign.kind == .union ? foreign.children : [theirs]
+        return (own.kind == .union ? own.children : [mine]).compactMap { branch in
+            let (name, label) = (nodes[branch].name, nodes[branch].label)
+            let found =
+                candidates.first { !name.isEmpty && other.nodes[$0].name == name }
+                ?? candidates.first {
+                    other.nodes[$0].label == label || other.nodes[$0].aliases.contains(name)
+                }
+            return found.map { (branch, $0) }
+        }
+    }
+
+    /// Adds all types of another schema, and returns by how much their indices grow.
+    private mutating func append(_ other: WireSchema) -> Int {
+        let offset = nodes.count
+        for var node in other.nodes {
+            node.children = node.children.map { $0 + offset }
+            for index in node.fields.indices { node.fields[index].type += offset }
+            nodes.append(node)
+        }
+        return offset
+    }
+}

@@ -1,0 +1,117 @@
+internal import MillraceBase
+package import MillraceFormats
+
+/// A parsed schema from a registry.
+package struct RecordSchema: Sendable {
+    /// The values of `schemaType`.
+    package enum Language: String, CaseIterable, Sendable {
+        case avro = "AVRO"
+        case protobuf = "PROTOBUF"
+        case json = "JSON"
+    }
+
+    private enum Body {
+        case avro(WireSchema)
+        /// The schema's own file is the last.
+        case protobuf([ProtoFile])
+        case json(JSONSchema)
+    }
+
+    package let id: Int32
+    package let language: Language
+    private let body: Body
+
+    /// - Parameters:
+    ///   - text: for Protobuf, a `FileDescriptorProto` in base64.
+    ///   - references: each after those that it needs.
+    package init(
+        id: Int32, _ language: Language, text: String,
+        references: [(name: String, text: String)] = []
+    ) throws(SchemaError) {
+        (self.id, self.language) = (id, language)
+        switch language {
+        case .avro: body = .avro(try WireSchema(avro: text, references: references.map(\.text)))
+        case .json: body = .json(try JSONSchema(text, references: references))
+        case .protobuf:
+            var files: [ProtoFile] = []
+            for part in references.map(\.text) + [text] {
+                guard let bytes = Base64.decode(Array(part.utf8)) else {
+                    throw SchemaError(
+                        "the registry does not support format=serialized for Protobuf")
+                }
+                files.append(try ProtoFile(descriptor: bytes[...]))
+            }
+            body = .protobuf(files)
+        }
+    }
+
+    var json: JSONSchema? { if case .json(let schema) = body { schema } else { nil } }
+    var protoFile: ProtoFile? { if case .protobuf(let files) = body { files.last } else { nil } }
+
+    /// The messages of a Protobuf schema, with their index paths.
+    package var messages: [(name: String, path: [Int])] {
+        func list(_ messages: [ProtoFile.Message], _ scope: String, _ path: [Int]) -> [(
+            String, [Int]
+        )] {
+            messages.enumerated().flatMap { index, message in
+                let name = scope.isEmpty ? message.name : "\(scope).\(message.name)"
+                return [(name, path + [index])] + list(message.messages, name, path + [index])
+            }
+        }
+        return protoFile.map { list($0.messages, $0.packageName, []) } ?? []
+    }
+
+    /// - Parameter message: the name of a Protobuf message; nil is the first.
+    /// - Returns: nil for a JSON Schema.
+    func wireSchema(message: String? = nil) throws(SchemaError) -> WireSchema? {
+        switch body {
+        case .avro(let schema): schema
+        case .protobuf(let files):
+            try WireSchema(message: message ?? messages.first?.name ?? "", in: files)
+        case .json: nil
+        }
+    }
+
+    /// The whole value as a column.
+    package func column(message: String? = nil) throws(SchemaError) -> RowSchema.Column {
+        try wireSchema(message: message)?.column() ?? json?.column ?? .init("value", .json)
+    }
+
+    /// Whether a sink can write its rows in this schema.
+    package func holds(_ value: RowSchema.Column, message: String?) -> Bool {
+        (try? column(message: message)).map { holds(value, in: $0) } ?? false
+    }
+
+    private func holds(_ value: RowSchema.Column, in place: RowSchema.Column) -> Bool {
+        switch (value.logicalType, place.logicalType) {
+        case (_, nil) where place.type == .json: return true
+        case (.row(let values), .row(let places)):
+            let names = Set(values.map(\.name))
+            return places.allSatisfy { $0.isOptional || names.contains($0.name) }
+                && values.allSatisfy { part in
+                    places.contains { $0.name == part.name && holds(part, in: $0) }
+                }
+        case (.list(let part), .list(let room)), (.map(_, let part), .map(_, let room)):
+            return holds(part, in: room)
+        case (.timestamp(let unit, _), .timestamp(let room, _)), (.time(let unit), .time(let room)):
+            return unit == .milliseconds || room != .milliseconds
+        case (.decimal(_, let scale), .decimal(_, let room)): return scale <= room
+        case (.decimal(_, 0), nil) where place.type == .uint64, (.binary, .binary), (.date, .date):
+            return true
+        case (.decimal, nil): return language == .json && place.type == .double
+        case (.timestamp, nil), (.time, nil), (.date, nil), (.binary, nil):
+            return place.type == .string
+        case (nil, .decimal): return [.decimal, .int32, .int64, .uint64].contains(value.type)
+        case (nil, .timestamp): return value.type == .timestamp
+        case (nil, .binary): return value.isBase64
+        case (nil, .date), (nil, .time): return value.type == .string
+        case (nil, nil):
+            // A number that is too large is a bad record.
+            let integers: [RowSchema.ColumnType] = [.int32, .int64, .uint64]
+            return value.type == place.type
+                || integers.contains(value.type) && integers.contains(place.type)
+                || place.type == .double && [.float, .int32].contains(value.type)
+        default: return false
+        }
+    }
+}

@@ -1,0 +1,158 @@
+package import MillraceSchemas
+internal import MillraceStreams
+package import SQLValues
+
+/// Fills columns from the Avro or Protobuf values of one schema. Fields match by name.
+package final class DatumReader {
+    /// A column, a ROW of which only some fields are read, or a part of a nested value.
+    private final class Target {
+        let (name, declared): (String, SQLType)
+        let type: ScalarType
+        var column: Column?
+        var parts: [Target] = []
+        let writer = ValueWriter()
+        /// For a ROW: where each part is in the values of one type and branch.
+        var layouts: [Int: [Int]] = [:]
+        var last: (key: Int, layout: [Int]) = (-1, [])
+
+        init(_ field: SQLField) {
+            (name, declared, type) = (field.name, field.type, ScalarType(field.type))
+        }
+
+        var fields: [SQLField] {
+            if case .row(let fields) = declared {
+                fields
+            } else {
+                declared.children.map { SQLField("", $0) }
+            }
+        }
+    }
+
+    /// The entries of a layout that are not the index of a field.
+    private static var absent: Int { -1 }
+    private static var whole: Int { -2 }
+
+    package let decoder: WireDecoder
+    /// The columns that the schema lacks.
+    package private(set) var missing: [String] = []
+    private let root: Target
+    private let scalars: DatumScalars
+    private let scratch = Arena()
+
+    /// - Parameter targets: an empty path takes the whole value.
+    package init(_ decoder: WireDecoder, type: SQLType, targets: [FieldTarget]) {
+        (self.decoder, root, scalars) = (decoder, Target(SQLField("", type)), DatumScalars(decoder))
+        var cells: [SQLType: Column] = [:]
+        func fill(_ target: Target, _ column: Column) {
+            target.column = column
+            target.parts = target.fields.map(Target.init)
+            for part in target.parts {
+                // A part is appended to its parent at once, so parts of one type can share a column.
+                let cell = cells[part.declared] ?? Column(part.declared, arena: scratch)
+                cells[part.declared] = cell
+                fill(part, cell)
+            }
+        }
+        for wanted in targets {
+            var target = root
+            for (depth, index) in wanted.path.enumerated() {
+                let field = target.fields[index]
+                let shared = target.parts.first {
+                    $0.name == field.name && $0.column == nil && depth < wanted.path.count - 1
+                }
+                if shared == nil { target.parts.append(Target(field)) }
+                target = shared ?? target.parts[target.parts.count - 1]
+            }
+            fill(target, wanted.column)
+        }
+    }
+
+    package func read(_ data: UnsafePointer<Datum>, into row: Int) throws(SchemaError) {
+        if scratch.byteCount > 0 { scratch.reset() }
+        try read(data, 0, into: root, row: row)
+    }
+
+    @inline(__always)
+    private func read(_ data: UnsafePointer<Datum>, _ index: Int, into target: Target, row: Int)
+        throws(SchemaError)
+    {
+        if case .null = data[index].kind { return setNull(target, row: row) }
+        guard !target.type.isNested, let column = target.column else {
+            return try readNested(data, index, into: target, row: row)
+        }
+        if try !scalars.set(column, target.type, from: data, index, row: row) {
+            throw scalars.mismatch(data, index, target.declared)
+        }
+    }
+
+    private func setNull(_ target: Target, row: Int) {
+        if let column = target.column { return column.nulls[row] = true }
+        for part in target.parts { setNull(part, row: row) }
+    }
+
+    private func readNested(
+        _ data: UnsafePointer<Datum>, _ index: Int, into target: Target, row: Int
+    ) throws(SchemaError) {
+        let (datum, parts, writer) = (data[index], target.parts, target.writer.reset())
+        let (isPacked, partRow) = (target.column != nil, target.column == nil ? row : 0)
+        switch (target.type.kind, datum.kind) {
+        case (.row, _):
+            let key = Int(datum.type) << 16 | Int(datum.branch) + 1
+            if target.last.key != key {
+                guard let layout = target.layouts[key] ?? layout(of: datum, for: target) else {
+                    throw scalars.mismatch(data, index, target.declared)
+                }
+                (target.layouts[key], target.last) = (layout, (key, layout))
+            }
+            for (part, place) in zip(parts, target.last.layout) {
+                if place == Self.absent {
+                    setNull(part, row: partRow)
+                } else {
+                    let source = place == Self.whole ? index : Int(datum.word) + place
+                    do { try read(data, source, into: part, row: partRow) } catch {
+                        throw error.inside(part.name)
+                    }
+                }
+                if isPacked, let cell = part.column { writer.append(cell, at: 0) }
+            }
+        case (.array, .array), (.map, .map):
+            var element = Int(datum.word)
+            while element != 0 {
+                for (offset, part) in parts.enumerated() {
+                    try read(data, element + offset, into: part, row: 0)
+                    if let cell = part.column { writer.append(cell, at: 0) }
+                }
+                guard writer.count < 256 << 20 else {
+                    throw SchemaError("the value takes more than 256 MiB")
+                }
+                element = Int(data[element].next)
+            }
+        default: throw scalars.mismatch(data, index, target.declared)
+        }
+        target.column?.set(row, copying: writer.bytes)
+    }
+
+    /// A ROW takes a record's fields, or has a field for each branch of a union.
+    private func layout(of datum: Datum, for target: Target) -> [Int]? {
+        let (node, names) = (decoder.schema.nodes[Int(datum.type)], target.fields.map(\.name))
+        func place(_ name: String) -> Int? {
+            guard node.kind == .record else { return nil }
+            return node.fields.firstIndex { $0.name == name }
+                ?? node.fields.firstIndex {
+                    $0.name.lowercased() == name.lowercased() && !names.contains($0.name)
+                }
+        }
+        let member =
+            names.first {
+                ($0 == node.label || $0 == "member\(datum.branch)")
+                    && !node.fields.map(\.name).contains($0)
+            }
+            ?? (target === root && names.count == 1 && node.kind != .record ? names[0] : nil)
+        if let member { return target.parts.map { $0.name == member ? Self.whole : Self.absent } }
+        guard node.kind == .record else { return nil }
+        missing += target.parts.filter { place($0.name) == nil }.map {
+            target === root ? $0.name : "\(target.name).\($0.name)"
+        }
+        return target.parts.map { place($0.name) ?? Self.absent }
+    }
+}

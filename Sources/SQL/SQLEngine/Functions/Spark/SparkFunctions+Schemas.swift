@@ -1,0 +1,202 @@
+internal import MillraceSchemas
+internal import MillraceStreams
+internal import SQLValues
+
+// Spark's functions for Avro and Protobuf.
+extension SparkFunctions {
+    static let schemas: [ScalarFunction] = ["FROM_AVRO", "TO_AVRO", "FROM_PROTOBUF", "TO_PROTOBUF"]
+        .map { name in
+            let isRead = name.hasPrefix("FROM_")
+            let rule = TypingRule { call, kernel throws(ScriptError) in
+                let operands = try call.schemaOperands()
+                do {
+                    let arguments = try SchemaArguments(name, operands)
+                    return kernel.call(operands, isRead ? try arguments.resultType() : .bytes)
+                } catch {
+                    throw ScriptError("[INVALID_PARAMETER_VALUE] \(call.sparkName): \(error)")
+                }
+            }
+            return .function(name, dialects: [.spark], rule) { site in
+                do {
+                    let arguments = try SchemaArguments(name, site.operands)
+                    return isRead ? site.decoding(arguments) : site.encoding(arguments)
+                } catch { return { _ in throw error } }
+            }
+        }
+}
+
+extension FunctionCall {
+    /// The data, and the other arguments as literals.
+    fileprivate func schemaOperands() throws(ScriptError) -> [BoundExpression] {
+        try expect(name == "TO_AVRO" ? 1...2 : name == "FROM_AVRO" ? 2...3 : 2...4)
+        var result = [name.hasPrefix("FROM_") ? try converted(first: .bytes) : operands[0]]
+        for index in 1..<operands.count {
+            guard let value = constant(index) else {
+                throw ScriptError(
+                    "[NON_FOLDABLE_ARGUMENT] argument \(index + 1) of \(sparkName) must be a constant"
+                )
+            }
+            result.append(.literal(value, operands[index].type))
+        }
+        guard name == "TO_AVRO", result.dropFirst().first?.literalValue?.stringValue == nil else {
+            return result
+        }
+        do {
+            let column = operands[0].avroColumn(named: "value")
+            return [
+                operands[0],
+                .text(try DerivedSchema.text(of: column, in: .avro, nullsComeLast: true)),
+            ]
+        } catch { throw ScriptError("[INVALID_PARAMETER_VALUE] to_avro: \(error)") }
+    }
+
+    private func converted(first type: SQLType) throws(ScriptError) -> BoundExpression {
+        guard operands[0].type == type || operands[0].type == .null else {
+            throw ScriptError(
+                "[DATATYPE_MISMATCH.UNEXPECTED_INPUT_TYPE] \(sparkName) requires binary data, not "
+                    + "\(operands[0].type.sparkName); pass the column without a cast")
+        }
+        return try operand(0, as: type)
+    }
+}
+
+extension BoundExpression {
+    /// Only a literal and a struct that is built here are known not to be null.
+    fileprivate func avroColumn(named name: String) -> RowSchema.Column {
+        guard case .call(.row) = kind, case .row(let fields) = type
+        else {
+            return type.column(named: name, isOptional: literalValue ?? .null == .null)
+        }
+        return .init(
+            name, .json, as: .row(zip(operands, fields).map { $0.avroColumn(named: $1.name) }))
+    }
+}
+
+/// The schema and the options of one call.
+private struct SchemaArguments {
+    private static let protobufOptions = [
+        "mode", "recursive.fields.max.depth", "emit.default.values", "enums.as.ints",
+        "upcast.unsigned.ints",
+        "unwrap.primitive.wrapper.types",
+    ]
+
+    let schema: WireSchema
+    /// The schema that determines the result's type.
+    private let reader: WireSchema
+    private let options: [String: String]
+
+    var isPermissive: Bool { options["mode"]?.uppercased() == "PERMISSIVE" }
+
+    init(_ name: String, _ operands: [BoundExpression]) throws(SchemaError) {
+        let (text, isAvro) = (operands[1].literalValue?.stringValue ?? "", name.hasSuffix("AVRO"))
+        let options = SparkFormatOptions(operands[operands.count - 1]).values
+        let known =
+            isAvro ? ["mode", "avroSchema", "recursiveFieldMaxDepth"] : Self.protobufOptions
+        for key in options.keys.sorted() where !known.contains(where: { $0.lowercased() == key }) {
+            throw SchemaError(
+                "the option '\(key)' is not supported; the options are \(known.joined(separator: ", "))"
+            )
+        }
+        guard ["PERMISSIVE", "FAILFAST", nil].contains(options["mode"]?.uppercased()) else {
+            throw SchemaError("the option mode must be PERMISSIVE or FAILFAST")
+        }
+        self.options = options
+        guard !isAvro else {
+            reader = try WireSchema(avro: options["avroschema"] ?? text)
+            schema = try WireSchema(avro: text).extended(by: [reader])
+            return
+        }
+        guard operands.count > 2, operands[2].type == .bytes,
+            case .bytes(let set) = operands[2].literalValue
+        else {
+            throw SchemaError(
+                "Java classes are not available; pass descFilePath or binaryDescriptorSet")
+        }
+        func isSet(_ option: String) -> Bool { options[option]?.lowercased() == "true" }
+        var style = ProtoStyle()
+        style.emitsDefaults = isSet("emit.default.values") || name == "TO_PROTOBUF"
+        (style.namesEnums, style.keepsUnsigned) = (
+            !isSet("enums.as.ints"), isSet("upcast.unsigned.ints")
+        )
+        (style.unwrapsWrappers, style.convertsCommonTypes) = (
+            isSet("unwrap.primitive.wrapper.types"), false
+        )
+        schema = try WireSchema(message: text, in: try ProtoFile.files(inSet: set), style: style)
+        reader = schema
+    }
+
+    func resultType() throws(SchemaError) -> SQLType {
+        let option = schema.isProtobuf ? "recursive.fields.max.depth" : "recursiveFieldMaxDepth"
+        let depth = options[option.lowercased()].flatMap { Int($0) } ?? -1
+        let recursion: WireSchema.Recursion =
+            depth > 0 ? .cut(after: depth) : .refused(fix: "set the option \(option)")
+        return Self.sparkType(
+            SQLType(try reader.column(recursion: recursion, numbersBranches: true)))
+    }
+
+    private static func sparkType(_ type: SQLType) -> SQLType {
+        switch type {
+        case .timestamp: SparkFunctions.localTimestamp
+        case .timestampLTZ: SparkFunctions.timestamp
+        case .time(let digits): digits == 3 ? .int : .bigint
+        case .row(let fields): .row(fields.map { SQLField($0.name, sparkType($0.type)) })
+        case .array(let element): .array(sparkType(element))
+        case .map(let key, let value): .map(key: key, value: sparkType(value))
+        default: type
+        }
+    }
+}
+
+extension FunctionFactory {
+    fileprivate func decoding(_ arguments: SchemaArguments) -> RowFunction {
+        let (column, decoder, isProtobuf) = (
+            Column(type), WireDecoder(arguments.schema), arguments.schema.isProtobuf
+        )
+        let reader = DatumReader(
+            decoder, type: type, targets: [FieldTarget(path: [], column: column)])
+        return { [frame, type, name] call in
+            // Spark ignores trailing bytes, and so reads a registry's prefix as wrong values.
+            let seemsFramed = call.text(0).count > 5 && call.text(0).starts(with: [0, 0])
+            column.arena.reset()
+            do {
+                try reader.read(
+                    try decoder.decode(call.text(0), allowsTrailingBytes: !seemsFramed), into: 0)
+            } catch {
+                guard arguments.isPermissive else {
+                    let fix =
+                        seemsFramed
+                        ? "remove a schema registry's prefix with substring(value, \(isProtobuf ? 7 : 6))"
+                        : "to get null instead, set the option mode to PERMISSIVE"
+                    throw DataError("[MALFORMED_\(name.dropFirst(5))_MESSAGE] \(error); \(fix)")
+                }
+                guard !isProtobuf, case .row(let fields) = type else { return }
+                column[0] = .list(fields.map { _ in .null })
+            }
+            guard !column.nulls[0] else { return }
+            switch column.storage {
+            case .integer: call.set(integer: column.integers[0])
+            case .real: call.set(real: column.reals[0])
+            case .decimal: call.set(decimal: column.decimals[0])
+            case .bytes: try call.set(copying: column.strings[0], frame)
+            }
+        }
+    }
+
+    fileprivate func encoding(_ arguments: SchemaArguments) -> RowFunction {
+        let (column, encoder) = (Column(operands[0].type), WireEncoder(arguments.schema))
+        let (json, text) = (JSONRowEncoder([SQLField("", column.type)]), ValueWriter())
+        var bytes: [UInt8] = []
+        return { [frame, name] call in
+            call.append(0, column.storage, to: frame.scratch.reset())
+            var value = ValueReader(frame.scratch.bytes)
+            value.read(into: column, at: 0, borrows: true)
+            json.appendValue(0, of: column, at: 0, to: text.reset())
+            bytes.removeAll(keepingCapacity: true)
+            do { try encoder.encode(text.bytes, to: &bytes) } catch {
+                throw DataError(
+                    "the value does not fit the schema of \(name.lowercased()): \(error)")
+            }
+            try bytes.withUnsafeBufferPointer { try call.set(copying: $0, frame) }
+        }
+    }
+}
