@@ -30,6 +30,10 @@ struct UpdatePaths {
             lineage.conditions.formUnion(lineages[input]?.conditions ?? [])
             if lineages[input]?.usesZone == true { lineage.usesZone = true }
         }
+        // The scans of a `postgres-cdc` table share the state that the first has added.
+        if case .scan = relation.kind, own.isEmpty {
+            lineage.states.formUnion(nodes.flatMap(\.inputs).compactMap { job.nodes[$0].state })
+        }
         if relation.usesZone { lineage.usesZone = true }
         // The description of a state covers its columns.
         for state in own { add(to: state, isState: true, from: lineage, columns: [], job) }

@@ -27,7 +27,9 @@ struct SourcePoller: Sendable {
     }
 
     private func open(_ connector: any SourceConnector) throws -> any SourceReader {
-        try connector.open(context, checkpoint: [:])
+        let connector: any SourceConnector =
+            (connector as? any RetainingSource)?.temporary ?? connector
+        return try connector.open(context, checkpoint: [:])
     }
 
     private func poll(_ reader: any SourceReader) throws {
@@ -40,6 +42,7 @@ struct SourcePoller: Sendable {
             }
             var batch = SourceBatch(bytesMax: Self.batchBytes)
             let status = try reader.poll(into: &batch, timeout: .milliseconds(50))
+            if !batch.checkpoint.isEmpty { reader.didCommit(batch.checkpoint) }
             var items: [InputQueues.Item] = []
             if batch.count > 0 {
                 let fetched = journal(batch, from: offset)

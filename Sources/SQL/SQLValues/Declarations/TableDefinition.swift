@@ -61,7 +61,7 @@ package struct TableDefinition: Hashable, Sendable {
 
     /// Whether reading it also updates and deletes rows.
     package var isUpdating: Bool {
-        self[option: "connector"] == "upsert-kafka"
+        ["upsert-kafka", "postgres-cdc"].contains(self[option: "connector"])
             || ["format", "value.format"].contains {
                 self[option: $0]?.lowercased() == "debezium-json"
             }

@@ -32,7 +32,8 @@ package final class ConnectorHost {
                 close()
                 reader = try source.open(context, checkpoint: checkpoint)
                 return .opened(position: nil)
-            case (.poll, .source(let source)):
+            case (.poll(let committed), .source(let source)):
+                if !committed.isEmpty { reader?.didCommit(committed) }
                 return try poll(keepsPartialBatch: !source.isReplayable, timeLeft)
             case (.openWriter(let partition), .sink(let sink)):
                 close()

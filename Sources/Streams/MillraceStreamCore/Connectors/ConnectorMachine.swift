@@ -49,7 +49,8 @@ package enum ConnectorEffect {
 package enum ConnectorCall: Sendable {
     /// Closes the current reader, if any, and opens a new one.
     case openReader(checkpoint: [String: [UInt8]])
-    case poll
+    /// Reports the reader's newly committed checkpoint changes, and then polls it.
+    case poll(committed: [String: [UInt8]?])
     /// Closes the current writer, if any, and opens a new one.
     case openWriter(OutboxPartition)
     case write(SinkBatch)

@@ -117,6 +117,7 @@ package final class LocalConnectors {
             throw error
         }
         try commit(batch, to: source)
+        if !batch.checkpoint.isEmpty { readers[name]?.didCommit(batch.checkpoint) }
         return status
     }
 

@@ -31,6 +31,8 @@ package final class SourceMachine: ConnectorMachine {
     private var isReplyStale = false
     /// Polled and not committed. The first may be in a transaction.
     private var batches: [SourceBatch] = []
+    /// The committed checkpoint changes that the reader has not been told of.
+    private var unreported: [String: [UInt8]?] = [:]
     private var committedToken: [UInt8]?
     private var attemptedToken: [UInt8]?
     private var pollAt = Instant.zero
@@ -50,9 +52,10 @@ package final class SourceMachine: ConnectorMachine {
         log = CheckpointLog(
             plan.connectors, owner: "in.\(source.name)", settings: settings.lane,
             seed: random.next())
-        let status = ConnectorStatus(
+        var status = ConnectorStatus(
             name: source.name, direction: .source, summary: source.connector.summary,
             guarantee: source.connector.isReplayable ? "exactly-once" : ConnectorStatus.atMostOnce)
+        status.cleanup = (source.connector as? any RetainingSource)?.cleanup
         health = ConnectorHealth(status, backoff: settings.backoff, seed: random.next())
     }
 
@@ -138,6 +141,7 @@ package final class SourceMachine: ConnectorMachine {
 
     private func didCommit() {
         let batch = batches.removeFirst()
+        unreported.merge(batch.checkpoint) { $1 }
         (committedToken, attemptedToken) = (attemptedToken, nil)
         health.logDidWork()
         health.status.records += batch.count
@@ -194,11 +198,11 @@ package final class SourceMachine: ConnectorMachine {
                 let own = key.utf8.dropFirst(Self.entryPrefix.utf8.count)
                 checkpoint[String(decoding: own, as: UTF8.self)] = value
             }
-            reader = .opening
+            (reader, unreported) = (.opening, [:])
             out.append(.call(.openReader(checkpoint: checkpoint)))
         } else if canPoll, now >= pollAt {
             (reader, pollAt) = (.polling, now + min(settings.lane.interval / 2, .milliseconds(50)))
-            out.append(.call(.poll))
+            out.append(.call(.poll(committed: exchange(&unreported, with: [:]))))
         } else if reader == .finished, batches.isEmpty, !status.isComplete {
             health.status.isComplete = true
             out.append(.completed)

@@ -31,13 +31,26 @@ public protocol SourceReader: AnyObject {
     /// Return soon after `batch.isFull` or `timeout`. If the call throws, the batch is discarded,
     /// including what earlier calls added to it.
     func poll(into batch: inout SourceBatch, timeout: Duration) throws -> SourceStatus
+    /// Reports, between polls, the checkpoint changes that were committed since the last call. The
+    /// reader may then let its system discard those records. The default does nothing.
+    func didCommit(_ checkpoint: [String: [UInt8]?])
     /// Releases connections and files. The default does nothing.
     func close()
 }
 
 extension SourceReader {
     /// Does nothing.
+    public func didCommit(_ checkpoint: [String: [UInt8]?]) {}
+    /// Does nothing.
     public func close() {}
+}
+
+/// A source for which the other system retains records, even after the job is deleted.
+package protocol RetainingSource: SourceConnector {
+    /// Tells the user of `job delete` how to release the records.
+    var cleanup: String { get }
+    /// The source for a run without checkpoints. It retains nothing after it is closed.
+    var temporary: Self { get }
 }
 
 /// What a source has left after a poll.

@@ -61,7 +61,7 @@ package final class ExchangeReceiver {
 
     /// Keeps the current element at the head of the backlog, so that the operator gets it again
     /// before anything else. The operator calls this when the budget runs out within an element.
-    func postpone() { isPostponed = true }
+    package func postpone() { isPostponed = true }
 
     /// - Returns: false if the operator postponed the element.
     @inline(__always)
