@@ -64,6 +64,21 @@ def test_identity_deletion_and_modes(cluster):
     assert api.register("old", '"int"') == 101
 
 
+def test_avro_defaults_must_fit_their_types(cluster):
+    api = RegistryAPI(cluster(registry=True).registry_url)
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+    valid = [(decimal, "\0"), (decimal, ""), ({"type": "long", "logicalType": "timestamp-millis"}, 0), (["int", "null"], None),
+             ("double", 0), ("double", "NaN"), ({"type": "map", "values": "int"}, {}), (record("Inner", a="int"), {"a": 1}),
+             ({"type": "string", "logicalType": "uuid"}, ""), ({"type": "fixed", "name": "F", "size": 1}, "ÿ")]
+    for kind, default in [*valid, ("string", None), ("int", "many")]:
+        schema = record() | {"fields": [{"name": "x", "type": kind, "default": default}]}
+        status, response = api.call("POST", "/compatibility/subjects/s/versions", document(schema))
+        assert status == (200 if (kind, default) in valid else 422), (schema, response)
+    assert api.error("POST", "/subjects/s/versions", document(schema)) == 42201
+    api.ok("PUT", "/mode", {"mode": "IMPORT"})
+    assert api.register("s", schema, id=5) == 5
+
+
 def test_records_of_another_registry_keep_their_ids(cluster):
     brokers = cluster(registry=True)
     producer = Producer(brokers.librdkafka())

@@ -137,6 +137,7 @@ extension RegistryCall {
     private func incompatibilities(
         of new: Candidate, with versions: [StoredSchema]?
     ) throws(RegistryFailure) -> [String] {
+        try new.parsed.checkDefaults()
         let level = state.level(of: subject)
         guard level != .unchecked else { return [] }
         let required = Array(state.versions(of: subject).suffix(level.isTransitive ? .max : 1))

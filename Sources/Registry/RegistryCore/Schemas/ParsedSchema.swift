@@ -65,6 +65,12 @@ enum ParsedSchema {
         return sources
     }
 
+    /// Compatibility relies on Avro's defaults. Schemas from another registry may have bad ones.
+    func checkDefaults() throws(RegistryFailure) {
+        guard case .avro(let schema) = self else { return }
+        do { try WireEncoder(schema).checkDefaults() } catch { throw .invalid(error.description) }
+    }
+
     /// The form in which the content of this schema is stored and compared.
     func canonical(
         _ content: SchemaContent, normalize: Bool
