@@ -1,0 +1,59 @@
+"""PySpark's Avro and Protobuf functions, on bytes from the Avro specification and from Google's library."""
+import json
+
+from google.protobuf import descriptor_pb2, type_pb2
+from pyspark.errors import PySparkException
+from pyspark.sql import Row, SparkSession
+from pyspark.sql import functions as F
+from pyspark.sql.avro.functions import from_avro, to_avro
+from pyspark.sql.protobuf.functions import from_protobuf, to_protobuf
+
+spark = SparkSession.builder.getOrCreate()
+
+
+def value(data, column):
+    return spark.createDataFrame([(data,)], "value binary").select(column).first()[0]
+
+
+def fails(part, data, column):
+    try:
+        found = value(data, column)
+    except PySparkException as error:
+        assert part in str(error), error
+    else:
+        raise AssertionError(found)
+
+
+fields = [{"name": "a", "type": "long"}, {"name": "b", "type": "string"}]
+schema = json.dumps({"type": "record", "name": "test", "fields": fields})
+later = json.dumps({"type": "record", "name": "test", "fields": [{"name": "c", "type": "int", "default": 4}, fields[0]]})
+plain = b"\x36\x06foo"
+assert value(plain, from_avro("value", schema)) == Row(a=27, b="foo")
+assert value(plain, from_avro("value", schema, {"avroSchema": later})) == Row(c=4, a=27)
+assert value(None, from_avro("value", schema)) is None
+assert value(plain[:3], from_avro("value", schema, {"mode": "PERMISSIVE"})) == Row(a=None, b=None)
+assert value(b"\0\0\0\0\1" + plain, from_avro(F.expr("substring(value, 6)"), schema).b) == "foo"
+assert value(b"\x04\x02a", from_avro("value", '["int", "null", "string"]')).asDict() == {"member0": None, "member1": "a"}
+assert value(plain, to_avro(from_avro("value", schema), schema)) == plain
+assert value(b"x", to_avro(F.struct(F.lit(27).alias("a"), "value"))) == b"\x36\x00\x02x"
+fails("substring(value, 6)", b"\0\0\0\0\1" + plain, from_avro("value", schema))
+fails("MALFORMED_AVRO_MESSAGE", plain[:3], from_avro("value", schema))
+fails("not valid JSON", plain, from_avro("value", "{"))
+fails("field 'b'", plain, to_avro(F.struct(F.lit(1).alias("a")), schema))
+
+files = descriptor_pb2.FileDescriptorSet()
+for module in type_pb2, descriptor_pb2:
+    module.DESCRIPTOR.CopyToProto(files.file.add())
+described = {"binaryDescriptorSet": files.SerializeToString()}
+field = type_pb2.Field(kind="TYPE_BOOL", number=-3, options=[{"name": "x"}]).SerializeToString()
+row = value(field, from_protobuf("value", "Field", **described))
+assert (row.kind, row.number, row.name, row.options) == ("TYPE_BOOL", -3, None, [Row(name="x", value=None)]), row
+row = value(field, from_protobuf("value", "Field", options={"emit.default.values": "true", "enums.as.ints": "true"}, **described))
+assert (row.kind, row.name) == (8, ""), row
+assert value(field, to_protobuf(from_protobuf("value", "Field", **described), "Field", **described)) == field
+nested = descriptor_pb2.DescriptorProto(nested_type=[{"name": "inner"}]).SerializeToString()
+fails("recursive.fields.max.depth", nested, from_protobuf("value", "DescriptorProto", **described))
+cut = from_protobuf("value", "DescriptorProto", options={"recursive.fields.max.depth": "2"}, **described)
+assert value(nested, cut.nested_type[0]["name"]) == "inner"
+fails("descFilePath", field, from_protobuf("value", "org.example.Field"))
+print("done")
