@@ -5,6 +5,7 @@ import Millrace
     func build(_ job: Job) throws {
         switch try job.parameters.string("case") {
         case "runtime": try RuntimeCase.build(job)
+        case "schemas": SchemaCase.build(job)
         case "kinesis": try Self.kinesis(job)
         case "postgres": try Self.postgres(job)
         case "read-files": try Self.readFiles(job)

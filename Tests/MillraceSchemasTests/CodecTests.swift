@@ -4,13 +4,17 @@ import Testing
 
 private func encode(_ json: String, _ schema: WireSchema) throws(SchemaError) -> [UInt8] {
     var bytes: [UInt8] = []
-    try Array(json.utf8).withUnsafeBufferPointer { text throws(SchemaError) in try WireEncoder(schema).encode(text, to: &bytes) }
+    try Array(json.utf8).withUnsafeBufferPointer { text throws(SchemaError) in
+        try WireEncoder(schema).encode(text, to: &bytes)
+    }
     return bytes
 }
 
 private func decode(_ bytes: [UInt8], _ decoder: WireDecoder) throws(SchemaError) -> String {
     var printer = DatumPrinter()
-    try bytes.withUnsafeBufferPointer { payload throws(SchemaError) in try printer.print(in: try decoder.decode(payload), of: decoder) }
+    try bytes.withUnsafeBufferPointer { payload throws(SchemaError) in
+        try printer.print(in: try decoder.decode(payload), of: decoder)
+    }
     return String(decoding: printer.bytes, as: UTF8.self)
 }
 
@@ -43,7 +47,8 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
 }
 
 @Suite struct SchemaCodecTests {
-    static let decimal = #"{"type":"fixed","name":"D","size":3,"logicalType":"decimal","precision":5,"scale":2}"#
+    static let decimal =
+        #"{"type":"fixed","name":"D","size":3,"logicalType":"decimal","precision":5,"scale":2}"#
     static let avro = """
         {"type":"record","name":"R","fields":[{"name":"n","type":"long"},{"name":"s","type":"string"},
         {"name":"list","type":{"type":"array","items":"float"}},{"name":"d","type":\(decimal)},
@@ -60,11 +65,15 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
         + #""day":"1900-02-28","any":{"k":"A"},"next":"#
     static let sample = "{\(members){\(members)null}}"
 
-    @Test(arguments: [
-        (#""long""#, "64", [0x80, 1]), (#"{"type":"array","items":"long"}"#, "[3,27]", [4, 6, 0x36, 0]),
-        (#"["null","string"]"#, #""a""#, [2, 2, 0x61]), (#"["int","string"]"#, #""1""#, [2, 2, 0x31]),
-        (#"["int","long"]"#, "2147483648", [2, 0x80, 0x80, 0x80, 0x80, 0x10]), (decimal, "-0.01", [255, 255, 255]),
-    ] as [(String, String, [UInt8])])
+    @Test(
+        arguments: [
+            (#""long""#, "64", [0x80, 1]),
+            (#"{"type":"array","items":"long"}"#, "[3,27]", [4, 6, 0x36, 0]),
+            (#"["null","string"]"#, #""a""#, [2, 2, 0x61]),
+            (#"["int","string"]"#, #""1""#, [2, 2, 0x31]),
+            (#"["int","long"]"#, "2147483648", [2, 0x80, 0x80, 0x80, 0x80, 0x10]),
+            (decimal, "-0.01", [255, 255, 255]),
+        ] as [(String, String, [UInt8])])
     func avroValuesHaveTheirSpecifiedBytes(schema: String, json: String, bytes: [UInt8]) throws {
         let parsed = try WireSchema(avro: schema)
         #expect(try encode(json, parsed) == bytes)
@@ -82,12 +91,15 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
     }
 
     @Test func aRenamedProtobufFieldIsFoundByItsNumber() throws {
-        let schema = try message(descriptor("old:5")).extended(by: [message(descriptor("new:5 s:9"))])
+        let schema = try message(descriptor("old:5")).extended(by: [
+            message(descriptor("new:5 s:9"))
+        ])
         #expect(try decode([8, 7], WireDecoder(schema)) == #"{"old":7,"new":7,"s":""}"#)
     }
 
     @Test(arguments: [
-        (#""int""#, "2147483648"), (#""int""#, "1.5"), (#""float""#, "1e39"), (#""string""#, "null"),
+        (#""int""#, "2147483648"), (#""int""#, "1.5"), (#""float""#, "1e39"),
+        (#""string""#, "null"),
         (decimal, "0.001"), (decimal, "1000"), (#""bytes""#, #""?""#),
     ])
     func aValueThatWouldChangeIsRefused(schema: String, json: String) {
@@ -96,8 +108,11 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
 
     @Test func limitsHold() throws {
         let nulls = WireDecoder(try WireSchema(avro: #"{"type":"array","items":"null"}"#))
-        #expect(failure { try decode([0xFE, 0xFF, 0x70, 0xFE, 0xFF, 0x70, 0], nulls) }.contains("without bytes"))
-        let endless = try WireSchema(avro: #"{"type":"record","name":"R","fields":[{"name":"r","type":"R","default":{}}]}"#)
+        #expect(
+            failure { try decode([0xFE, 0xFF, 0x70, 0xFE, 0xFF, 0x70, 0], nulls) }.contains(
+                "without bytes"))
+        let endless = try WireSchema(
+            avro: #"{"type":"record","name":"R","fields":[{"name":"r","type":"R","default":{}}]}"#)
         #expect(failure { try decode([], WireDecoder(endless)) }.contains("100 levels"))
         #expect(failure { try encode("{}", endless) }.contains("100 levels"))
         #expect(failure { try encode(#"{"x":1}"#, endless) }.contains("has no field"))
@@ -114,7 +129,10 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
             let place = Int.random(in: bytes.indices, using: &random)
             switch Int.random(in: 0...4, using: &random) {
             case 0: bytes.remove(at: place)
-            case 1: bytes.insert(contentsOf: repeatElement(0xFF, count: .random(in: 1...9, using: &random)), at: place)
+            case 1:
+                bytes.insert(
+                    contentsOf: repeatElement(0xFF, count: .random(in: 1...9, using: &random)),
+                    at: place)
             default: bytes[place] ^= 1 << UInt8.random(in: 0...7, using: &random)
             }
         }
@@ -124,7 +142,8 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
     @Test(arguments: [false, true])
     func damagedPayloadsAndSchemasGiveJSONOrAnError(isProtobuf: Bool) throws {
         func parse(_ bytes: [UInt8]) throws -> WireSchema {
-            try isProtobuf ? message(bytes) : WireSchema(avro: String(decoding: bytes, as: UTF8.self))
+            try isProtobuf
+                ? message(bytes) : WireSchema(avro: String(decoding: bytes, as: UTF8.self))
         }
         let source = isProtobuf ? Self.protobuf : Array(Self.avro.utf8)
         let schema = try parse(source)
@@ -140,6 +159,9 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
         }
         let texts = results.compactMap(\.self)
         #expect((200..<4000).contains(texts.count))
-        #expect(texts.filter { JSONTree(ArraySlice($0.utf8), depthMax: 300, allowsDuplicateNames: true) == nil } == [])
+        #expect(
+            texts.filter {
+                JSONTree(ArraySlice($0.utf8), depthMax: 300, allowsDuplicateNames: true) == nil
+            } == [])
     }
 }

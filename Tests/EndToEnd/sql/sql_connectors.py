@@ -252,7 +252,7 @@ def csv_files_in_many_dialects():
 @case
 def invalid_options_are_explained():
     fails("CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'format' = 'json',\n  'topik' = 't')", ":2:3:", "'topic'")
-    fails(table("t", "a INT", "kafka", {"format": "avro-confluent", "avro-confluent.url": "x"}), "Avro", "not supported")
+    fails(table("t", "a INT", "kafka", {"format": "avro"}), "Avro", "not supported")
     fails(table("t", "a INT", "upsert-kafka", UPSERT), "PRIMARY KEY")
     for settings in [{"url": "jdbc:postgresql://db.invalid/x", "password": "hunter2"},
                      {"url": "jdbc:postgresql://db.invalid/x?password=hunter2"}]:

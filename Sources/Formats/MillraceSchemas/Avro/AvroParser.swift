@@ -37,6 +37,7 @@ extension StringProtocol {
     }
 }
 
+/// Adds the types of Avro texts to one schema.
 private struct AvroParser {
     private static let primitives: [String: WireSchema.Kind] = [
         "null": .null, "boolean": .boolean, "int": .int, "long": .long, "float": .float,

@@ -31,6 +31,7 @@ extension RowSchema.Column {
     package var fields: [Self]? { if case .row(let fields) = logicalType { fields } else { nil } }
 }
 
+/// Expands a schema's graph of types into a tree of columns.
 private struct ColumnBuilder {
     typealias Column = RowSchema.Column
 

@@ -9,15 +9,25 @@ extension Format {
     /// Decodes one value, for example a part of a record in a `custom` format.
     @inlinable
     public func decode(_ bytes: some Collection<UInt8>) throws -> Element {
-        try Array(bytes).withUnsafeBufferPointer { try Self.element(from: $0, by: decoder()) }
+        try checkStandalone()
+        return try Array(bytes).withUnsafeBufferPointer {
+            try Self.element(from: $0, by: decoder())
+        }
     }
 
     /// Encodes one value.
     @inlinable
     public func encode(_ element: Element) throws -> [UInt8] {
+        try checkStandalone()
         var bytes: [UInt8] = []
         try writer()(element) { bytes = Array($0) }
         return bytes
+    }
+
+    @usableFromInline
+    func checkStandalone() throws {
+        guard laneDecoder != nil else { return }
+        throw FormatError("this format needs the job's registry; pass it to a source or a sink")
     }
 
     @inlinable
@@ -54,6 +64,7 @@ extension Format where Element: SendableMetatype {
     ///   - id: the schema ID to write. Reading accepts any ID.
     @inlinable
     public static func schemaRegistry(_ payload: Format<Element>, id: Int32? = nil) -> Format {
+        guard payload.laneDecoder == nil else { return payload }
         let problem = "writing the format .schemaRegistry requires a schema ID; pass id:"
         let decoder: @Sendable () -> Read<Element> = {
             let read = payload.decoder()

@@ -41,6 +41,8 @@ enum ConsumeCommand {
             Flag("committed", "Read only committed records (read_committed)"),
             Flag("exit", short: "e", "Exit at the end offsets that the topics had at startup"),
             Flag("count", short: "c", .integer(1...Int.max), "Exit after N records"),
+            Flag("decode", "Print Avro, Protobuf and JSON Schema records as JSON"),
+            SharedFlags.schemaRegistry,
         ], isClient: true, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -54,6 +56,10 @@ enum ConsumeCommand {
         let cluster = try invocation.operations()
         let printer = RecordPrinter(
             format, isJSON: invocation.output == .json, limit: invocation.integer("count") ?? .max)
+        if invocation.has("decode") {
+            printer.decoding = RecordDecoding(
+                try invocation.registry(), timeout: invocation.timeout)
+        }
         let run = ConsumeRun(invocation, cluster, printer, range)
         if let group = invocation.text("group") {
             try run.follow(group: group)
@@ -62,6 +68,9 @@ enum ConsumeCommand {
         }
         printer.finish()
         try blocking { () async throws(ClientError) in await cluster.admin.close() }
+        if let count = printer.decoding?.failures, count > 0 {
+            throw CLIError("\(counted(count, "record")) could not be decoded")
+        }
         return Interrupt.isSet ? .interrupted : .done
     }
 
@@ -172,7 +181,7 @@ struct ConsumeRun {
         let records = try blocking { () async throws(ClientError) in
             try await consumer.poll(max: limit, timeout: .milliseconds(200))
         }
-        printer.print(records, before: ends)
+        try printer.print(records, before: ends)
         return !records.isEmpty
     }
 

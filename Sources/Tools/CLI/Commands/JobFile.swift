@@ -1,4 +1,5 @@
 internal import CommandIO
+internal import MillraceSchemaClient
 internal import Workers
 
 /// The FILE of `job submit` and `job upgrade`: an executable, or a SQL script or a PySpark
@@ -7,6 +8,8 @@ struct JobFile {
     let executable: Executable
     /// The job's name unless `--name` is given.
     let defaultName: String
+    /// The schema registry of a Swift job. A script's bundle has its own.
+    private var registry: (url: String, isFlag: Bool)?
 
     init(_ path: String, _ invocation: Invocation) throws(CLIError) {
         let file = path.split(separator: "/").last.map(String.init) ?? ""
@@ -26,11 +29,17 @@ struct JobFile {
                 throw CLIError(error.description)
             }
             defaultName = file
+            // Only a job with MillraceSchemaFormats has this text. An older one rejects the flag.
+            if let client = try invocation.registryIfConfigured(),
+                executable.bytes.contains(text: RegistryClient.loginVariable)
+            {
+                registry = (client.urls.joined(separator: ","), invocation.has("schema-registry"))
+            }
             return
         }
         // The first line is the script's `pipeline.name`.
         var output = try SQLProgram.output(
-            of: ["job-bundle", path] + invocation.sqlConnectionArguments(), failure: failure)
+            of: ["job-bundle", path] + invocation.prepareSQLProgram(), failure: failure)
         let name = Array(output.prefix { $0 != UInt8(ascii: "\n") })
         output.removeFirst(min(name.count + 1, output.count))
         executable = Executable(bundle: output)
@@ -38,11 +47,21 @@ struct JobFile {
             name.isEmpty ? String(file.dropLast(4)) : String(decoding: name, as: UTF8.self)
     }
 
+    /// The job's arguments with the schema registry. Only the flag overrides one that they name.
+    func completed(_ arguments: [String]) -> [String] {
+        let isNamed = arguments.contains { $0.hasPrefix("--schema-registry") }
+        guard let (url, isFlag) = registry, isFlag || !isNamed, arguments.last != url else {
+            return arguments
+        }
+        return arguments + ["--schema-registry", url]
+    }
+
     /// The record of a new job that runs this file.
     func record(name: String, arguments: [String], processes: Int, worker: String?) -> JobRecord {
         var record = JobRecord(
             name: name, executable: executable.hash, size: executable.bytes.count,
-            arguments: arguments, processes: processes, submitted: JobPoolCommand.milliseconds(),
+            arguments: completed(arguments), processes: processes,
+            submitted: JobPoolCommand.milliseconds(),
             worker: worker)
         (record.isBundle, record.isProgram) = (executable.isBundle, executable.isProgram)
         record.processes = min(processes, record.processLimit)

@@ -43,6 +43,7 @@ enum JobUpgradeCommand {
                 "Accept operator parameters that cannot be compared with those of an older job"),
             Flag("on", .text("WORKER"), "Run the job only on this worker from now on"),
             JobStateCommands.waitFlag,
+            SharedFlags.schemaRegistry,
         ] + SparkCommand.jobFlags, isClient: true, run: run)
 
     /// The flags of the executable's `upgrade` command.
@@ -61,7 +62,8 @@ enum JobUpgradeCommand {
         let job = try JobView.job(invocation)
         let pool = try JobPoolCommand.pool(invocation)
         let arguments = Array(invocation.arguments.dropFirst(2))
-        let executable = try JobFile(invocation.argument(1) ?? "", invocation).executable
+        let file = try JobFile(invocation.argument(1) ?? "", invocation)
+        let executable = file.executable
         if !executable.isProgram {
             try refuseOwnOptions(in: arguments)
         } else if flags.count > 1 {
@@ -73,7 +75,8 @@ enum JobUpgradeCommand {
         do throws(PoolError) {
             current = try job.record.get()
             next = try pool.successor(
-                of: current, executable, arguments: arguments.isEmpty ? nil : arguments,
+                of: current, executable,
+                arguments: file.completed(arguments.isEmpty ? current.arguments : arguments),
                 worker: invocation.text("on"), at: JobPoolCommand.milliseconds())
         } catch { throw CLIError(error.description) }
         // The workers remove a check that is left behind.

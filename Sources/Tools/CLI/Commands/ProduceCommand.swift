@@ -3,6 +3,7 @@ internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceRecords
+internal import MillraceSchemaClient
 internal import Operations
 
 /// `millrace produce`: sends records from files or standard input.
@@ -52,13 +53,24 @@ enum ProduceCommand {
                 "acks", .choice(["all", "1", "0"]),
                 "Wait for all in-sync replicas, the leader only, or no broker (default: all)"),
             Flag("count", short: "c", .integer(1...Int.max), "Stop after N records"),
+            Flag(
+                "schema", .text("SUBJECT[:VERSION]"),
+                "Read values as JSON, and encode them with this registered schema"),
+            Flag("key-schema", .text("SUBJECT[:VERSION]"), "Do the same for keys"),
+            Flag(
+                "message", .text("NAME"),
+                "Encode values as this Protobuf message (default: the schema's first)"),
+            SharedFlags.schemaRegistry,
         ], isClient: true, run: run)
 
     /// An allowance for the batch header, which `max.message.bytes` includes.
     private static let batchHeaderBytes = 128
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let options = try options(invocation)
+        var options = try options(invocation)
+        options.schemas.key = try schema("key-schema", message: nil, invocation)
+        options.schemas.value = try schema(
+            "schema", message: invocation.text("message"), invocation)
         let sources = try ProduceSource.checked(Array(invocation.arguments.dropFirst()))
         let topic = options.topic
         let admin = try invocation.connect()
@@ -97,6 +109,19 @@ enum ProduceCommand {
             key: invocation.text("message-key").map { Array($0.utf8) },
             partition: invocation.integer("partition").map { Int32(clamping: $0) },
             headers: headers, isEmptyNull: invocation.has("null"))
+    }
+
+    private static func schema(
+        _ flag: String, message: String?, _ invocation: Invocation
+    ) throws(CLIError) -> JSONToFramed? {
+        guard let reference = invocation.text(flag) else {
+            guard message == nil else { throw .usage("--message requires --schema") }
+            return nil
+        }
+        let client = try invocation.registry()
+        do { return try JSONToFramed(client, schema: reference, message: message) } catch {
+            throw CLIError(error)
+        }
     }
 
     private static func producerSettings(_ invocation: Invocation) -> ProducerSettings {

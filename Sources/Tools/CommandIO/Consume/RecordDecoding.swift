@@ -11,7 +11,9 @@ package final class RecordDecoding {
     package private(set) var failures = 0
 
     /// - Parameter timeout: how long the registry may be unreachable.
-    package init(_ client: RegistryClient, timeout: Duration) { (decoder, self.timeout) = (FramedToJSON(client), timeout) }
+    package init(_ client: RegistryClient, timeout: Duration) {
+        (decoder, self.timeout) = (FramedToJSON(client), timeout)
+    }
 
     /// - Returns: nil for a bad record, after reporting it.
     func decoded(_ record: ConsumerRecord) throws(CLIError) -> ConsumerRecord? {
@@ -32,14 +34,20 @@ package final class RecordDecoding {
         return nil
     }
 
-    private func outcome(of record: ConsumerRecord, isKey: Bool) throws(CLIError) -> FramedToJSON.Outcome? {
+    private func outcome(of record: ConsumerRecord, isKey: Bool) throws(CLIError) -> FramedToJSON
+        .Outcome?
+    {
         guard let bytes = isKey ? record.key : record.value else { return nil }
         let start = ContinuousClock.now
         while true {
             do {
-                return try decoder.decode(bytes, isKey: isKey) { name in record.headers.last { $0.key == name }?.value }
+                return try decoder.decode(bytes, isKey: isKey) { name in
+                    record.headers.last { $0.key == name }?.value
+                }
             } catch {
-                guard case .unreachable = error, .now < start + timeout, !Interrupt.isSet else { throw CLIError(error) }
+                guard case .unreachable = error, .now < start + timeout, !Interrupt.isSet else {
+                    throw CLIError(error)
+                }
                 try blocking { _ = try? await Task.sleep(for: .milliseconds(250)) }
             }
         }
@@ -49,6 +57,7 @@ package final class RecordDecoding {
 extension CLIError {
     package init(_ error: RegistryError) {
         let isUnreachable = if case .unreachable = error { true } else { false }
-        self.init(error.description, isUnreachable ? .unreachable : error.code == 401 ? .denied : .failed)
+        self.init(
+            error.description, isUnreachable ? .unreachable : error.code == 401 ? .denied : .failed)
     }
 }

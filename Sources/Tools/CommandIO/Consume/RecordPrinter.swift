@@ -11,6 +11,7 @@ package final class RecordPrinter {
     private var output: [UInt8] = []
     private var progress = Progress("read")
     private var count = 0
+    package var decoding: RecordDecoding?
 
     package init(_ format: RecordFormat, isJSON: Bool, limit: Int) {
         (self.format, self.isJSON, self.limit) = (format, isJSON, limit)
@@ -21,11 +22,16 @@ package final class RecordPrinter {
     package var remaining: Int { limit - count }
 
     /// Prints the records that precede the end offsets of their partitions.
-    package func print(_ records: [ConsumerRecord], before ends: [NamedPartition: Int64]) {
+    package func print(
+        _ records: [ConsumerRecord], before ends: [NamedPartition: Int64]
+    ) throws(CLIError) {
+        defer { flush() }
         for record in records where record.offset.rawValue < ends[record.partition] ?? .max {
-            guard take(record) else { break }
+            guard let shown = decoding == nil ? record : try decoding?.decoded(record) else {
+                continue
+            }
+            guard take(shown) else { break }
         }
-        flush()
     }
 
     /// - Returns: whether more is wanted.

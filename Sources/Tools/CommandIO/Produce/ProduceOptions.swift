@@ -1,5 +1,6 @@
 internal import MillraceClientCore
 package import MillraceRecords
+package import MillraceSchemaClient
 
 /// The flags of `millrace produce` that turn input into records.
 package struct ProduceOptions {
@@ -7,6 +8,8 @@ package struct ProduceOptions {
     let framing: RecordFraming
     let keyDelimiter: [UInt8]?
     let limit: Int
+    /// Encode the JSON of keys and values.
+    package var schemas: (key: JSONToFramed?, value: JSONToFramed?)
     private let key: [UInt8]?
     private let partition: Int32?
     private let headers: [RecordHeader]

@@ -1,6 +1,7 @@
 package import MillraceClient
 package import MillraceClientCore
 internal import MillraceRecords
+internal import MillraceSchemaClient
 
 /// Sends the records of one `millrace produce` and reports each failure with its location.
 ///
@@ -99,7 +100,8 @@ package final class ProduceRun {
     }
 
     private func add(_ bytes: ArraySlice<UInt8>) {
-        let (record, lacksDelimiter) = options.record(from: bytes)
+        let (plain, lacksDelimiter) = options.record(from: bytes)
+        guard let record = encoded(plain, from: bytes) else { return }
         // The broker would reject the whole batch for one record without a key.
         if isCompacted, record.key == nil {
             let cause = "compacted topic \(options.topic) requires a key"
@@ -126,6 +128,30 @@ package final class ProduceRun {
         pending.append(record)
         labels.append(DeliveryLog.label(at: position))
         pendingBytes += bytes.count
+    }
+
+    /// Applies the schemas. Returns nil for a line that is blank or does not fit them.
+    private func encoded(
+        _ plain: ProducerRecord, from line: ArraySlice<UInt8>
+    ) -> ProducerRecord? {
+        if options.schemas.value != nil, plain.value != nil || plain.key == nil,
+            line.allSatisfy({ $0 <= 0x20 })
+        {
+            skipped += 1
+            return nil
+        }
+        var (record, part) = (plain, "invalid key: ")
+        do {
+            if let schema = options.schemas.key { record.key = try plain.key.map(schema.encode) }
+            part = ""
+            if let schema = options.schemas.value {
+                record.value = try plain.value.map(schema.encode)
+            }
+            return record
+        } catch {
+            reportFailure(of: 1, at: position, "\(part)\(error)")
+            return nil
+        }
     }
 
     /// An upper bound on the size of an uncompressed batch that holds only this record.
