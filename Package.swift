@@ -53,6 +53,7 @@ let targets: [Target] = [
     library("Connectors/MillraceSQLite", "CMillraceSQLite MillraceStreams"),
     library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS MillraceStreams MillraceConnectors"),
     library("Connectors/MillraceSchemaFormats", "MillraceNet MillraceSchemas MillraceSchemaClient MillraceStreams"),
+    library("Connectors/MillraceIceberg", "CMillraceCodecs MillraceNet MillraceHTTP MillraceRecords MillraceSchemas MillraceStreams MillraceConnectors MillraceAWS"),
     library("Streams/Millrace", "@client MillraceStreams MillraceConnectors MillraceRuntime"),
     library("Streams/MillraceML", "CMillraceKernels MillraceStreams"),
     library("Streams/MillraceGraph", "CMillraceKernels MillraceStreams"),
@@ -75,13 +76,13 @@ let targets: [Target] = [
     library("SQL/SQLEngine", "CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
-    library("SQL/SQLConnectors", "@schemas MillraceStreams MillraceConnectors MillracePostgres MillraceAWS @sql"),
+    library("SQL/SQLConnectors", "@schemas MillraceStreams MillraceConnectors MillracePostgres MillraceAWS MillraceIceberg @sql"),
     library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceRocksDB @sql SQLPython SQLConnectors"),
 
     // Spark Connect
     library("Spark/SparkWire", "CMillrace CMillraceHTTP2 MillraceSchemas SQLValues"),
     library("Spark/SparkPlans", "MillraceStreams @sql SparkWire", .unoptimized),
-    library("Spark/SparkRuntime", "CMillrace @client @lanes MillraceConnectors MillracePostgres MillraceAWS @sql SQLConnectors SQLRuntime SparkWire SparkPlans", .testable),
+    library("Spark/SparkRuntime", "CMillrace @client @lanes MillraceConnectors MillracePostgres MillraceAWS MillraceIceberg @sql SQLConnectors SQLRuntime SparkWire SparkPlans", .testable),
     library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceStreams @sql SQLPython SQLRuntime @spark", .assets, .unoptimized),
     program("SQL/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime SparkServer", .unoptimized),
 
@@ -115,7 +116,7 @@ let targets: [Target] = [
     job("Examples/TrainClassifier", "MillraceML"),
     job("Examples/GraphRanks", "MillraceGraph"),
     job("Tests/PoolTestJob", "MillraceRocksDB"),
-    job("Tests/ConnectorTestJob", "MillraceSchemaFormats MillracePostgres MillraceSQLite MillraceAWS"),
+    job("Tests/ConnectorTestJob", "MillraceSchemaFormats MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg"),
     job("Benchmarks/stream/EventWindows"),
     job("Benchmarks/stream/OperatorCosts", "MillraceRecords MillraceClientCore MillraceStreamCore"),
     job("Benchmarks/state/StateBench", "MillraceRocksDB"),
@@ -157,7 +158,7 @@ let targets: [Target] = [
 
 // The executables have no declared product. SwiftPM creates one only where this package is the root, so a package that
 // depends on the client may have targets with the names of the broker's.
-let optionalProducts = "MillraceClient MillraceTestKit MillraceRocksDB MillracePostgres MillraceSQLite MillraceAWS MillraceML MillraceGraph MillraceSchemaFormats"
+let optionalProducts = "MillraceClient MillraceTestKit MillraceRocksDB MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg MillraceML MillraceGraph MillraceSchemaFormats"
 // SwiftPM recompiles a job only for changes to the modules that a product lists. `@job` must therefore name every module
 // whose inlinable code reaches a job.
 let products: [Product] =

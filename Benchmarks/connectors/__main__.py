@@ -2,6 +2,7 @@
 
 bounded     CSV files to Parquet with a bounded SQL query, in CPU seconds.
 parquet     The same as an exactly-once job, in rows per CPU-second of the job.
+iceberg     The same to an Iceberg table, relative to Parquet files, and the memory of its key index.
 postgres    A CSV file appended to a PostgreSQL table, in rows per second: end to end, and from a filled outbox.
 socket      Short lines from a TCP server, in lines per CPU-second of the job.
 large-file  Peak memory while one large CSV file is converted to Parquet.
@@ -15,9 +16,9 @@ import tempfile
 from pathlib import Path
 
 from Benchmarks.common.arguments import interpreter, names, positive, suite_parser
-from Benchmarks.connectors import connector_runs, postgres_append
+from Benchmarks.connectors import connector_runs, iceberg_runs, postgres_append
 
-SECTIONS = ["bounded", "parquet", "postgres", "socket", "large-file", "many-files"]
+SECTIONS = ["bounded", "parquet", "iceberg", "postgres", "socket", "large-file", "many-files"]
 
 
 def parse_options() -> argparse.Namespace:
@@ -50,6 +51,8 @@ def main() -> None:
         connector_runs.bounded(options.rows or 10_000_000, options.reps, work)
     if "parquet" in options.only:
         connector_runs.parquet(options.rows or 10_000_000, options.reps, options.spark, work)
+    if "iceberg" in options.only:
+        iceberg_runs.compare(options.rows or 10_000_000, options.reps, work)
     if "postgres" in options.only:
         postgres_append.compare(options.rows or 3_000_000, options.reps, work)
     if "socket" in options.only:

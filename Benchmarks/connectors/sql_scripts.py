@@ -15,9 +15,10 @@ def literal(value: object) -> str:
     return "'" + str(value).replace("'", "''") + "'"
 
 
-def table(name: str, options: dict[str, object]) -> str:
+def table(name: str, options: dict[str, object], key: str = "") -> str:
     columns = ", ".join(f"{column} {kind}" for column, kind in COLUMNS.items()).replace("VARCHAR", "STRING")
-    return f"CREATE TABLE {name} ({columns}) WITH ({', '.join(f'{literal(k)} = {literal(v)}' for k, v in options.items())});\n"
+    settings = ", ".join(f"{literal(k)} = {literal(v)}" for k, v in options.items())
+    return f"CREATE TABLE {name} ({columns}{key}) WITH ({settings});\n"
 
 
 def write_script(parameters: dict[str, object], work: Path) -> Path:
@@ -25,6 +26,8 @@ def write_script(parameters: dict[str, object], work: Path) -> Path:
     sink: dict[str, object]
     if parameters["case"] == "parquet":
         sink = {"connector": "filesystem", "path": parameters["output"], "format": "parquet"}
+    elif parameters["case"] == "iceberg":
+        sink = {"connector": "iceberg", "warehouse": parameters["output"]}
     else:
         sink = {"connector": "jdbc", "url": f"jdbc:{parameters['database']}", "table-name": "sales"}
     script = work / "sales.sql"

@@ -12,6 +12,7 @@ import Millrace
         case "s3-copy": try S3Case.build(job)
         case "file-formats": try Self.fileFormats(job)
         case "file-faults": try Self.fileFaults(job)
+        case "iceberg": try Self.iceberg(job)
         case let name: throw ConnectorError("unknown case '\(name)'")
         }
     }

@@ -94,7 +94,7 @@ package final class SQLTables: TableConnectors {
             throw ScriptError(
                 "scanning the 'jdbc' table '\(table.name.text)' is not supported; look up its rows "
                     + "with JOIN … FOR SYSTEM_TIME AS OF a PROCTIME() column")
-        case .dashboard, .print, .blackhole:
+        case .iceberg, .dashboard, .print, .blackhole:
             throw ScriptError(
                 "cannot read '\(table.name.text)': a '\(table[option: "connector"] ?? "")' table "
                     + "can only be written")
@@ -103,7 +103,7 @@ package final class SQLTables: TableConnectors {
             table, columns, fields: relation.fields, topics: topics, layout: layout)
     }
 
-    private func prepare(
+    func prepare(
         _ source: TopicTable, of table: TableDefinition, _ builder: QueryBuilder
     ) throws(ScriptError) {
         guard !source.isBounded || builder.query.settings.isBounded else {

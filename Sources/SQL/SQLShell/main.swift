@@ -6,6 +6,7 @@ SparkMode.runJobIfRequested(Array(CommandLine.arguments.dropFirst()))
 
 onLargeStack {
     let words = Array(CommandLine.arguments.dropFirst())
+    TopicTableScript.runIfRequested(words)
     JobMode.runIfRequested(words)
     ReferenceMode.runIfRequested(words)
     SparkMode.runIfRequested(words)

@@ -50,6 +50,9 @@ enum Millrace {
             name: "schema", summary: "Register, compare and delete schemas",
             commands: SchemaCommand.all),
         Noun(
+            name: "table", summary: "Keep topics as Iceberg tables",
+            commands: [TableCommand.create]),
+        Noun(
             name: "spark", summary: "Run PySpark programs and serve notebooks",
             commands: SparkCommand.all),
         Noun(

@@ -150,16 +150,31 @@ package final class S3Store: ManagedFileStore {
     }
 
     package func write(_ path: String, contents: [UInt8]) throws {
+        _ = try put(path, contents, condition: [:])
+    }
+
+    package func writeIfAbsent(_ path: String, contents: [UInt8]) throws -> Bool {
+        let isGoogle = settings.endpoint?.contains(".googleapis.com") == true
+        return try put(
+            path, contents,
+            condition: isGoogle ? ["x-goog-if-generation-match": "0"] : ["if-none-match": "*"])
+    }
+
+    /// - Returns: whether the condition was met.
+    private func put(_ path: String, _ contents: [UInt8], condition: [String: String]) throws
+        -> Bool
+    {
         var request = try request("PUT", path)
         (request.headers, request.body) = (["content-type": "application/octet-stream"], contents)
         // A bucket with Object Lock requires a checksum.
         let digest = try KinesisBytes.md5(contents[...]).bigEndian
         request.headers["content-md5"] = KinesisBytes.base64(
             withUnsafeBytes(of: digest, Array.init))
+        request.headers.merge(condition) { $1 }
         let response = try send(request)
-        guard (200..<300).contains(response.status) else {
-            throw AWSFailure(response).error("s3:PutObject on \(address)/\(path)", settings)
-        }
+        if (200..<300).contains(response.status) { return true }
+        if response.status == 412, !condition.isEmpty { return false }
+        throw AWSFailure(response).error("s3:PutObject on \(address)/\(path)", settings)
     }
 
     /// Downloads the part that starts at `offset`.

@@ -67,8 +67,11 @@ package protocol ManagedFileStore: FileStore {
     func list(
         where includes: (_ path: String, _ isDirectory: Bool) -> Bool,
         visit: (FileEntry) throws -> Void) throws
-    /// The file with this name in the top directory; nil if there is none.
+    /// The file with this path; nil if there is none.
     func entry(_ name: String) throws -> FileEntry?
+    /// Like `write`, but never replaces a file.
+    /// - Returns: false if the file exists. A repeated request may have created it.
+    func writeIfAbsent(_ path: String, contents: [UInt8]) throws -> Bool
     /// Removes a file if it exists.
     func remove(_ path: String) throws
     /// Creates the top directory if the store has directories.

@@ -1,4 +1,9 @@
-internal import MillraceStreams
+package import MillraceStreams
+
+/// A sink that can take a `ColumnBatch` in each record instead of a row.
+package protocol ColumnBatchSink: SinkConnector {
+    var takesColumnBatches: Bool { get set }
+}
 
 /// Reads an outbox record that holds several rows as typed columns. Only a bounded query writes
 /// such records, and it never stores them.

@@ -13,6 +13,8 @@ struct ColumnWriter: ~Copyable {
     private let type: RowSchema.ColumnType
     /// The bytes of one value; 0 if that varies.
     private let size: Int
+    /// Whether byte strings have no length before them.
+    private let isFixed: Bool
     /// The bits of a level.
     private let widths: (definition: Int, repetition: Int)
     private var dictionary = ValueDictionary()
@@ -40,12 +42,13 @@ struct ColumnWriter: ~Copyable {
             Int.bitWidth - leaf.definition.leadingZeroBitCount,
             Int.bitWidth - leaf.repetition.leadingZeroBitCount
         )
-        (self.type, size, usesDictionary) = (type, ParquetType(type).size, type != .bool)
+        (self.type, size, isFixed) = (type, ParquetType(type).size, leaf.physical == .fixedBytes)
+        usesDictionary = type != .bool && leaf.physical != .fixedBytes
     }
 
     /// Discards the chunk and keeps the buffers.
     mutating func reset() {
-        (usesDictionary, chunk) = (type != .bool, ParquetChunk())
+        (usesDictionary, chunk) = (type != .bool && !isFixed, ParquetChunk())
         dictionary.removeAll()
         statistics.reset()
         pages.reset()
@@ -125,7 +128,7 @@ struct ColumnWriter: ~Copyable {
             if dictionary.count > known { statistics.add(text) }
         } else {
             statistics.add(text)
-            plain.writeLittleEndian(UInt32(text.count))
+            if !isFixed { plain.writeLittleEndian(UInt32(text.count)) }
             plain.writeBytes(text)
             isPageFull = plain.count >= Self.pageBytesMax
         }
@@ -151,7 +154,7 @@ struct ColumnWriter: ~Copyable {
         if usesDictionary, hasCodes, !hasDictionaryPages, !dictionarySavesSpace { dropDictionary() }
         let isIndexed = usesDictionary && hasCodes
         if widths.repetition > 0 { Self.write(repetitions, width: widths.repetition, to: writer) }
-        Self.write(levels, width: widths.definition, to: writer)
+        if widths.definition > 0 { Self.write(levels, width: widths.definition, to: writer) }
         chunk.entries += levels.count / 2
         if isIndexed {
             let width = indexWidth

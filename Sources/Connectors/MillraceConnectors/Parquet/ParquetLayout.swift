@@ -1,6 +1,7 @@
 internal import MillraceStreams
 
-/// How the writer stores a column or a part of one. Everything but the key of a map is optional.
+/// How the writer stores a column or a part of one. The key of a map is required, and so is a
+/// column with a field ID unless it is optional.
 struct ParquetLayout {
     /// With the name that it has in the file.
     let column: RowSchema.Column
@@ -23,6 +24,7 @@ struct ParquetLayout {
         if column.type == .json, !isNative { column.logicalType = nil }
         if case .list = column.logicalType { (names, entry) = (["element"], "list") }
         if case .map = column.logicalType { (names, entry) = (["key", "value"], "key_value") }
+        let isRequired = isRequired || column.fieldID != nil && !column.isOptional
         let (path, level) = (parent + [column.name], definition + (isRequired ? 0 : 1))
         let (step, inner) = (entry == nil ? 0 : 1, path + (entry.map { [$0] } ?? []))
         (self.column, self.path, self.isRequired, entryName) = (column, path, isRequired, entry)
@@ -36,8 +38,21 @@ struct ParquetLayout {
         }
     }
 
+    var physical: ParquetType { column.fixedSize == nil ? ParquetType(column.type) : .fixedBytes }
+
     var leaves: [ParquetLayout] { parts.isEmpty ? [self] : parts.flatMap(\.leaves) }
 
     /// The number of its elements in the file's schema.
     var elementCount: Int { parts.reduce(entryName == nil ? 1 : 2) { $0 + $1.elementCount } }
+}
+
+extension RowSchema.Column {
+    /// The bytes of a long decimal in a table's file, where they must be as few as possible.
+    var fixedSize: Int? {
+        guard fieldID != nil, type == .string, case .decimal(let precision, _) = logicalType else {
+            return nil
+        }
+        let limit = (0..<min(precision, 38)).reduce(1 as Int128) { value, _ in value * 10 }
+        return (128 - limit.leadingZeroBitCount) / 8 + 1
+    }
 }

@@ -78,13 +78,15 @@ struct ParquetFooter {
     /// Writes `SchemaElement`s, with a converted type (6) for old readers and a logical type (10).
     private static func addElements(of layout: ParquetLayout, to out: inout ThriftWriter) {
         out.element { element in
-            if layout.parts.isEmpty { element.int32(1, ParquetType(layout.column.type).rawValue) }
+            if layout.parts.isEmpty { element.int32(1, layout.physical.rawValue) }
+            if let size = layout.column.fixedSize { element.int32(2, size) }
             element.int32(3, layout.isRequired ? 0 : 1)
             element.binary(4, layout.column.name.utf8)
             if !layout.parts.isEmpty {
                 element.int32(5, layout.entryName == nil ? layout.parts.count : 1)
             }
             annotate(layout.column, to: &element)
+            if let id = layout.column.fieldID { element.int32(9, Int(id)) }
         }
         if let name = layout.entryName {
             out.element { entry in
@@ -176,7 +178,7 @@ struct ParquetFooter {
     {
         let (column, hasDictionary) = (leaf.column, chunk.dictionaryBytes > 0)
         let encodings: [ParquetEncoding] = [.plain, .rle] + (hasDictionary ? [.rleDictionary] : [])
-        out.int32(1, ParquetType(column.type).rawValue)
+        out.int32(1, leaf.physical.rawValue)
         out.list(2, of: .int32, count: encodings.count)
         for encoding in encodings { out.element(encoding.rawValue) }
         out.list(3, of: .binary, count: leaf.path.count)

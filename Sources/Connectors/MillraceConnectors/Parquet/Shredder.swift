@@ -27,7 +27,9 @@ final class Shredder {
     /// - Parameter level: the repetition level of the value's first entries.
     func shred(_ json: TextBytes?, level: Int = 0, _ emit: Emit) throws {
         guard let json, !json.elementsEqual("null".utf8) else {
-            if layout.isRequired { throw invalid("is null, which Parquet does not allow in a key") }
+            if layout.isRequired {
+                throw invalid("is null, which Parquet does not allow in a key or a required field")
+            }
             for leaf in leaves { try emit(leaf, .null, layout.definition - 1, level) }
             return
         }
@@ -52,7 +54,7 @@ final class Shredder {
         while var item = try items.next() {
             let part = parts[count % parts.count]
             // The name of a member has quotes even if it is a number.
-            if items.isObject, part.layout.isRequired, part.layout.column.type != .string {
+            if items.isObject, part === parts[0], part.layout.column.type != .string {
                 item = TextBytes(rebasing: item.dropFirst().dropLast())
             }
             try part.shred(item, level: count < parts.count ? level : layout.repetition + 1, emit)

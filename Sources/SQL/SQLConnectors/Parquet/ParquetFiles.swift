@@ -1,5 +1,5 @@
 package import MillraceConnectors
-internal import MillraceStreams
+package import MillraceStreams
 package import SQLEngine
 internal import SQLLanguage
 package import SQLValues
@@ -56,28 +56,45 @@ package final class ParquetFileReader {
     }
 }
 
-/// Writes rows as Parquet files with native nested types, one file at a time.
-package final class ParquetRowWriter {
+/// Encodes rows as the JSON that Parquet writers with native nested types take.
+package final class ParquetRowEncoder {
+    package let schema: RowSchema
     private let records: OutboxRecords
     private let columns: [Column]
-    private let writer: ParquetFileWriter
 
-    package init(_ fields: [SQLField], compression: ParquetOptions.Compression) {
+    package init(_ fields: [SQLField]) {
         let layout = OutboxColumns(
             TableDefinition(name: Identifier("file"), columns: fields), style: .parquet(.native))
         (records, columns) = (OutboxRecords(layout, key: []), fields.map { Column($0.type) })
-        writer = ParquetFileWriter(
-            layout.schema, options: ParquetOptions(compression: compression, nestedTypes: .native))
+        schema = layout.schema
         records.begin(columns)
+    }
+
+    /// The result is valid until the next call.
+    /// - Parameter row: The values in `ValueWriter`'s encoding.
+    package func json(of row: UnsafeBufferPointer<UInt8>) -> UnsafeBufferPointer<UInt8> {
+        var reader = ValueReader(row)
+        for column in columns { reader.read(into: column, at: 0, borrows: true) }
+        return records.record(at: 0, isDeletion: false).value ?? .empty
+    }
+}
+
+/// Writes rows as Parquet files with native nested types, one file at a time.
+package final class ParquetRowWriter {
+    private let encoder: ParquetRowEncoder
+    private let writer: ParquetFileWriter
+
+    package init(_ fields: [SQLField], compression: ParquetOptions.Compression) {
+        encoder = ParquetRowEncoder(fields)
+        writer = ParquetFileWriter(
+            encoder.schema, options: ParquetOptions(compression: compression, nestedTypes: .native))
     }
 
     package func start(to output: FileOutput) throws { try writer.start(to: output) }
 
     /// - Parameter row: The values in `ValueWriter`'s encoding.
     package func add(_ row: UnsafeBufferPointer<UInt8>, to output: FileOutput) throws {
-        var reader = ValueReader(row)
-        for column in columns { reader.read(into: column, at: 0, borrows: true) }
-        try writer.add(records.record(at: 0, isDeletion: false).value ?? .empty, to: output)
+        try writer.add(encoder.json(of: row), to: output)
     }
 
     package func finish(to output: FileOutput) throws { try writer.finish(to: output) }

@@ -7,7 +7,7 @@ extension QueryBuilder {
     /// Adds a source for each topic, and for an upsert table the operator that retracts old rows.
     func addRecordScan(
         _ table: TableDefinition, _ columns: [ScanColumn], fields: [SQLField], topics: [String],
-        layout: RecordLayout
+        layout: RecordLayout, retracts: Bool = true
     ) -> RowStream {
         var (scanned, scannedFields) = (columns, fields)
         let keys = (layout.isUpdating ? table.primaryKey : []).map { key in
@@ -36,7 +36,8 @@ extension QueryBuilder {
             }
             rows.node = node
         }
-        return layout.isUpdating ? addNormalization(rows, keys: keys, fields: fields) : rows
+        return layout.isUpdating && retracts
+            ? addNormalization(rows, keys: keys, fields: fields) : rows
     }
 
     /// Keeps the last row of each key, and turns upserts and deletions (with a negative weight)

@@ -5,6 +5,7 @@ internal import SQLLanguage
 /// A table's connector with its checked options.
 enum Connector {
     case topic(TopicTable)
+    case iceberg(IcebergTable)
     case files(FileTable)
     case jdbc(JDBCTable)
     case kinesis(KinesisTable)
@@ -16,7 +17,7 @@ enum Connector {
 
     private static let names = [
         "kafka", "upsert-kafka", "filesystem", "jdbc", "kinesis", "socket", "dashboard", "print",
-        "blackhole", "datagen",
+        "blackhole", "datagen", "iceberg",
     ]
 
     init(_ options: TableOptions) throws(ScriptError) {
@@ -34,6 +35,7 @@ enum Connector {
         switch option.value {
         case "kafka", "upsert-kafka":
             self = .topic(try TopicTable(options, isUpsert: option.value != "kafka"))
+        case "iceberg": self = .iceberg(try IcebergTable(options))
         case "filesystem": self = .files(try FileTable(options))
         case "jdbc": self = .jdbc(try JDBCTable(options))
         case "kinesis": self = .kinesis(try KinesisTable(options))
@@ -51,7 +53,7 @@ enum Connector {
         }
         for metadata in table.metadata { try RecordMetadata.check(metadata, among: metadataKeys) }
         switch self {
-        case .files, .kinesis, .print, .blackhole: break
+        case .files, .iceberg, .kinesis, .print, .blackhole: break
         case _ where table.partitionColumns.isEmpty: break
         default: options.warn("PARTITIONED BY has no effect on a '\(option.value)' table")
         }
@@ -62,7 +64,7 @@ enum Connector {
         case .topic: [.timestamp, .topic, .partition, .offset, .headers]
         case .files: [.filePath, .fileName]
         case .kinesis, .socket: [.timestamp]
-        case .jdbc, .datagen, .dashboard, .print, .blackhole: []
+        case .jdbc, .datagen, .iceberg, .dashboard, .print, .blackhole: []
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
@@ -77,5 +78,25 @@ final class ColumnBatchWriter {
         out.withBytes {
             topic.write(key: nil, value: $0.assumingMemoryBound(to: UInt8.self), time: .none)
         }
+    }
+}
+
+extension SinkBuilder {
+    /// Writes column batches if the query allows that. A job does not: it needs an offset for each
+    /// row, and rows that an upgraded sink can read by name.
+    /// - Returns: whether it has added the sink.
+    func addColumnBatches(
+        _ rows: RowStream, _ columns: OutboxColumns, to sink: some ColumnBatchSink
+    ) -> Bool {
+        guard builder.query.defersResults, ColumnBatchWriter.supports(columns) else { return false }
+        var sink = sink
+        sink.takesColumnBatches = true
+        let (topic, size) = (outbox(sink, columns.schema), sink.options.batchBytes)
+        addOutput(rows, to: topic) { [table] in
+            ColumnBatchWriter(
+                $0, topic: topic, layout: columns, required: RequiredColumns(table), fileBytes: size
+            ).write
+        }
+        return true
     }
 }

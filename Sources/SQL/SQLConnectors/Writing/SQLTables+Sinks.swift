@@ -23,6 +23,7 @@ extension SQLTables {
         switch connector {
         case .topic(let topic): try add(sink, to: topic)
         case .files(let files): try add(sink, to: files)
+        case .iceberg(let iceberg): try iceberg.add(sink, among: self)
         case .jdbc(let jdbc):
             let key = table.primaryKey
             var connector = PostgresSink(
@@ -56,22 +57,12 @@ extension SQLTables {
     }
 
     private func add(_ sink: SinkBuilder, to files: FileTable) throws(ScriptError) {
-        var (connector, columns) = try files.sink()
+        let (connector, columns) = try files.sink()
         let (table, rows) = (sink.table, try sink.appends())
-        // A job needs an offset for each row, and rows that an upgraded sink can read by name.
-        if sink.builder.query.defersResults, table.isParquet, table.partitionColumns.isEmpty,
-            let columns, ColumnBatchWriter.supports(columns)
+        if table.isParquet, table.partitionColumns.isEmpty, let columns,
+            sink.addColumnBatches(rows, columns, to: connector)
         {
-            connector.takesColumnBatches = true
-            let (topic, size) = (
-                sink.outbox(connector, columns.schema), connector.options.batchBytes
-            )
-            return sink.addOutput(rows, to: topic) {
-                ColumnBatchWriter(
-                    $0, topic: topic, layout: columns, required: RequiredColumns(table),
-                    fileBytes: size
-                ).write
-            }
+            return
         }
         let layout = RecordLayout.Part(format: RowFormat(.raw), columns: [0], fields: table.columns)
         sink.addWriter(rows, to: sink.outbox(connector, columns?.schema)) { [columns] _ in

@@ -83,7 +83,9 @@ struct SinkBuilder {
         let primaryKey = "PRIMARY KEY (\(names.joined(separator: ", "))) NOT ENFORCED"
         let cause =
             "the query updates its rows, but the '\(connector)' table '\(name)' is append-only; "
-        if connector == "jdbc" { return ScriptError(cause + "add \(primaryKey) to it\(note)") }
+        if ["jdbc", "iceberg"].contains(connector) {
+            return ScriptError(cause + "add \(primaryKey) to it\(note)")
+        }
         return ScriptError(
             cause + "use --bounded to write only the final rows, or declare\(note): CREATE TABLE "
                 + "\(name.quotedName) (\(columns.joined(separator: ", ")), \(primaryKey)) WITH "

@@ -129,13 +129,14 @@ final class JobScript: ScriptEnvironment {
 
     func check(_ table: TableDefinition) throws(ScriptError) -> [String] {
         // A process's working directory is deleted when it exits.
-        if table[option: "connector"] == "filesystem",
-            let path = table.options.last(where: { $0.key == "path" }),
+        let key = ["filesystem": "path", "iceberg": "warehouse"][table[option: "connector"] ?? ""]
+        if let key, table[option: "uri"] == nil,
+            let path = table.options.last(where: { $0.key == key }),
             !path.value.hasPrefix("/"), !path.value.contains(":")
         {
             throw ScriptError(
-                "a job requires an absolute 'path', because it runs in a temporary directory on a "
-                    + "worker", at: path.position)
+                "a job requires an absolute '\(key)', because it runs in a temporary directory "
+                    + "on a worker", at: path.position)
         }
         return try base.check(table)
     }

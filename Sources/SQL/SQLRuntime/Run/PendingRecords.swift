@@ -23,7 +23,7 @@ struct PendingRecords: Sendable {
     private(set) var rowCount = 0
 
     init(for connector: any SinkConnector) {
-        areColumnBatches = (connector as? FileSink)?.takesColumnBatches == true
+        areColumnBatches = (connector as? any ColumnBatchSink)?.takesColumnBatches == true
     }
 
     var isEmpty: Bool { entries.isEmpty }

@@ -27,7 +27,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import CachedRemoteRelation
 from pyspark.sql.connect.session import SparkSession
 
-JAVA_SETTINGS = ("spark.jars", "spark.sql.extensions", "spark.sql.catalog.", "spark.plugins")
+JAVA_SETTINGS = ("spark.jars", "spark.sql.extensions", "spark.plugins")
 LOG_LEVELS = ["ALL", "DEBUG", "ERROR", "FATAL", "INFO", "OFF", "TRACE", "WARN"]
 RDD_METHODS = {"parallelize", "range", "emptyRDD", "textFile", "wholeTextFiles", "binaryFiles", "binaryRecords", "pickleFile",
                "sequenceFile", "hadoopFile", "hadoopRDD", "newAPIHadoopFile", "newAPIHadoopRDD", "union", "runJob"}

@@ -10,7 +10,7 @@ internal import Synchronization
 struct StreamWriter {
     private enum Format: String {
         case kafka, console, memory, noop, dashboard, jdbc, foreach, foreachBatch
-        case csv, json, parquet, text
+        case csv, json, parquet, text, iceberg
     }
 
     /// The rows of a memory sink, in the order of their batches.
@@ -72,9 +72,15 @@ struct StreamWriter {
 
     private static func format(of message: ProtoMessage) throws(SparkError) -> Format {
         let advice =
-            "use the format kafka, jdbc, json, csv, text, parquet, dashboard, console, memory or "
-            + "noop, or write with foreachBatch"
-        if message.has(12) { throw .unsupported("toTable and permanent tables", instead: advice) }
+            "use the format kafka, jdbc, json, csv, text, parquet, iceberg, dashboard, console, "
+            + "memory or noop, or write with foreachBatch"
+        if message.has(12) {
+            guard ["", "iceberg"].contains(message.string(2)?.lowercased() ?? "") else {
+                throw .unsupported(
+                    "toTable with this format", instead: "use the format iceberg, or start()")
+            }
+            return .iceberg
+        }
         if message.has(14) { return .foreachBatch }
         if message.has(13) { return .foreach }
         guard let name = message.string(2), !name.isEmpty else { return .parquet }
@@ -146,6 +152,16 @@ struct StreamWriter {
                 try JDBCSink(
                     options: options, schema: frame.schema, settings: settings,
                     in: session.server.queries))
+        case .iceberg:
+            guard !message.has(15) else {
+                throw .unsupported("clusterBy", instead: "use partitionBy")
+            }
+            return .external(
+                try IcebergStreamSink(
+                    target: message.string(12) ?? message.string(11), options: options,
+                    schema: frame.schema,
+                    partitionBy: message.strings(4), settings: settings,
+                    in: session.data.fileSession))
         case .csv, .json, .parquet, .text:
             return try .files(
                 frame, as: FileFormat(rawValue: format.rawValue) ?? .parquet, message,

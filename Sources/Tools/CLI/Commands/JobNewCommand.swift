@@ -24,8 +24,8 @@ enum JobNewCommand {
             --scratch-path share the compiled Millrace modules.
 
             The product Millrace has the socket, file and console connectors. Add MillracePostgres,
-            MillraceSQLite, MillraceAWS, MillraceRocksDB, MillraceML or MillraceGraph to
-            Package.swift if the job needs them.
+            MillraceSQLite, MillraceAWS, MillraceIceberg, MillraceRocksDB, MillraceML or MillraceGraph
+            to Package.swift if the job needs them.
             """,
         arguments: [Argument("name", "Job name; top-routes creates the type TopRoutes")],
         flags: [
@@ -99,6 +99,7 @@ enum JobNewCommand {
                 //   MillracePostgres  PostgreSQL sink  libpq-dev
                 //   MillraceSQLite    SQLite sink      libsqlite3-dev
                 //   MillraceAWS       S3 and Kinesis   libcurl4-openssl-dev
+                //   MillraceIceberg   Iceberg sink     libcurl4-openssl-dev, libevent-dev
                 //   MillraceRocksDB   state on disk    librocksdb-dev
                 //   MillraceML        machine learning none
                 //   MillraceGraph     graph algorithms none

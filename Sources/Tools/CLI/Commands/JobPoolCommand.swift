@@ -87,7 +87,7 @@ enum JobPoolCommand {
         if let refusal = try blocking(nil, body) { throw CLIError(refusal.description) }
     }
 
-    private static func submit(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+    static func submit(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.argument(0) ?? ""
         let arguments = Array(invocation.arguments.dropFirst())
         do throws(PoolError) { try JobRecord.refusePasswords(in: arguments) } catch {

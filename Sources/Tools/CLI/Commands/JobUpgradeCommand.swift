@@ -57,7 +57,7 @@ enum JobUpgradeCommand {
             + ["reset-watermark", "trust-parameters"].filter(invocation.has).map { "--\($0)" }
     }
 
-    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+    static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let (flags, timeout) = (try flags(invocation), JobStateCommands.timeout(invocation))
         let job = try JobView.job(invocation)
         let pool = try JobPoolCommand.pool(invocation)

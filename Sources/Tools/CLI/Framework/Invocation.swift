@@ -5,10 +5,18 @@ struct Invocation {
     let command: Command
     private let values: [String: [String]]
     let arguments: [String]
-    let connected = ConnectedClients()
+    private(set) var connected = ConnectedClients()
 
     init(command: Command, values: [String: [String]], arguments: [String]) {
         (self.command, self.values, self.arguments) = (command, values, arguments)
+    }
+
+    /// The same flags and connections, for another command that this one runs.
+    func with(arguments: [String], flags: [String: [String]] = [:]) -> Invocation {
+        var other = Invocation(
+            command: command, values: values.merging(flags) { $1 }, arguments: arguments)
+        other.connected = connected
+        return other
     }
 
     /// Whether the flag stands there.

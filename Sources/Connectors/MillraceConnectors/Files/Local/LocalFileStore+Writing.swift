@@ -11,6 +11,16 @@ extension LocalFileStore: StreamingFileStore {
     }
 
     func write(_ path: String, produce: (FileOutput) throws -> Void) throws {
+        _ = try write(path, replaces: true, produce: produce)
+    }
+
+    func writeIfAbsent(_ path: String, contents: [UInt8]) throws -> Bool {
+        try write(path, replaces: false) { output in try contents.withUnsafeBytes(output) }
+    }
+
+    private func write(_ path: String, replaces: Bool, produce: (FileOutput) throws -> Void) throws
+        -> Bool
+    {
         let names = try components(of: path)
         var directories = [try openRoot()]
         defer { for directory in directories { close(directory) } }
@@ -33,7 +43,13 @@ extension LocalFileStore: StreamingFileStore {
                 parent = try check(openat(parent, name, Self.directoryFlags | O_NOFOLLOW), path)
                 directories.append(parent)
             }
-            if renameat(top, temporary, parent, names[names.count - 1]) != 0 {
+            let name = names[names.count - 1]
+            defer { if !replaces { unlinkat(top, temporary, 0) } }
+            let result =
+                replaces
+                ? renameat(top, temporary, parent, name) : linkat(top, temporary, parent, name, 0)
+            if result != 0 {
+                if errno == EEXIST, !replaces { return false }
                 guard errno == ENOENT else { throw failure(.write, path, errno) }
                 throw ConnectorError(
                     "cannot write \(fullPath(path)): another process removed its directory or its "
@@ -45,6 +61,7 @@ extension LocalFileStore: StreamingFileStore {
         }
         // Existing directories are included: their creator may have died before its own fsync.
         for directory in directories.reversed() { try sync(directory, path) }
+        return true
     }
 
     func create() throws { close(try openRoot()) }

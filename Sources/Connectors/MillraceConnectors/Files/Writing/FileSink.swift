@@ -57,7 +57,7 @@ public struct FileSinkFormat: Hashable, Sendable {
 
 /// The connector behind `Sink.files` and `Sink.textFiles`.
 @usableFromInline
-package struct FileSink: SinkConnector {
+package struct FileSink: SinkConnector, ColumnBatchSink {
     let location: FileLocation
     /// Nil writes plain text lines.
     let format: FileSinkFormat?

@@ -8,17 +8,19 @@ struct FileRows {
 }
 
 /// Collects the bad records of a batch.
-struct RejectionList {
+package struct RejectionList {
     /// The job passes the batch again without them, so later ones are found then.
     private static let countMax = 10_000
     private var causes: [Int64: String] = [:]
 
-    mutating func add(_ error: any Error, at offset: Int64) throws {
+    package init() {}
+
+    package mutating func add(_ error: any Error, at offset: Int64) throws {
         causes[offset] = "\(error)"
         if causes.count >= Self.countMax { try throwIfAny() }
     }
 
-    func throwIfAny() throws { if !causes.isEmpty { throw RejectedRecords(causes) } }
+    package func throwIfAny() throws { if !causes.isEmpty { throw RejectedRecords(causes) } }
 }
 
 /// Writes each batch of an outbox partition as files whose names and contents depend only on the

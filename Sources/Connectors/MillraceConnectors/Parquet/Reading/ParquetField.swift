@@ -40,6 +40,7 @@ package struct ParquetField {
         path = String(names.unicodeScalars.prefix(200))
         (self.definition, self.repetition) = (definition + (node.isOptional ? 1 : 0), repetition)
         column = RowSchema.Column(node.name, .json, isOptional: node.isOptional)
+        column.fieldID = node.fieldID
         if node.isRepeated, !isEntry {
             try becomeList(of: node, isEntry: true)
         } else if let physical = node.physical {

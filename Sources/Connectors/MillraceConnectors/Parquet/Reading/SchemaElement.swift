@@ -15,6 +15,7 @@ struct SchemaElement {
     var physical: ParquetType?
     /// The size of a fixed-length value.
     var length = 0
+    var fieldID: Int32?
     var isOptional = false
     var isRepeated = false
     var annotation: Annotation?
@@ -41,6 +42,7 @@ struct SchemaElement {
             case 6: converted = try field.integer()
             case 7: scale = try field.integer()
             case 8: precision = try field.integer()
+            case 9: fieldID = Int32(exactly: try field.integer())
             case 10: try field.structure { annotation = try Self.logical($1, from: &$0) }
             default: break
             }

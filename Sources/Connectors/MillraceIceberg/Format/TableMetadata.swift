@@ -1,0 +1,165 @@
+internal import MillraceBase
+internal import MillraceStreams
+
+/// One version of a table. Members that Millrace does not know are kept.
+struct TableMetadata {
+    let json: JSONTree
+    let uuid: String
+    let location: String
+    let schema: JSONTree
+    let lastColumnID: Int
+    let lastSequence: Int
+    let specID: Int
+    /// The head of the branch `main`.
+    let snapshot: JSONTree?
+
+    init(_ json: JSONTree) throws {
+        let version = try json.count("format-version")
+        guard version == 2 else {
+            throw refusal(
+                "the Iceberg table has format version \(version), and Millrace writes version 2; "
+                    + (version < 2
+                        ? "set its property format-version to 2" : "write to another table"))
+        }
+        (self.json, uuid) = (json, try json.requiredText("table-uuid"))
+        location = try json.requiredText("location").withoutFinalSlashes
+        lastColumnID = try json.count("last-column-id", limit: 1 << 30)
+        lastSequence =
+            json["last-sequence-number"] == nil ? 0 : try json.count("last-sequence-number")
+        specID = try json.count("default-spec-id")
+        let (schemaID, head) = (
+            try json.count("current-schema-id"), json[int: "current-snapshot-id"] ?? -1
+        )
+        snapshot = json[list: "snapshots"].last { $0[int: "snapshot-id"] == head }
+        guard let schema = json[list: "schemas"].last(where: { $0[int: "schema-id"] == schemaID }),
+            snapshot != nil || head == -1
+        else { throw damage("its current schema or snapshot is missing") }
+        self.schema = schema
+    }
+
+    var snapshots: [JSONTree] { json[list: "snapshots"] }
+    var snapshotID: Int? { snapshot?[int: "snapshot-id"] }
+
+    subscript(property name: String) -> String? { json["properties"]?[name]?.text }
+
+    func number(_ property: String) -> Int? {
+        self[property: property].flatMap { Int($0) }.map { max($0, 0) }
+    }
+
+    /// The time for the next change. Readers refuse a history that goes backwards.
+    var nextTime: Int { max(unixMilliseconds(), json[int: "last-updated-ms"] ?? 0) }
+}
+
+/// What a new table starts with.
+struct NewTable {
+    let schema: SchemaMerge
+    let partitionFields: [JSONTree]
+    let properties: [String: String]
+
+    var spec: JSONTree { object(["spec-id": 0, "fields": partitionFields]) }
+
+    func metadata(at location: String) -> JSONTree {
+        object([
+            "format-version": 2, "table-uuid": randomUUID(), "location": location,
+            "last-sequence-number": 0, "last-updated-ms": unixMilliseconds(),
+            "last-column-id": schema.lastID, "current-schema-id": 0, "schemas": [schema.schema],
+            "default-spec-id": 0, "partition-specs": [spec],
+            "last-partition-id": 999 + partitionFields.count,
+            "default-sort-order-id": 0,
+            "sort-orders": [object(["order-id": 0, "fields": [Int]()])],
+            "properties": properties, "current-snapshot-id": -1, "snapshots": [Int](),
+        ])
+    }
+}
+
+/// The contents of one commit.
+struct TableChange {
+    var schema: SchemaMerge?
+    var snapshot: JSONTree?
+    var properties: [String: String] = [:]
+    var expired: [Int] = []
+
+    private func numberedSchema(_ base: TableMetadata) throws -> JSONTree? {
+        let last = try base.json[list: "schemas"].map { try $0.count("schema-id") }.max() ?? 0
+        return schema?.schema.setting(["schema-id": last + 1])
+    }
+
+    private func branch(_ base: TableMetadata) -> JSONTree {
+        (base.json["refs"]?["main"] ?? .null).setting([
+            "type": "branch", "snapshot-id": snapshot?["snapshot-id"],
+        ])
+    }
+
+    /// The next metadata file.
+    func applied(to base: TableMetadata) throws -> JSONTree {
+        var json = base.json.setting([
+            "last-updated-ms": snapshot?[int: "timestamp-ms"] ?? base.nextTime,
+            "properties": properties.reduce(base.json["properties"] ?? object([:])) {
+                $0.setting([$1.key: $1.value])
+            },
+        ])
+        if let added = try numberedSchema(base) {
+            json = json.setting([
+                "schemas": json[list: "schemas"] + [added], "current-schema-id": added["schema-id"],
+                "last-column-id": schema?.lastID,
+            ])
+        }
+        guard let snapshot else { return json }
+        func kept(_ name: String) -> [JSONTree] {
+            json[list: name].filter { !expired.contains($0[int: "snapshot-id"] ?? -1) }
+        }
+        let logged = object([
+            "snapshot-id": snapshot["snapshot-id"], "timestamp-ms": snapshot["timestamp-ms"],
+        ])
+        return json.setting([
+            "current-snapshot-id": snapshot["snapshot-id"],
+            "last-sequence-number": snapshot["sequence-number"],
+            "refs": (json["refs"] ?? .null).setting(["main": branch(base)]),
+            "snapshots": kept("snapshots") + [snapshot],
+            "snapshot-log": kept("snapshot-log") + [logged],
+        ])
+    }
+
+    /// The body of a REST commit.
+    func request(on base: TableMetadata) throws -> JSONTree {
+        var requirements = [object(["type": "assert-table-uuid", "uuid": base.uuid])]
+        var updates: [JSONTree] = []
+        if let added = try numberedSchema(base) {
+            requirements += [
+                object([
+                    "type": "assert-current-schema-id",
+                    "current-schema-id": base.schema["schema-id"],
+                ]),
+                object([
+                    "type": "assert-last-assigned-field-id",
+                    "last-assigned-field-id": base.lastColumnID,
+                ]),
+            ]
+            updates += [
+                object(["action": "add-schema", "schema": added, "last-column-id": schema?.lastID]),
+                object(["action": "set-current-schema", "schema-id": -1]),
+            ]
+        }
+        if let snapshot {
+            requirements.append(
+                object([
+                    "type": "assert-ref-snapshot-id", "ref": "main",
+                    "snapshot-id": base.snapshotID?.tree ?? JSONTree.null,
+                ]))
+            updates += [
+                object(["action": "add-snapshot", "snapshot": snapshot]),
+                branch(base).setting(["action": "set-snapshot-ref", "ref-name": "main"]),
+            ]
+        }
+        if !properties.isEmpty {
+            updates.append(object(["action": "set-properties", "updates": properties]))
+        }
+        // Some catalogs accept only one snapshot in each update.
+        updates += expired.map { object(["action": "remove-snapshots", "snapshot-ids": [$0]]) }
+        return object(["requirements": requirements, "updates": updates])
+    }
+}
+
+extension String {
+    var withoutFinalSlashes: String { String(reversed().drop { $0 == "/" }.reversed()) }
+}

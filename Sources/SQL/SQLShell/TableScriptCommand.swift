@@ -1,0 +1,26 @@
+internal import Glibc
+internal import SQLRuntime
+
+extension TopicTableScript {
+    /// Prints a script and exits, if the words are this command. BUNDLE is empty for a new job.
+    ///
+    ///     millrace-sql table-script TOPIC BUNDLE [KEY=VALUE...] -- [connection options]
+    static func runIfRequested(_ words: [String]) {
+        guard words.first == "table-script", let end = words.dropFirst(3).firstIndex(of: "--")
+        else { return }
+        let pairs = words[3..<end].map {
+            (String($0.prefix { $0 != "=" }), String($0.drop { $0 != "=" }.dropFirst()))
+        }
+        do throws(ShellError) {
+            let script = try TopicTableScript(
+                topic: words[1], options: Dictionary(pairs) { $1 },
+                bundle: words[2].isEmpty ? nil : words[2],
+                cluster: Cluster(settings: ShellOptions(Array(words[(end + 1)...])).clientSettings))
+            print(script.text, terminator: "")
+            _exit(fflush(nil) == 0 ? 0 : 1)
+        } catch {
+            Console.report(error)
+            _exit(error.exitCode)
+        }
+    }
+}

@@ -1,0 +1,96 @@
+internal import CommandIO
+internal import Glibc
+internal import MillraceClient
+internal import MillraceNet
+internal import Workers
+
+/// `millrace table create`: submits or upgrades the SQL job that copies a topic to Iceberg.
+enum TableCommand {
+    static let create = Command(
+        path: ["table", "create"], summary: "Keep a topic as an Iceberg table",
+        details: """
+            Submits the job table-TOPIC, which writes the topic's committed records to the table \
+            default.TOPIC, from the first offset on. The columns come from the schema registry or \
+            from a sample of the records. Records that do not fit go to the job's errors topic.
+
+            Run the command again to add new columns. The job keeps its position and its options.
+
+              millrace table create orders --warehouse /data/lake
+              millrace table create orders --warehouse s3://lake --option aws.region=eu-west-1
+            """,
+        arguments: [Argument("topic", "Topic name")],
+        flags: [
+            Flag(
+                "warehouse", .text("LOCATION"),
+                "Write to this directory, s3:// or gs:// URL, or warehouse of --catalog"),
+            Flag("catalog", .text("URL"), "Register the table in this REST catalog"),
+            Flag("interval", .duration, "Commit at this interval (default: 60s)"),
+            Flag(
+                "option", .text("KEY=VALUE"), repeated: true,
+                "Set an option of the iceberg connector"),
+            Flag("name", .text("NAME"), "Set the job name (default: table-TOPIC)"),
+            Flag("on", .text("WORKER"), "Run the job only on this worker (default: any)"),
+            Flag("print", "Print the SQL script instead of submitting it"),
+            SharedFlags.schemaRegistry,
+        ], isClient: true, run: run)
+
+    private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let (topic, options) = (invocation.argument(0) ?? "", try options(invocation))
+        let name = invocation.text("name") ?? "table-" + topic.replacing(".", with: "-")
+        let (pool, directory) = (try JobPoolCommand.pool(invocation), try temporaryDirectory())
+        var (path, bundle) = ("\(directory)/table.sql", "")
+        defer { for file in [path, bundle, directory] { remove(file) } }
+        let lookup = try blocking { () async throws(ClientError) in try await pool.find(name) }
+        if case .found(.success(let record)) = lookup, record.isBundle == true {
+            bundle = "\(directory)/\(record.executable)"
+            try JobPoolCommand.change { await pool.download(record, into: directory) }
+        } else if !invocation.has("warehouse"), !invocation.has("catalog") {
+            throw .usage("give --warehouse with a directory or a bucket, or --catalog with a URL")
+        }
+        let script = try SQLProgram.output(
+            of: ["table-script", topic, bundle] + options + ["--"]
+                + invocation.sqlConnectionArguments(),
+            failure: "job \(name) was not submitted")
+        guard !invocation.has("print") else {
+            Terminal.write(String(decoding: script, as: UTF8.self))
+            return .done
+        }
+        let file = creat(path, 0o600)
+        guard file >= 0, write(file, script, script.count) == script.count, close(file) == 0 else {
+            throw CLIError("cannot write \(path): \(NetError.text(of: errno))")
+        }
+        guard bundle.isEmpty else {
+            return try JobUpgradeCommand.run(invocation.with(arguments: [name, path]))
+        }
+        return try JobPoolCommand.submit(
+            invocation.with(arguments: [path], flags: ["name": [name]]))
+    }
+
+    /// The options of the Iceberg table, as `KEY=VALUE`.
+    private static func options(_ invocation: Invocation) throws(CLIError) -> [String] {
+        var options = try invocation.pairs("option").map { "\($0.key)=\($0.value)" }
+        if let url = invocation.text("catalog") { options += ["catalog-type=rest", "uri=\(url)"] }
+        if let interval = invocation.duration("interval") {
+            options.append("sink.commit-interval=\(Int(interval / .milliseconds(1))) ms")
+        }
+        guard var warehouse = invocation.text("warehouse") else { return options }
+        guard !warehouse.isEmpty else { throw .usage("--warehouse must not be empty") }
+        while warehouse.count > 1, warehouse.hasSuffix("/") { warehouse.removeLast() }
+        if !invocation.has("catalog"), !warehouse.hasPrefix("/"), !warehouse.contains(":"),
+            let current = getcwd(nil, 0)
+        {
+            warehouse = "\(String(cString: current))/\(warehouse.trimmingPrefix("./"))"
+            free(current)
+        }
+        return options + ["warehouse=\(warehouse)"]
+    }
+
+    private static func temporaryDirectory() throws(CLIError) -> String {
+        let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        let path = "\(parent)/millrace-\(UInt32.random(in: 0 ... .max))"
+        guard mkdir(path, 0o700) == 0 else {
+            throw CLIError("cannot create \(path): \(NetError.text(of: errno))")
+        }
+        return path
+    }
+}
