@@ -27,7 +27,7 @@ struct AdoptionTests {
         #expect(facts.findings.isEmpty)
         #expect(
             facts.finalLevels.map { "\($0.name)=\($0.level)" } == [
-                "share.version=0", "streams.version=0", "metadata.version=30",
+                "streams.version=0", "metadata.version=30",
             ])
     }
 

@@ -54,6 +54,7 @@ final class GroupHarness {
             case .order(.warnTooLarge(let group, _, _)): warnings.append(group)
             case .order(.warnRegexSkipped(_, let member)): skippedRegexes.append(member)
             case .order(.logRemoval(_, let member, _, let reason)): removals[member] = reason
+            case .order(.changeShareState): Issue.record("the harness has no share coordinator")
             case .reply(let token, let response):
                 #expect(asked.contains(token), "an answer belongs to a request")
                 #expect(

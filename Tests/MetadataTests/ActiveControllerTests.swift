@@ -481,7 +481,6 @@ extension Term {
         #expect(try term.update([("group.version", 0)]) == bad)
         #expect(try term.update([("group.version", 0), ("nothing", 1)], type: 2) == bad)
         #expect(term.image.featureLevel("group.version") == 1)
-        #expect(try term.update([("share.version", 1)]) == bad)
         #expect(try term.update([("streams.version", 1)]) == bad)
         #expect(try term.update([("group.version", 0), ("share.version", 0)], type: 2) == 0)
         #expect(term.image.featureLevel("group.version") == 0)

@@ -136,8 +136,25 @@ struct DocumentedSettingsTests {
         return after.contains { before[$0.key] != $0.value && isRead($0.key) }
     }
 
+    /// A bound has an effect only on a group whose own value is beyond it.
+    private func changesShareGroups(_ key: String) -> Bool {
+        let names = ConfigTable.group.keys.map(\.name)
+        return ["", "0", "99999999"].contains { own in
+            func fields(_ overrides: [String]) -> [String: String]? {
+                guard let fixed = try? ServerConfig(overrides: overrides) else { return nil }
+                let stored = Dictionary(uniqueKeysWithValues: names.map { ($0, own) })
+                let config = ShareGroupConfig(BrokerConfigView(fixed: fixed), stored: stored)
+                return Self.fields(of: config, as: "")
+            }
+            return [3, 7, 1500, 3000, 40_000].contains {
+                reachesReader(from: fields([]), to: fields(["\(key)=\($0)"]))
+            }
+        }
+    }
+
     private func isUsed(_ key: String) -> Bool {
         if node.contains("config.int(\"\(key)\")") { return true }
+        if key.hasPrefix("group.share.") { return changesShareGroups(key) }
         let isLogin = key.hasPrefix("sasl.") || key == "connections.max.reauth.ms"
         let base = Self.base + (isLogin ? Self.sasl : Self.contexts[key] ?? [])
         switch key {

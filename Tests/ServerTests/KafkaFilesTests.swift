@@ -150,7 +150,7 @@ final class KafkaFilesTests {
                 try InitialFeatures(release: release, features: [])
             }
         }
-        for feature in [("share.version", "1"), ("group.version", "2"), ("a", "1")] {
+        for feature in [("streams.version", "1"), ("group.version", "2"), ("a", "1")] {
             #expect(throws: CommandError.self) {
                 try InitialFeatures(release: nil, features: [feature])
             }

@@ -189,7 +189,8 @@ import Testing
         for seed in first..<first + seeds {
             let summary = try Simulation(
                 seed: seed, hasTransactions: hasTransactions, storageFaults: storageFaults,
-                hasConsumerGroup: rule.hasPrefix("groups."), breaking: rules
+                hasConsumerGroup: rule.hasPrefix("groups."),
+                hasShareGroup: rule == "groups.confirmUnsaved", breaking: rules
             ).run(seconds: 60)
             if summary.violation != nil { return }
         }

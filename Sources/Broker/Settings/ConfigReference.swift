@@ -69,8 +69,8 @@ package enum ConfigReference {
             text += "\(cell(key.valid)) | \(from) | \(cell(key.shownDocumentation)) |\n"
         }
         text += "\n## Groups\n\nThe `consumer.*` settings apply to a group that uses the "
-        text += "consumer protocol (KIP-848). The `share.*` and `streams.*` settings are stored "
-        text += "but have no effect.\n\n"
+        text += "consumer protocol (KIP-848), and the `share.*` settings to a share group. "
+        text += "The `streams.*` settings are stored but have no effect.\n\n"
         text += "| name | type | default | valid | broker setting |\n"
         text += "| --- | --- | --- | --- | --- |\n"
         for key in ConfigTable.group.keys.sorted(by: { $0.name < $1.name }) {

@@ -166,9 +166,7 @@ extension ConfigKey {
     }
 
     private func checkOffsetReset(_ text: String) throws(ConfigError) {
-        if ["earliest", "latest"].contains(text) { return }
-        let duration = text.hasPrefix("by_duration:P") && text.utf8.count > 13
-        if !duration {
+        if ShareGroupConfig.OffsetReset(text) == nil {
             throw .invalid(
                 text, name,
                 "Invalid value `\(text)` for configuration \(name). The value must be either "

@@ -5,7 +5,7 @@ enum GroupKeys {
         group.coordinator.rebalance.protocols|list|classic,consumer,streams|read-only|[consumer,\#
          classic, share, streams]|medium
           Enabled group protocols. Omit `consumer` to disable the consumer protocol (KIP-848).
-          `classic` is always enabled; `share` and `streams` are not supported.
+          `classic` is always enabled; `share` and `streams` have no effect.
         group.coordinator.threads|int|4|read-only|[1,...]|high
         group.coordinator.background.threads|int|2|read-only|[1,...]|high
         group.coordinator.append.linger.ms|int|-1|read-only|[-1,...]|medium
@@ -66,16 +66,26 @@ enum GroupKeys {
         group.consumer.regex.refresh.interval.ms|int|600000|read-only|[10000,...]|internal
           Maximum time before a regex subscription is resolved again, which applies changed ACLs.
         group.share.session.timeout.ms|int|45000|read-only|[1,...]|medium
+          Default of the group setting `share.session.timeout.ms`.
         group.share.min.session.timeout.ms|int|45000|read-only|[1,...]|medium
+          Minimum value of the group setting `share.session.timeout.ms`.
         group.share.max.session.timeout.ms|int|60000|read-only|[1,...]|medium
+          Maximum value of the group setting `share.session.timeout.ms`.
         group.share.heartbeat.interval.ms|int|5000|read-only|[1,...]|medium
+          Default of the group setting `share.heartbeat.interval.ms`.
         group.share.min.heartbeat.interval.ms|int|5000|read-only|[1,...]|medium
+          Minimum value of the group setting `share.heartbeat.interval.ms`.
         group.share.max.heartbeat.interval.ms|int|15000|read-only|[1,...]|medium
+          Maximum value of the group setting `share.heartbeat.interval.ms`.
         group.share.max.size|int|200|read-only|[1,...,1000]|medium
+          Maximum number of members of a share group.
         group.share.assignors|list|simple|read-only|-|medium
         group.share.assignment.interval.ms|int|1000|cluster-wide|[0,...]|medium
+          Default of the group setting `share.assignment.interval.ms`.
         group.share.min.assignment.interval.ms|int|0|read-only|[0,...]|medium
+          Minimum value of the group setting `share.assignment.interval.ms`.
         group.share.max.assignment.interval.ms|int|15000|read-only|[0,...]|medium
+          Maximum value of the group setting `share.assignment.interval.ms`.
         group.share.initialize.retry.interval.ms|int|30000|read-only|[1,...]|internal
         group.streams.session.timeout.ms|int|45000|read-only|[1,...]|medium
         group.streams.min.session.timeout.ms|int|45000|read-only|[1,...]|medium
@@ -91,30 +101,48 @@ enum GroupKeys {
         group.streams.min.assignment.interval.ms|int|0|read-only|[0,...]|medium
         group.streams.max.assignment.interval.ms|int|15000|read-only|[0,...]|medium
         group.share.delivery.count.limit|int|5|read-only|[2,...,10]|medium
+          Default of the group setting `share.delivery.count.limit`.
         group.share.max.delivery.count.limit|int|10|read-only|[5,...,25]|medium
+          Maximum value of the group setting `share.delivery.count.limit`.
         group.share.min.delivery.count.limit|int|2|read-only|[2,...,5]|medium
+          Minimum value of the group setting `share.delivery.count.limit`.
         group.share.record.lock.duration.ms|int|30000|read-only|[1000,...,3600000]|medium
+          Default of the group setting `share.record.lock.duration.ms`.
         group.share.min.record.lock.duration.ms|int|15000|read-only|[1000,...,30000]|medium
+          Minimum value of the group setting `share.record.lock.duration.ms`.
         group.share.max.record.lock.duration.ms|int|60000|read-only|[30000,...,3600000]|medium
+          Maximum value of the group setting `share.record.lock.duration.ms`.
         group.share.partition.max.record.locks|int|2000|read-only|[100,...,10000]|medium
+          Default of the group setting `share.partition.max.record.locks`.
         group.share.max.partition.max.record.locks|int|4000|read-only|[2000,...,10000]|medium
+          Maximum value of the group setting `share.partition.max.record.locks`.
         group.share.min.partition.max.record.locks|int|100|read-only|[100,...,2000]|medium
+          Minimum value of the group setting `share.partition.max.record.locks`.
         share.fetch.purgatory.purge.interval.requests|int|1000|read-only|-|medium
         group.share.max.share.sessions|int|2000|read-only|[1,...]|medium
+          Maximum number of share sessions on a broker. Each consumer uses one.
         group.share.persister.class.name|string|org.apache.kafka.server.share.persister.\#
         DefaultStatePersister|read-only|-|internal
         share.coordinator.state.topic.num.partitions|int|50|read-only|[1,...]|high
+          Partition count of `__share_group_state`. It applies only when the topic is created.
         share.coordinator.state.topic.replication.factor|short|3|read-only|[1,...]|high
+          Replication factor of `__share_group_state`. If it is not set,
+          `offsets.topic.replication.factor` applies.
         share.coordinator.state.topic.min.isr|short|2|read-only|[1,...]|high
+          Minimum ISR of `__share_group_state`. If it is not set, `min.insync.replicas` applies.
         share.coordinator.state.topic.segment.bytes|int|104857600|read-only|[1,...]|high
+          Segment size of `__share_group_state`.
         share.coordinator.threads|int|1|read-only|[1,...]|medium
         share.coordinator.snapshot.update.records.per.snapshot|int|500|read-only|[0,...,500]|\#
         medium
+          Updates of a share group's partition between two snapshots.
         share.coordinator.load.buffer.size|int|5242880|read-only|[1,...]|high
         share.coordinator.state.topic.compression.codec|int|0|read-only|-|high
         share.coordinator.append.linger.ms|int|-1|read-only|[-1,...]|medium
         share.coordinator.write.timeout.ms|int|5000|read-only|[1,...]|high
+          Time that an acknowledgement waits for the share coordinator.
         share.coordinator.state.topic.prune.interval.ms|int|300000|read-only|[1,...]|internal
+          Interval between deletions of obsolete records from `__share_group_state`.
         share.coordinator.cold.partition.snapshot.interval.ms|int|300000|read-only|[1,...]|\#
         internal
         share.coordinator.cached.buffer.max.bytes|int|1048588|cluster-wide|[524288,...]|medium

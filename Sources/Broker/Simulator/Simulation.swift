@@ -25,6 +25,8 @@ package final class Simulation {
         /// Of all that was sent: the same wherever the same happened.
         package var hash: UInt64
         package var violation: Violation?
+        /// Records whose acceptance by the share group was confirmed.
+        package var sharedRecords = 0
     }
 
     private let seed: UInt64
@@ -38,6 +40,7 @@ package final class Simulation {
     private let disturbances: Disturbances
     private let reassigner: SimulatedReassigner?
     private let consumerGroup: MixedGroup?
+    private let shareGroup: SimulatedShareGroup?
 
     /// - Parameters:
     ///   - nodes: nil lets the seed choose.
@@ -47,6 +50,7 @@ package final class Simulation {
     ///   - reassigns: whether partitions move. Even seeds also enable self-repair.
     ///   - hasConsumerGroup: whether a group that uses the consumer protocol is added. It has no
     ///     effect with transactions or connectors.
+    ///   - hasShareGroup: whether a share group is added, with the same restriction.
     ///   - rules: are broken on purpose.
     ///   - trace: is given a line for each thing that happens.
     package init(
@@ -54,6 +58,7 @@ package final class Simulation {
         hasConnectors: Bool = false, connectorBug: ConnectorBug? = nil,
         storageFaults: StorageFaults? = nil, reassigns: Bool = false,
         hasConsumerGroup: Bool = false,
+        hasShareGroup: Bool = false,
         breaking rules: BrokenRules = BrokenRules(),
         trace: ((String) -> Void)? = nil
     ) throws {
@@ -73,6 +78,8 @@ package final class Simulation {
         world.plan.hasAutomaticInterval = seed % 3 == 2
         world.plan.hasConsumerGroup = hasConsumerGroup && world.plan.workload == .records
         consumerGroup = world.plan.hasConsumerGroup ? MixedGroup(world, histories, seed: seed) : nil
+        world.plan.hasShareGroup = hasShareGroup && world.plan.workload == .records
+        shareGroup = world.plan.hasShareGroup ? SimulatedShareGroup(world, histories) : nil
         load = try Load(world, histories, job: runsJob ? SimulatedJob.Variant(seed: seed) : nil)
         ledger = hasTransactions && !hasConnectors ? Ledger(world) : nil
         connectors = hasConnectors ? try ConnectorJob(world, bug: connectorBug) : nil
@@ -84,7 +91,9 @@ package final class Simulation {
         if let connectors { connectors } else if let ledger { ledger } else { load }
     }
 
-    private var isBehind: Bool { clients.isBehind || consumerGroup?.unconverged != nil }
+    private var isBehind: Bool {
+        clients.isBehind || consumerGroup?.unconverged != nil || shareGroup?.unfinished != nil
+    }
 
     /// Faults come for a while; then they are mended, and everyone must make progress.
     package func run(seconds: Int) -> Summary {
@@ -94,6 +103,7 @@ package final class Simulation {
         clients.begin()
         reassigner?.begin()
         consumerGroup?.begin()
+        shareGroup?.begin()
         look()
         disturbances.begin()
         world.run(until: end - healing)
@@ -101,6 +111,7 @@ package final class Simulation {
         reassigner?.stop()
         clients.calm()
         consumerGroup?.calm()
+        shareGroup?.calm()
         world.run(until: end - healing / 2)
         // Where followers fetch little at a time a new disk may need longer, the more the longer
         // the metadata log is; and the clients then.
@@ -130,13 +141,15 @@ package final class Simulation {
             moves: world.metadata.reassignments.completed,
             abandonedMoves: world.metadata.reassignments.abandoned,
             frames: world.record.frames, events: world.timeline.count, hash: world.record.hash,
-            violation: world.violation)
+            violation: world.violation,
+            sharedRecords: shareGroup?.history.accepted ?? 0)
     }
 
     /// After healing everyone makes progress, and nothing that was promised is missing.
     private func judge(since calm: Int64) {
         clients.judge(since: calm)
         consumerGroup?.judge()
+        shareGroup?.judge()
         world.metadata.checkHealth()
         for node in world.nodes { world.logs.forget(node.id) }
         world.logs.check()
@@ -156,8 +169,9 @@ extension Simulation.Summary: CustomStringConvertible {
             moves + abandonedMoves == 0 ? "" : "\(moves) moves, \(abandonedMoves) abandoned, "
         let grouped =
             consumerGroupCommits == 0 ? "" : "\(consumerGroupCommits) consumer group commits, "
+        let shared = sharedRecords == 0 ? "" : "\(sharedRecords) accepted by the share group, "
         return "seed \(seed): \(nodes) nodes, \(seconds) s, \(acknowledged) acknowledged, "
-            + "\(read) read, \(commits) commits, \(grouped)\(moved)"
+            + "\(read) read, \(commits) commits, \(grouped)\(shared)\(moved)"
             + "\(frames) frames, \(events) events, "
             + "hash \(String(hash, radix: 16)): \(result)"
     }

@@ -87,6 +87,7 @@ extension PermissionRow {
 
     static let all: [PermissionRow] =
         records + metadata + groups + offsets + transactions + topics + configs + cluster + security
+        + shareGroups
 
     private static let records: [Row] = [
         Row(.produce, ProduceResponse.self, [.topic(.write)]) { _ in Sample.produce() },
@@ -230,6 +231,84 @@ extension PermissionRow {
             .listGroups, ListGroupsResponse.self, [.listed(.describe, resource)],
             lists: { !$0.groups.isEmpty }, request: { _ in ListGroupsRequest() })
     }
+
+    private static let shareGroups: [Row] = [
+        Row(
+            .shareGroupHeartbeat, ShareGroupHeartbeatResponse.self,
+            [.group(.read), .topic(.describe)]
+        ) { _ in Sample.shareJoin() },
+        Row(
+            .shareGroupDescribe, ShareGroupDescribeResponse.self,
+            [Need(.describe, .group("s"), 30), .topic(.describe)]
+        ) { _ in ShareGroupDescribeRequest.filled { $0.groupIds = ["s"] } },
+        Row(.shareFetch, ShareFetchResponse.self, [.group(.read), .topic(.read)]) { _ in
+            Sample.shareFetch()
+        },
+        // `ShareShardTests` checks the topic, which needs a session.
+        Row(.shareAcknowledge, ShareAcknowledgeResponse.self, [.group(.read)]) { _ in
+            Sample.shareAccept(0)
+        },
+        Row(
+            .describeShareGroupOffsets, DescribeShareGroupOffsetsResponse.self,
+            [.group(.describe), .topic(.describe)]
+        ) { _ in
+            var group = DescribeShareGroupOffsetsRequest.Group()
+            group.groupId = "g"
+            group.topics = [.filled { ($0.topicName, $0.partitions) = ("t", [0]) }]
+            return DescribeShareGroupOffsetsRequest.filled { $0.groups = [group] }
+        },
+        Row(
+            .alterShareGroupOffsets, AlterShareGroupOffsetsResponse.self,
+            [.group(.read), .topic(.read)]
+        ) { _ in
+            AlterShareGroupOffsetsRequest.filled {
+                $0.groupId = "g"
+                $0.topics = [.filled { ($0.topicName, $0.partitions) = ("t", [.init()]) }]
+            }
+        },
+        Row(
+            .deleteShareGroupOffsets, DeleteShareGroupOffsetsResponse.self,
+            [.group(.delete), .topic(.read)]
+        ) { _ in
+            DeleteShareGroupOffsetsRequest.filled {
+                ($0.groupId, $0.topics) = ("g", [.filled { $0.topicName = "t" }])
+            }
+        },
+        Row(
+            .initializeShareGroupState, InitializeShareGroupStateResponse.self,
+            [.cluster(.clusterAction)]
+        ) { _ in
+            InitializeShareGroupStateRequest.filled {
+                $0.topics = [.filled { $0.partitions = [.init()] }]
+            }
+        },
+        Row(.readShareGroupState, ReadShareGroupStateResponse.self, [.cluster(.clusterAction)]) {
+            _ in
+            ReadShareGroupStateRequest.filled {
+                $0.topics = [.filled { $0.partitions = [.init()] }]
+            }
+        },
+        Row(.writeShareGroupState, WriteShareGroupStateResponse.self, [.cluster(.clusterAction)]) {
+            _ in
+            WriteShareGroupStateRequest.filled {
+                $0.topics = [.filled { $0.partitions = [.init()] }]
+            }
+        },
+        Row(.deleteShareGroupState, DeleteShareGroupStateResponse.self, [.cluster(.clusterAction)])
+        { _ in
+            DeleteShareGroupStateRequest.filled {
+                $0.topics = [.filled { $0.partitions = [.init()] }]
+            }
+        },
+        Row(
+            .readShareGroupStateSummary, ReadShareGroupStateSummaryResponse.self,
+            [.cluster(.clusterAction)]
+        ) { _ in
+            ReadShareGroupStateSummaryRequest.filled {
+                $0.topics = [.filled { $0.partitions = [.init()] }]
+            }
+        },
+    ]
 
     private static let offsets: [Row] = [
         Row(.offsetCommit, OffsetCommitResponse.self, [.group(.read), .topic(.read)]) { _ in

@@ -13,10 +13,10 @@ import Testing
             + ControllerAPI.all.map { ($0.api, $0.versions) }
     ) { first, _ in first }
 
-    /// A node with topic `t`, groups `g` and `c`, open transaction `x` and a token of `bob`.
+    /// A node with topic `t`, groups `g`, `c` and `s`, open transaction `x` and a token of `bob`.
     private func populatedNode() throws -> SecuredNode {
         let node = try SecuredNode(settings: ["auto.create.topics.enable=true"])
-        for topic in ["t", "__consumer_offsets", "__transaction_state"] {
+        for topic in ["t", "__consumer_offsets", "__transaction_state", "__share_group_state"] {
             node.harness.makeTopic(topic)
         }
         let bob = Principal(user: "bob")
@@ -25,9 +25,11 @@ import Testing
             maxExpiry: .max)
         node.harness.publish([.token(token)])
         node.harness.setFeature("group.version", 1)
+        node.harness.setFeature("share.version", 1)
         node.connect(as: "admin")
         let joined: ConsumerGroupHeartbeatResponse = try node.call(
             Sample.consumerJoin(group: "c"), 1)
+        let _: ShareGroupHeartbeatResponse = try node.call(Sample.shareJoin(group: "s"), 1)
         let commit: OffsetCommitResponse = try node.call(Sample.offsetCommit(), 8)
         let producer: InitProducerIdResponse = try node.call(Sample.initProducer("x"), 4)
         let added: AddPartitionsToTxnResponse = try node.call(

@@ -203,7 +203,7 @@ def check_pinned_version():
 def check_responses():
     versions = request("ApiVersions", 4, {"ClientSoftwareName": "test", "ClientSoftwareVersion": "1"})
     names = {feature["Name"] for feature in versions["FinalizedFeatures"] + versions["SupportedFeatures"]}
-    assert "transaction.version" in names and not names & {"share.version", "streams.version"}, names
+    assert {"transaction.version", "share.version"} <= names and "streams.version" not in names, names
     topic = request("Metadata", 12, {"Topics": [{"Name": "t"}]})["Topics"][0]
     fetched = request("Fetch", 17, {
         "ReplicaState": {"ReplicaId": 7, "ReplicaEpoch": 1},

@@ -137,7 +137,7 @@ def check_features(cluster):
     with contextlib.closing(Wire(int(cluster.bootstrap.split(",")[0].rsplit(":", 1)[1]))) as wire:
         # ApiVersions v4, from the client software "a" in version "1".
         response = wire.exchange(struct.pack(">hhih", 18, 4, 1, -1) + b"\0\2a\x021\0")
-    names = [name for name in (b"transaction.version", b"share.version", b"streams.version") if name in response]
+    names = [name for name in (b"transaction.version", b"streams.version") if name in response]
     same("advertised features", names, [b"transaction.version"])
 
 

@@ -52,7 +52,7 @@ def separate_controller(cluster, replay):
 
 @pytest.mark.parametrize("shards", [3, slow(1)])
 def test_one_node(cluster, replay, shards):
-    replay(cluster(settings=[*settings(), f"millrace.shards={shards}"]), "plain", 243)
+    replay(cluster(settings=[*settings(), f"millrace.shards={shards}"]), "plain", 255)
 
 
 def test_topic_auto_creation(cluster, replay):
@@ -76,7 +76,7 @@ def test_forwarded_requests(separate_controller, replay):
 @pytest.mark.slow
 def test_all_requests_with_a_separate_controller(separate_controller, replay):
     # The two excluded scenarios require a quorum of one.
-    replay(separate_controller(), "plain", 241, excluded="describequorum-v2,raft-voters")
+    replay(separate_controller(), "plain", 253, excluded="describequorum-v2,raft-voters")
 
 
 @pytest.mark.slow

@@ -177,6 +177,17 @@ def check_consumer_protocol_group(browser, fixture):
     fixture.run("group", "delete", "shipping", "--yes")
 
 
+def check_share_group(browser, fixture):
+    fixture.run("group", "reset-offsets", "couriers", "--share", "--topic", "orders:0", "--to", "1", "--yes")
+    main = browser.open("/group?name=couriers").locator("main")
+    expect(tile(browser.page, "Type")).to_have_text("share")
+    partitions = main.get_by_role("region", name="Partitions")
+    expect(partitions.locator("th").nth(4)).to_contain_text("Start offset")
+    expect(partitions.locator("td").nth(4)).to_have_text("1")
+    browser.open("/groups")
+    fixture.run("group", "delete", "couriers", "--yes")
+
+
 def check_hostile_records(browser):
     page = browser.open("/topic?name=hostile")
     expect(page.locator("tbody")).to_contain_text(r"bell\x07 escape\x1b[31m reversed\u202e")
@@ -346,6 +357,7 @@ def main():
         check_every_page(browser)
         check_lists(browser, fixture)
         check_consumer_protocol_group(browser, fixture)
+        check_share_group(browser, fixture)
         check_hostile_records(browser)
         check_seek_search_and_tail(browser, fixture)
         browser.check()

@@ -30,6 +30,9 @@ package struct BrokenRules: Sendable {
     /// Of transactions: they are noticed where clients write some.
     package var transactions = CoordinatorMutations()
     package var groups: ConsumerGroupMutation?
+    /// A share group's acknowledgement is confirmed before its state is stored.
+    var confirmsSharesEarly = false
+    private static let earlyConfirmation = "groups.confirmUnsaved"
 
     package init() {}
 
@@ -55,6 +58,8 @@ package struct BrokenRules: Sendable {
             "groups.\($0)" == name
         }) {
             groups = rule
+        } else if name == Self.earlyConfirmation {
+            confirmsSharesEarly = true
         } else {
             return nil
         }
@@ -66,6 +71,6 @@ package struct BrokenRules: Sendable {
             + Replication.Mutation.allCases.map { "replicas.\($0)" }
             + NodeMutation.allCases.map { "node.\($0)" }
             + CoordinatorMutation.allCases.map { "transactions.\($0)" }
-            + ConsumerGroupMutation.allCases.map { "groups.\($0)" }
+            + ConsumerGroupMutation.allCases.map { "groups.\($0)" } + [earlyConfirmation]
     }
 }

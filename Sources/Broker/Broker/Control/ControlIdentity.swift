@@ -135,6 +135,7 @@ package struct ControlIdentity: Sendable {
         controller.tokens.lifetimeMax = tokens.lifetimeMax
         controller.tokens.renewalPeriod = tokens.renewalPeriod
         controller.tokens.expiryCheckInterval = tokens.expiryCheckInterval
+        controller.addShareStateTopic(settings)
         let groups = settings.groups
         controller.internalTopics[InternalTopic.consumerOffsets] =
             ControllerSettings.InternalTopic(

@@ -56,12 +56,14 @@ package struct CreationFailure: Sendable {
 
     static func isInternal(_ topic: String) -> Bool {
         topic == InternalTopic.consumerOffsets || topic == InternalTopic.transactionState
+            || topic == InternalTopic.shareGroupState
     }
 
     private static func factorSetting(of topic: String) -> String {
         switch topic {
         case InternalTopic.consumerOffsets: "offsets.topic.replication.factor"
         case InternalTopic.transactionState: "transaction.state.log.replication.factor"
+        case InternalTopic.shareGroupState: "share.coordinator.state.topic.replication.factor"
         default: "default.replication.factor"
         }
     }

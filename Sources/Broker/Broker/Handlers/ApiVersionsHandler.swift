@@ -105,6 +105,7 @@ package enum SupportedFeatures {
         ("group.version", 0...1),
         ("kraft.version", 0...1),
         ("metadata.version", 7...30),
+        ("share.version", 0...1),
         ("transaction.version", 0...2),
     ]
 }

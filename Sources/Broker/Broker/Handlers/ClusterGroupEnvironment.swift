@@ -18,11 +18,12 @@ struct ClusterGroupEnvironment: GroupEnvironment {
     let sizeAdvice: String
     /// Brokers of an earlier release, which cannot take over a group of the consumer protocol.
     let outdatedBrokers: [NodeID]
+    let view: MetadataView
     private let image: ClusterImage
 
     init(_ update: MetadataUpdate, replacing previous: Self?) {
         let view = update.view
-        image = view.image
+        (self.view, image) = (view, view.image)
         consumer = ConsumerGroupConfig(view.config)
         outdatedBrokers = ConsumerProtocolFeature.brokersWithoutSupport(in: image)
             .filter { $0 != view.nodeID }

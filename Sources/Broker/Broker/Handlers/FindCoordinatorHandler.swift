@@ -27,7 +27,7 @@ enum FindCoordinatorHandler {
     ) -> FindCoordinatorResponse.Coordinator {
         var found = FindCoordinatorResponse.Coordinator()
         (found.key, found.nodeId, found.port, found.errorMessage) = (key, -1, -1, "")
-        switch leader(for: key, keyType, shard) {
+        switch leader(for: key, keyType, version: context.version, shard) {
         case .failure(let code): found.errorCode = code.rawValue
         case .success(let node):
             let brokers = shard.view?.seen(through: context.connection.listener).brokers() ?? []
@@ -59,19 +59,20 @@ enum FindCoordinatorHandler {
     /// The node that leads the partition of a key's internal topic, which is made at the first
     /// question.
     private static func leader(
-        for key: String, _ keyType: Int8, _ shard: Shard
+        for key: String, _ keyType: Int8, version: Int16, _ shard: Shard
     ) -> Result<NodeID, ErrorCode> {
         let topic: String
         switch keyType {
         case 0: topic = InternalTopic.consumerOffsets
         case 1: topic = InternalTopic.transactionState
-        case 2:
-            // `group:topic id:partition`; this version coordinates no share groups.
+        case 2 where version >= 6:
+            // `group:topic id:partition`
             let parts = key.split(separator: ":", omittingEmptySubsequences: false)
             let isWellFormed =
                 parts.count >= 3 && Int32(parts[parts.count - 1]) != nil
                 && Uuid(parts[parts.count - 2]) != nil
-            return .failure(isWellFormed ? .coordinatorNotAvailable : .invalidRequest)
+            guard isWellFormed else { return .failure(.invalidRequest) }
+            topic = InternalTopic.shareGroupState
         default: return .failure(.invalidRequest)
         }
         let topics = shard.topics

@@ -89,6 +89,8 @@ extension GroupCoordinator: ShardCoordinator {
         switch order {
         case .append(let records, let change, let producer):
             shard.groupCoordinators.append(records, change, in: producer, to: term.partition, shard)
+        case .changeShareState(let group, let calls):
+            shard.shares.changeShareState(of: group, calls, for: term, shard)
         case .warnTooLarge(let group, let bytes, let limit):
             shard.log.warn(
                 "a group's state is too large to be stored, so its rebalance or request fails: "

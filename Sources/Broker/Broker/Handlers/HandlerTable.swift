@@ -16,7 +16,7 @@ package enum HandlerTable {
         .describeProducers, .describeTransactions, .listTransactions, .txnOffsetCommit,
         .describeAcls, .describeUserScramCredentials, .describeClientQuotas,
         .describeDelegationToken,
-    ] + forwarded
+    ] + ShareHandlers.all + forwarded
 
     /// The APIs that a shard passes to the control loop, which authorizes and forwards them.
     private static let forwarded = ControllerAPI.all.filter { $0.audience == .clients }.map {

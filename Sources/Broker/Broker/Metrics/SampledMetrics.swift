@@ -38,12 +38,13 @@ package struct SampledMetrics {
             [("", samples.reduce(0) { $0 + $1.coldReads })])
         addTopics(samples.flatMap(\.topics))
         addGroupCounts(samples.map(\.groupCounts))
+        page.add(samples.map(\.shares))
         addThrottles(samples.flatMap(\.throttles).sorted { $0.labels < $1.labels })
         omittedReplicas = addReplicas(samples.flatMap(\.replicas), limit: limits.replicas)
         let omitted = [
             ("partitions", omittedReplicas),
             ("end_offsets", addEnds(samples.flatMap(\.ends), limit: limits.offsets)),
-            ("committed_offsets", addGroups(samples.map(\.groups), limit: limits.offsets)),
+            ("committed_offsets", addGroups(samples, limit: limits.offsets)),
         ]
         page.add(
             "millrace_metrics_omitted_series", help: "Series left out because of a limit.",
@@ -133,7 +134,8 @@ package struct SampledMetrics {
     }
 
     /// Returns the number of committed offsets that were left out.
-    private mutating func addGroups(_ parts: [GroupOffsetsSample], limit: Int) -> Int {
+    private mutating func addGroups(_ samples: [ShardSample], limit: Int) -> Int {
+        let (parts, shares) = (samples.map(\.groups), samples.map(\.shares))
         var all = GroupOffsetsSample(offsetsMax: limit)
         for group in parts.flatMap(\.groups).sorted(by: { $0.id < $1.id }) {
             all.add(id: group.id, offsetCount: group.offsets.count) { group }
@@ -147,12 +149,13 @@ package struct SampledMetrics {
                 offsets.append(("\(label),\(Self.labels(topic, Int(partition)))", offset))
             }
         }
+        offsets += shares.flatMap(\.positions).map { ($0.labels + #",type="share""#, $0.progress) }
         page.add(
             "millrace_group_members", help: "Members of a group that this node coordinates.",
             members)
         page.add(
             "millrace_group_committed_offset",
             help: "Committed offset of a group that this node coordinates.", offsets)
-        return parts.reduce(all.omitted) { $0 + $1.omitted }
+        return (parts.map(\.omitted) + shares.map(\.omitted)).reduce(all.omitted, +)
     }
 }

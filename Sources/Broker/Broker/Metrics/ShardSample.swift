@@ -39,6 +39,7 @@ package struct ShardSample: Sendable {
     private(set) var topics: [Topic] = []
     private(set) var groups: GroupOffsetsSample
     let groupCounts: GroupCounts
+    let shares: ShareSample
     /// The counts of the whole node, in the first shard's sample only.
     private(set) var strayDirectories: Int64 = 0
     private(set) var throttles: [ThrottleCounts.Series] = []
@@ -52,6 +53,7 @@ package struct ShardSample: Sendable {
         var groupCounts = GroupCounts()
         shard.groupCoordinators.forEachMachine { $0.count(into: &groupCounts) }
         self.groupCounts = groupCounts
+        shares = ShareSample(shard, limit: limits.offsets)
         coldReads = shard.deferredReads.loadCount
         if shard.identity.index == 0 {
             strayDirectories = Int64(shard.identity.directory.strayCount)

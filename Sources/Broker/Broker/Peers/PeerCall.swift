@@ -42,10 +42,13 @@ package enum PeerChannel: Hashable, Sendable {
     case schemas
     /// The ends of transactions, in the partitions that took part.
     case markers
+    /// The state of share groups.
+    case shareState
 
     /// Whether what has no answer when the connection is given up must not arrive any more. A late
-    /// marker would end the next transaction of a producer that keeps its epoch (KIP-890).
-    package var takesBack: Bool { self == .markers }
+    /// marker would end the next transaction of a producer that keeps its epoch (KIP-890). A late
+    /// deletion would remove the state of a share group that was created again.
+    package var takesBack: Bool { self == .markers || self == .shareState }
 }
 
 /// Names a call of one loop, for as long as the node runs.

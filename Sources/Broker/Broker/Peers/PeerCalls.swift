@@ -56,6 +56,9 @@ final class PeerCalls {
         switch api {
         case .writeTxnMarkers: .markers
         case .offsetForLeaderEpoch: .leadership
+        case .initializeShareGroupState, .readShareGroupState, .writeShareGroupState,
+            .deleteShareGroupState, .readShareGroupStateSummary:
+            .shareState
         case .fetch, .listOffsets: .schemas
         default: .transactions
         }

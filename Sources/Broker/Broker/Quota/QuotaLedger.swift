@@ -23,6 +23,8 @@ package final class QuotaLedger: Sendable {
     private static let nameBytesMax = 256
 
     let throttles = ThrottleCounts()
+    /// Counts against `group.share.max.share.sessions`.
+    let shareSessions = Atomic(0)
     let sentReplication = ReplicationBudgets()
     let receivedReplication = ReplicationBudgets()
     private let state = Mutex(State())

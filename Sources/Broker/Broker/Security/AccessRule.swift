@@ -175,12 +175,3 @@ extension ErrorCode {
         }
     }
 }
-
-extension VersionedStruct {
-    /// A value with default fields, except those that `fill` sets.
-    static func with(_ fill: (inout Self) -> Void) -> Self {
-        var value = Self()
-        fill(&value)
-        return value
-    }
-}

@@ -24,6 +24,7 @@ extension Shard {
         guard let connection = connection(key) else { return }
         connections[Int(key.slot)] = nil
         fetches.end(of: key, self)
+        shares.closed(key, self)
         if let mute = connection.throttle.mute { upkeep.timers.cancel(mute.timer) }
         access.closed(key)
         let members = connection.jobMembers

@@ -21,6 +21,7 @@ extension Shard {
         access.replace(update.view.authorizer)
         groupEnvironment = ClusterGroupEnvironment(update, replacing: groupEnvironment)
         groupCoordinators.updateEnvironment(self)
+        shares.coordinators.updateEnvironment(self)
         if let former { disconnectGone(since: former) }
         learnBrokers(update.view)
         quotas.update(update.view, self)
@@ -179,6 +180,7 @@ extension Shard {
     private func coordinate(_ topic: String, _ partition: Int32, on slot: PartitionSlot?) {
         switch topic {
         case GroupCoordinator.topic: groupCoordinators.assigned(partition, slot, self)
+        case ShareCoordinator.topic: shares.coordinators.assigned(partition, slot, self)
         case TransactionCoordinator.topic:
             transactions.coordinators.assigned(partition, slot, self)
         default: break
@@ -211,6 +213,7 @@ extension Shard {
         }
         runReplicasEffects()
         groupCoordinators.topicDeleted(entry.name, self)
+        shares.coordinators.topicDeleted(entry.name, self)
         transactions.coordinators.topicDeleted(entry.name, self)
     }
 

@@ -82,6 +82,7 @@ package final class Shard {
     /// Nil until the first metadata update.
     var groupEnvironment: ClusterGroupEnvironment?
     let transactions = TransactionRequests()
+    let shares = ShareService()
     let fetchers = ReplicaFetchers()
     let deferredReads = DeferredReads()
     let schemas = SchemaAdmissions()
@@ -180,6 +181,7 @@ package final class Shard {
         case .tick: tick()
         }
         while !replicas.effects.isEmpty { runReplicasEffects() }
+        if shares.hasWork { shares.runWork(self) }
         if !proposals.isEmpty { propose() }
         if needsCheckpoint { writeNeededCheckpoint() }
         swap(&effects, &self.effects)
@@ -206,7 +208,9 @@ package final class Shard {
         case .fetched(let operation, let answer): fetches.fetched(operation, answer, self)
         case .fetchEnded(let shard, let operation):
             fetches.unwatch(FetchWatch(shard: shard, operation: operation), self)
-        case .fetchWake(let operation): fetches.wake(operation, self)
+        case .fetchWake(let operation):
+            fetches.wake(operation, self)
+            shares.sessions.operations[operation]?.wake(self)
         case .fetchNews(let session, let partition, let isWritten):
             fetches.news(of: partition, for: session, isWritten: isWritten, self)
         case .query(let query, let shard, let operation):
@@ -216,6 +220,7 @@ package final class Shard {
         case .grouped(let answer): groups.answered(answer, self)
         case .transaction(let call): transactions.coordinators.coordinate(call, self)
         case .transacted(let answer): transactions.requests.answered(answer, self)
+        case .share(let message): shares.received(message, self)
         }
     }
 
@@ -302,6 +307,7 @@ package final class Shard {
         // Coordinators wait for their own appends, which tell the same, but for one that loads.
         case .advanced:
             if groupCoordinators.isLoading { groupCoordinators.advanced(slot, self) }
+            if shares.coordinators.isLoading { shares.coordinators.advanced(slot, self) }
             if transactions.coordinators.isLoading {
                 transactions.coordinators.advanced(slot, self)
             }
@@ -356,9 +362,10 @@ package final class Shard {
         switch waiter {
         case .none: break
         case .coordinator(let token):
-            // The token tells which of the two it was.
+            // The token tells which of them it was.
             groupCoordinators.appended(result, token, self)
             transactions.coordinators.appended(result, token, self)
+            shares.coordinators.appended(result, token, self)
         case .marker(let token): markers.appended(result, token, self)
         case .produce: produces.appended(result, for: waiter, self)
         }
@@ -386,6 +393,7 @@ package final class Shard {
             case .flush(let slot): replicas.flushTimerFired(slot, now: now.instant)
             case .groups(let partition): groupCoordinators.tick(partition, self)
             case .transactions(let partition): transactions.coordinators.tick(partition, self)
+            case .share(let timer): shares.tick(timer, self)
             case .inSync:
                 let lags = upkeep.sweepReplicas(of: replicas, now: now)
                 if let lags { metrics.followersLag(lags) }

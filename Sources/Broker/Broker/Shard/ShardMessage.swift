@@ -43,6 +43,7 @@ package enum ShardMessage: Sendable {
     /// A request to this shard's transaction coordinators.
     indirect case transaction(CoordinatorCall<TransactionCoordinator>)
     indirect case transacted(CoordinatorAnswer<TransactionCoordinator>)
+    indirect case share(ShareMessage)
 
     /// Bytes of a received request that it carries or answers: memory of requests, until it has
     /// been told.

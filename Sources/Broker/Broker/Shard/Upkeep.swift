@@ -22,6 +22,7 @@ enum ShardTimer: Equatable {
     case groups(partition: Int32)
     /// A coordinator of transactions has something to do.
     case transactions(partition: Int32)
+    indirect case share(ShareTimer)
     /// Late replicas leave their partitions' ISR.
     case inSync
     /// Followed partitions of a leader that were left alone are asked for again.
@@ -101,7 +102,7 @@ struct Upkeep {
         case .cleaning: interval = work.cleaningInterval
         case .recoveryPoints: interval = work.recoveryPointInterval
         case .startOffsets: interval = work.startOffsetInterval
-        case .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
+        case .share, .fetch, .metadata, .produce, .groups, .transactions, .replicas, .leadership,
             .deletion, .throttle, .throttledReads, .flush, .files, .inSync:
             return
         }

@@ -27,6 +27,9 @@ extension GroupCoordinator {
         for group in classic.values {
             counts.groups[StoredGroup.classic(group).kind, default: 0] += 1
         }
+        for group in shareGroups.values {
+            counts.groups[StoredGroup.share(group).kind, default: 0] += 1
+        }
         for group in consumerGroups.values {
             counts.groups[StoredGroup.consumer(group).kind, default: 0] += 1
         }
@@ -39,7 +42,7 @@ extension GroupCoordinator {
             told.groupState = "Dead"
             if version >= 6 {
                 told.errorCode = ErrorCode.groupIdNotFound.rawValue
-                let cause = consumerGroups[id] == nil ? "not found" : "is not a classic group"
+                let cause = self.group(id) == nil ? "not found" : "is not a classic group"
                 told.errorMessage = GroupError.truncated("Group \(id) \(cause).")
             }
             return told
@@ -70,6 +73,13 @@ extension GroupCoordinator {
         }
         guard group.isEmpty else {
             return effects.append(.reply(token, .deleted(.nonEmptyGroup)))
+        }
+        if case .share = group {
+            do throws(GroupError) {
+                return try deleteShareState(of: id, topics: nil, token, now, &effects)
+            } catch {
+                return effects.append(.reply(token, .deleted(error.code)))
+            }
         }
         let change = remove(id, &effects)
         changes.wait(for: change, .reply(token, .deleted(.none)))

@@ -13,6 +13,10 @@ extension GroupCoordinator {
         }
         let id = request.groupId
         let isNew = request.memberId.isEmpty
+        guard shareGroups[id] == nil else {
+            return effects.append(
+                joining.refused(.inconsistentGroupProtocol, member: request.memberId))
+        }
         if let group = consumerGroups[id] {
             guard group.members.isEmpty else {
                 return tell(.join(join(group, joining, now, &effects)), of: id, token, &effects)

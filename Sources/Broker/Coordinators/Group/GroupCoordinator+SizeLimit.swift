@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import MillraceProtocol
 
 // The size limit of a group's records follows `max.message.bytes` of `__consumer_offsets`.
 extension GroupCoordinator {
@@ -8,6 +9,19 @@ extension GroupCoordinator {
     /// The maximum size of the records in one batch.
     var appendBytesMax: Int {
         environment.map { $0.messageBytesMax - Self.batchHeaderBytes } ?? settings.appendBytesMax
+    }
+
+    /// Throws if one of the records does not fit into a batch.
+    mutating func checkSize(
+        of records: [CoordinatorRecord], group id: String, _ now: Moment,
+        _ effects: inout [GroupEffect]
+    ) throws(GroupError) {
+        if let bytes = records.map(\.bytesMax).max(), !fits(bytes, group: id, now, &effects) {
+            throw GroupError(
+                .unknownServerError,
+                "A record of group \(id) needs \(bytes) bytes, and the limit is \(appendBytesMax). "
+                    + "Increase max.message.bytes of __consumer_offsets.")
+        }
     }
 
     /// Whether a record fits into a batch. If not, warns at most once per group and minute.

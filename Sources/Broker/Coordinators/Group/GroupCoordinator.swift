@@ -19,6 +19,8 @@ package struct GroupCoordinator: CoordinatorMachine {
         case joinPhase(group: String)
         case syncPhase(group: String)
         case consumerMember(MemberDeadline)
+        /// A share group may have state to initialize or delete.
+        case shareTask(group: String)
         case expiry
     }
 
@@ -29,12 +31,15 @@ package struct GroupCoordinator: CoordinatorMachine {
         case returned(group: String, member: String, JoinGroupResponse)
         /// The leader's assignment: it is given out when it is in the log.
         case assignment(group: String, generation: Int32)
+        case order(GroupOrder)
     }
 
     let settings: GroupSettings
     /// The groups that use the classic protocol, and those that only store offsets.
     var classic: NameMap<ClassicGroup> = [:]
     var consumerGroups: NameMap<ConsumerGroup> = [:]
+    var shareGroups: NameMap<ShareGroup> = [:]
+    var shareTasks: NameMap<ShareTask> = [:]
     var memberDeadlines: [MemberDeadline: TimerID] = [:]
     /// When each group was last reported as too large.
     var sizeWarnings: NameMap<Instant> = [:]
@@ -64,7 +69,7 @@ package struct GroupCoordinator: CoordinatorMachine {
     package func holdsUp(_ call: GroupCall) -> Bool {
         switch call.request {
         case .fetchOffsets(let group, _, _, _), .describe(let group, _),
-            .describeConsumerGroup(let group):
+            .describeConsumerGroup(let group), .share(let group, _):
             lastChanges[group] != nil
         default: false
         }
@@ -103,6 +108,7 @@ package struct GroupCoordinator: CoordinatorMachine {
         case .topicReplaced(let topic, let id):
             if isLoaded { forget([topic], unless: id, &effects) }
         case .environment(let environment): self.environment = environment
+        case .shareStateChanged(let id, let codes): finishShareTask(of: id, codes, now, &effects)
         case .tick: tick(now, &effects)
         }
     }
@@ -150,6 +156,7 @@ package struct GroupCoordinator: CoordinatorMachine {
             tell(.consumerHeartbeat(response), of: body.groupId, token, &effects)
         case .describeConsumerGroup(let group):
             tell(.consumerGroup(describeConsumerGroup(group, now)), of: group, token, &effects)
+        case .share(let group, let body): handle(body, of: group, client, token, now, &effects)
         case .list(let body): effects.append(.reply(token, .list(list(body))))
         case .fetchOffsets(let group, let topics, let requiresStable, let member):
             if let member, let code = consumerGroups[group]?.refusal(of: member) {
@@ -237,6 +244,7 @@ package struct GroupCoordinator: CoordinatorMachine {
                 (classic[id], consumerGroups[id]) = (nil, ConsumerGroup(id: id))
             }
             consumerGroups[id]?.replay(record)
+        case .shareGroup(let key): replay(key, record)
         case .other, nil: break  // another kind of group, or damaged: the log keeps it
         }
     }
@@ -245,6 +253,7 @@ package struct GroupCoordinator: CoordinatorMachine {
         precondition(!isLoaded, "the log is already loaded")
         isLoaded = true
         clock = WallClockGuard(now: now)
+        startShareGroups(now)
         for id in offsets.groupIDs where group(id) == nil {
             classic[id] = ClassicGroup(id: id, now: now.timestamp)
         }
@@ -267,6 +276,7 @@ package struct GroupCoordinator: CoordinatorMachine {
         for waiting in waiting {
             switch waiting {
             case .reply(let token, let response): effects.append(.reply(token, response))
+            case .order(let order): effects.append(.order(order))
             case .returned(let group, let member, let response):
                 if let token = classic[group]?.takeJoin(of: member) {
                     effects.append(.reply(token, .join(response)))
@@ -282,7 +292,7 @@ package struct GroupCoordinator: CoordinatorMachine {
         for waiting in changes.drain() {
             switch waiting {
             case .reply(let token, _): effects.append(.reply(token, .failed(code)))
-            case .assignment, .returned: break  // the members are answered below
+            case .assignment, .returned, .order: break  // the members are answered below
             }
         }
         for id in classic.sortedNames {
@@ -292,7 +302,11 @@ package struct GroupCoordinator: CoordinatorMachine {
                 }
             }
         }
+        for token in shareTasks.sortedNames.flatMap({ shareTasks[$0]?.tokens ?? [] }) {
+            effects.append(.reply(token, .failed(code)))
+        }
         (classic, consumerGroups, memberDeadlines) = ([:], [:], [:])
+        (shareGroups, shareTasks) = ([:], [:])
         lastChanges = [:]
         (offsets, expiring) = (CommittedOffsets(), [])
         timers = TimerQueue()
@@ -317,6 +331,7 @@ package struct GroupCoordinator: CoordinatorMachine {
                 classic[group]?.syncTimer = nil
                 syncPhaseEnded(group, now, &effects)
             case .consumerMember(let deadline): expire(deadline, now, &effects)
+            case .shareTask(let group): resumeShareTask(of: group, &effects)
             case .expiry:
                 let isDone = expireOffsets(now, &effects)
                 let pause = isDone ? settings.offsetsRetentionCheckInterval : .nanoseconds(1)

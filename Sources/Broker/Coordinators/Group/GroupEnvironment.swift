@@ -14,6 +14,7 @@ package protocol GroupEnvironment: Sendable {
     func name(of topic: TopicID) -> String?
     /// The configs that are set on a group, such as `consumer.session.timeout.ms`.
     func config(_ key: String, ofGroup group: String) -> String?
+    func shareSettings(ofGroup group: String) -> ShareGroupSettings
 }
 
 /// Whether the sender of a request may describe a topic.
@@ -46,7 +47,7 @@ package struct ConsumerGroupSettings: Sendable {
 
 /// The number of groups by type and state, for metrics.
 package struct GroupCounts: Sendable {
-    /// A group type (`classic` or `consumer`) and one of its states, such as `Stable`.
+    /// A group type (`classic`, `consumer` or `share`) and one of its states, such as `Stable`.
     package struct Kind: Hashable, Sendable {
         package var type: String
         package var state: String

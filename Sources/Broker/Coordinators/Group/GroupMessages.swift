@@ -29,12 +29,13 @@ package enum GroupRequest: Sendable {
     case consumerHeartbeat(
         ConsumerGroupHeartbeatRequest, version: Int16, mayDescribe: TopicPermission)
     case describeConsumerGroup(group: String)
+    case share(group: String, ShareGroupRequest)
 
     /// Whether its group must have a name. Offsets alone are kept under an empty one too.
     package var needsGroupName: Bool {
         switch self {
         case .join, .sync, .heartbeat, .leave, .deleteOffsets, .commitInTransaction: true
-        case .consumerHeartbeat, .describeConsumerGroup: true
+        case .consumerHeartbeat, .describeConsumerGroup, .share: true
         case .commit, .fetchOffsets, .list, .describe, .delete, .disconnected: false
         }
     }
@@ -46,6 +47,7 @@ package enum GroupRequest: Sendable {
         case .join, .sync, .leave, .commit, .commitInTransaction, .deleteOffsets, .delete: true
         case .consumerHeartbeat: true
         case .describeConsumerGroup: false
+        case .share(_, let request): request.mayWrite
         }
     }
 }
@@ -128,6 +130,7 @@ package enum GroupResponse: Equatable, Sendable {
     case deleted(ErrorCode)
     case consumerHeartbeat(ConsumerGroupHeartbeatResponse)
     case consumerGroup(ConsumerGroupDescribeResponse.Group)
+    case share(ShareGroupResponse)
     /// The whole request is refused: the group is not what it says, the coordinator does not serve
     /// now, or it lost its state while the request waited.
     case failed(ErrorCode)
@@ -201,6 +204,8 @@ package enum GroupEvent: CoordinatorEvent {
     case topicReplaced(String, by: Uuid)
     /// The cluster metadata has changed. Accepted in any state; has no effects.
     case environment(any GroupEnvironment)
+    /// The result of each call of `GroupOrder.changeShareState`.
+    case shareStateChanged(group: String, [ErrorCode])
     case tick
 }
 
@@ -217,6 +222,8 @@ package enum GroupOrder: Equatable, Sendable {
     case warnRegexSkipped(group: String, member: String)
     /// Log that a member was removed from a consumer group.
     case logRemoval(group: String, member: String, client: String, MemberRemoval)
+    /// Send these to the share coordinators, and report `shareStateChanged`.
+    case changeShareState(group: String, [ShareStateCall])
 }
 
 /// The reason why a member was removed from a consumer group.

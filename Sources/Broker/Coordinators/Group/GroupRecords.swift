@@ -9,6 +9,7 @@ enum GroupRecords {
         case offset(group: String, topic: String, partition: Int32, OffsetCommitValue?)
         case group(String, GroupMetadataValue?)
         case consumerGroup(String, ConsumerGroupRecord)
+        case shareGroup(ShareGroupRecordKey)
         /// A record of another kind of group: kept in the log, without a meaning here.
         case other
     }
@@ -55,6 +56,9 @@ enum GroupRecords {
                     let key = try GroupMetadataKey(from: &reader, version: type)
                     return .group(key.group, try record.readValue())
                 default:
+                    if let key = try ShareGroupRecordKey.read(type: type, from: &reader) {
+                        return .shareGroup(key)
+                    }
                     return try ConsumerGroupRecord.read(record, type: type, key: &reader)
                         .map { .consumerGroup($0.group, $0.record) } ?? .other
                 }

@@ -1,15 +1,17 @@
 internal import MillraceBase
 
-/// A group of either type, as offsets and the admin APIs see it.
+/// A group of any type, as offsets and the admin APIs see it.
 enum StoredGroup {
     case classic(ClassicGroup)
     case consumer(ConsumerGroup)
+    case share(ShareGroup)
 
     /// The type and state that ListGroups reports.
     var kind: GroupCounts.Kind {
         switch self {
         case .classic(let group): GroupCounts.Kind(type: "classic", state: group.state.rawValue)
         case .consumer(let group): GroupCounts.Kind(type: "consumer", state: group.state.rawValue)
+        case .share(let group): GroupCounts.Kind(type: "share", state: group.stateName)
         }
     }
 
@@ -18,6 +20,7 @@ enum StoredGroup {
         switch self {
         case .classic(let group): group.protocolType
         case .consumer: EmbeddedProtocol.type
+        case .share: "share"
         }
     }
 
@@ -25,6 +28,7 @@ enum StoredGroup {
         switch self {
         case .classic(let group): group.members.count
         case .consumer(let group): group.members.count
+        case .share(let group): group.members.count
         }
     }
 
@@ -32,6 +36,7 @@ enum StoredGroup {
         switch self {
         case .classic(let group): group.state == .empty
         case .consumer(let group): group.members.isEmpty
+        case .share(let group): group.members.isEmpty
         }
     }
 
@@ -41,6 +46,7 @@ enum StoredGroup {
         switch self {
         case .classic(let group): return group.stateTimestamp
         case .consumer(let group): return group.emptiedAt
+        case .share: return nil
         }
     }
 
@@ -49,6 +55,7 @@ enum StoredGroup {
         switch self {
         case .classic(let group): group.subscribedTopics()
         case .consumer(let group): group.subscribedTopics
+        case .share(let group): group.subscribedTopics
         }
     }
 
@@ -62,21 +69,24 @@ enum StoredGroup {
     }
 }
 
-// A group id is in at most one of the coordinator's two tables.
+// A group id is in at most one of the coordinator's three tables.
 extension GroupCoordinator {
     /// The ids of all groups in byte order.
     var groupIDs: [String] {
-        (classic.sortedNames + consumerGroups.sortedNames).sorted { ExactName($0) < ExactName($1) }
+        (classic.sortedNames + consumerGroups.sortedNames + shareGroups.sortedNames)
+            .sorted { ExactName($0) < ExactName($1) }
     }
 
     func group(_ id: String) -> StoredGroup? {
         classic[id].map { .classic($0) } ?? consumerGroups[id].map { .consumer($0) }
+            ?? shareGroups[id].map { .share($0) }
     }
 
     /// Removes an empty group from memory.
     /// - Returns: the tombstones that remove it from the log.
     mutating func removeEmptyGroup(_ id: String) -> [CoordinatorRecord] {
         precondition(group(id)?.memberCount ?? 0 == 0, "only an empty group can be removed")
+        if let group = shareGroups.removeValue(forKey: id) { return group.tombstones }
         guard let group = classic.removeValue(forKey: id) else { return retireConsumerGroup(id) }
         for timer in group.pending.values { timers.cancel(timer) }
         return [GroupRecords.group(id, nil)]

@@ -75,6 +75,7 @@ extension GroupCoordinator {
     private func refusal(
         of request: OffsetCommitRequest, version: Int16?
     ) -> ErrorCode? {
+        guard shareGroups[request.groupId] == nil else { return .groupIdNotFound }
         if let group = consumerGroups[request.groupId] {
             return group.refusal(of: request, version: version)
         }
@@ -167,7 +168,8 @@ extension GroupCoordinator {
         if expiring.isEmpty { expiring = groupIDs.reversed() }
         var left = Self.expiringMax
         while left > 0, let id = expiring.popLast() {
-            guard let group = group(id) else { continue }
+            // Share groups do not expire.
+            guard let group = group(id), shareGroups[id] == nil else { continue }
             left -= 1 + offsets.count(in: id)
             let overdue = offsets.places(in: id) { place, entry in
                 !offsets.isUnstable(id, place) && isOverdue(entry, group, now)

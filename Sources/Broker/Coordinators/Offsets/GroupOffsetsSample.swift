@@ -29,13 +29,14 @@ package struct GroupOffsetsSample: Sendable {
 }
 
 extension GroupCoordinator {
-    /// Adds the groups that have committed offsets. Offsets of open transactions do not count.
+    /// Adds the share groups and the groups that have committed offsets. Offsets of open
+    /// transactions do not count.
     package func sampleOffsets(into sample: inout GroupOffsetsSample) {
         guard isLoaded, !hasLostState else { return }
         for id in groupIDs {
             let count = offsets.count(in: id)
-            guard count > 0 else { continue }
-            sample.add(id: id, offsetCount: count) {
+            guard count > 0 || shareGroups[id] != nil else { continue }
+            sample.add(id: id, offsetCount: max(1, count)) {
                 let committed = offsets.fetch(id, nil, requiresStable: false).flatMap { topic in
                     topic.partitions.filter { $0.offset >= 0 }.map {
                         (topic: topic.name, partition: $0.index, offset: $0.offset)

@@ -17,18 +17,19 @@ package enum Bootstrap {
 
     /// Features whose APIs are missing. They are never advertised to clients and cannot be enabled.
     /// They remain in `supportedFeatures` because earlier releases formatted clusters at level 1.
-    package static let unimplementedFeatures: Set = ["share.version", "streams.version"]
+    package static let unimplementedFeatures: Set = ["streams.version"]
 
     /// The features that a node lists when it registers.
     package static let registeredFeatures =
         supportedFeatures + [(AclFeature.name, 0...1), (ConsumerProtocolFeature.name, 0...1)]
+        + [(ShareGroupFeature.name, 0...1)]
 
     /// The records of `bootstrap.checkpoint`, as `storage format` writes it: the levels of Kafka
     /// 4.3 for the implemented features, the metadata version first.
     package static func records() -> [MetadataRecord] {
         let levels: [(String, Int16)] = [
             (ClusterImage.metadataVersion, 30), ("eligible.leader.replicas.version", 1),
-            ("group.version", 1), ("transaction.version", 2),
+            ("group.version", 1), ("share.version", 1), ("transaction.version", 2),
         ]
         return levels.map { .featureLevel(ClusterImage.feature($0.0, $0.1)) }
     }

@@ -131,7 +131,7 @@ extension Controller {
             topic.replicationFactor == -1
             ? context.image.replicationDefault("default.replication.factor")
                 ?? settings.replicationFactor : topic.replicationFactor
-        let isForCoordinators = ["__consumer_offsets", "__transaction_state"].contains(topic.name)
+        let isForCoordinators = TopicName.isInternal(topic.name)
         let placer = ReplicaPlacer(image: context.image, usesLowDisks: isForCoordinators)
         return try placer.place(
             partitions: Int(count), replicas: Int(factor), using: &random)

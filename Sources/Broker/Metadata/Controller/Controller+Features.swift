@@ -112,6 +112,9 @@ extension Controller {
         if Bootstrap.unimplementedFeatures.contains(name) {
             return "Millrace does not implement the APIs of this feature; leave it at level 0."
         }
+        if name == ShareGroupFeature.version, let id = ShareGroupFeature.outdatedBroker(in: image) {
+            return "Broker \(id.rawValue) does not support share groups; upgrade or remove it."
+        }
         // The registration of a removed controller stays in the image.
         for (id, controller) in image.controllers where voters?.contains(id) != false {
             guard let range = controller.features.first(where: { $0.name == name }) else {

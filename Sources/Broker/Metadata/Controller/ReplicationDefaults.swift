@@ -14,6 +14,9 @@ extension ControllerSettings {
         let (offsets, transactions) = ("__consumer_offsets", "__transaction_state")
         if let factor = image.replicationDefault("offsets.topic.replication.factor") {
             settings.internalTopics[offsets]?.replicationFactor = factor
+            let shares = "__share_group_state"
+            let own = internalTopics[shares]?.replicationFactor ?? factor
+            settings.internalTopics[shares]?.replicationFactor = max(own, factor)
         }
         if let factor = image.replicationDefault("transaction.state.log.replication.factor") {
             settings.internalTopics[transactions]?.replicationFactor = factor

@@ -13,9 +13,9 @@ package struct InitialFeatures: Sendable {
     private static let eligibleLeaders = "eligible.leader.replicas.version"
     /// The `metadata.version` from which a new cluster has each feature.
     private static let enabledFrom: [String: Int16] = [
-        "group.version": 22, "transaction.version": 24, eligibleLeaders: 26,
+        "group.version": 22, "transaction.version": 24, eligibleLeaders: 26, "share.version": 28,
     ]
-    private static let unsupported = ["share.version", "streams.version"]
+    private static let unsupported = ["streams.version"]
 
     /// The levels that differ from the defaults or were given explicitly.
     package private(set) var levels: [String: Int16] = [:]

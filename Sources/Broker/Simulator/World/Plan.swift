@@ -43,6 +43,7 @@ struct Plan {
     var repairs = false
     /// Whether a group uses the consumer protocol (KIP-848).
     var hasConsumerGroup = false
+    var hasShareGroup = false
     /// Whether the job adapts its commit interval to the load.
     var hasAutomaticInterval = false
 
@@ -147,6 +148,7 @@ struct Plan {
             + (storageFaults == .powerCuts ? ["log.flush.interval.messages=1"] : [])
             + (repairs ? ["millrace.repair.after.ms=\(patienceMs)"] : [])
         if hasConsumerGroup { common += MixedGroup.settings(timeoutMs: patienceMs) }
+        if hasShareGroup { common += SimulatedShareGroup.settings(timeoutMs: patienceMs) }
         guard nodes > 1 else {
             return common + [
                 "listeners=PLAINTEXT://:\(client)",

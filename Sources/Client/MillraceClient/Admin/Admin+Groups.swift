@@ -73,7 +73,7 @@ extension Admin {
     }
 
     /// A denial names the group, because it reaches users of jobs and consumers without context.
-    private static func check(_ code: Int16, group: String) throws(ClientError) {
+    static func check(_ code: Int16, group: String) throws(ClientError) {
         try check(code, ErrorCode(rawValue: code) == .groupAuthorizationFailed ? group : nil)
     }
 

@@ -40,7 +40,8 @@ package struct ClusterProblem: Hashable, Sendable {
         of partitions: [NamedPartition], on nodes: [Int32]
     ) -> String {
         let topics = Set(partitions.map(\.topic))
-        let isDeletable = topics.isDisjoint(with: ["__consumer_offsets", "__transaction_state"])
+        let isDeletable = topics.isDisjoint(
+            with: ["__consumer_offsets", "__transaction_state", "__share_group_state"])
         let name = topics.count == 1 ? topics.joined() : "TOPIC"
         return "start \(ClusterState.list(nodes)): no running node has a replica. If the data is "
             + "permanently lost, replace the host with an empty disk and the same node.id"

@@ -27,6 +27,7 @@ enum ClusterCommand {
         ClusterAddCommand.command,
         ClusterInitCommand.command, ClusterSecureCommand.command,
         ClusterGrowCommand.command, ReassignCommands.rebalance, ClusterAdoptCommand.command,
+        ClusterFeatureCommand.command,
     ]
 
     private static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {

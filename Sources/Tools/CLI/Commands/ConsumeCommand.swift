@@ -16,6 +16,10 @@ enum ConsumeCommand {
             every five seconds, on exit, and before a rebalance revokes partitions. With -e, a
             group member that is assigned no partitions exits immediately.
 
+            With --share-group, the command takes records from a work queue and acknowledges them
+            after printing. A new share group starts at the latest offset unless its setting
+            share.auto.offset.reset differs. -e exits after two seconds without a record.
+
             The command fails if it cannot start reading within --timeout. With -e or @TIME:@TIME,
             it also fails if records remain and none arrives within that time. An explicit --timeout
             also limits a later outage, a rebalance, and the wait for each record with -c.
@@ -38,6 +42,7 @@ enum ConsumeCommand {
                 "partition", short: "p", .integer(0...Int(Int32.max)), repeated: true,
                 "Read only this partition"),
             Flag("group", short: "G", .text("NAME"), "Join this consumer group"),
+            ShareConsumeRun.groupFlag, ShareConsumeRun.ackFlag,
             Flag("committed", "Read only committed records (read_committed)"),
             Flag("exit", short: "e", "Exit at the end offsets that the topics had at startup"),
             Flag("count", short: "c", .integer(1...Int.max), "Exit after N records"),
@@ -53,6 +58,7 @@ enum ConsumeCommand {
             throw .usage("--partition cannot be used with --group, which assigns the partitions")
         }
         try range.check(inGroup: invocation.has("group"))
+        try ShareConsumeRun.checkFlags(invocation)
         let cluster = try invocation.operations()
         let printer = RecordPrinter(
             format, isJSON: invocation.output == .json, limit: invocation.integer("count") ?? .max)
@@ -63,6 +69,8 @@ enum ConsumeCommand {
         let run = ConsumeRun(invocation, cluster, printer, range)
         if let group = invocation.text("group") {
             try run.follow(group: group)
+        } else if let group = invocation.text("share-group") {
+            try ShareConsumeRun(invocation: invocation, printer: printer, group: group).run(cluster)
         } else {
             try run.followAll()
         }

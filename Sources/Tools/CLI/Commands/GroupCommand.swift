@@ -9,12 +9,14 @@ internal import Operations
 enum GroupCommand {
     static let all: [Command] = [
         Command(
-            path: ["group", "list"], summary: "List consumer groups", isClient: true, run: list),
+            path: ["group", "list"], summary: "List consumer groups and share groups",
+            isClient: true, run: list),
         Command(
             path: ["group", "describe"], summary: "Show a group's offsets, lag and members",
             details: """
                 Lag, in records, is max(0, end - max(committed, start)). -o wide and -o json also
                 show the lag in seconds: the age of the oldest unconsumed record.
+                A share group shows its start offset, and its lag counts only unfinished records.
                 --members -o wide shows each member's subscription and its current and target
                 assignments. For a group's settings, run millrace config describe group NAME.
                 """,
@@ -39,6 +41,7 @@ enum GroupCommand {
                     "to", .text("POSITION"), required: true,
                     "Reset to earliest, latest, current, an offset, +N (N after the committed "
                         + "offset), -N (N before the end) or @TIME"),
+                Flag("share", "Create the group as a share group if it does not exist"),
                 TopicCommand.dryRun, TopicCommand.yes,
             ], isClient: true, run: ResetOffsets.run),
         Command(
@@ -80,7 +83,8 @@ enum GroupCommand {
         }
         invocation.show(
             Listing(
-                columns: table.columns, rows: groups.flatMap(table.rows),
+                columns: table.columns(ofShareGroups: groups.allSatisfy(\.isShareGroup)),
+                rows: groups.flatMap(table.rows),
                 json: .list(groups.map(\.json))))
         return .done
     }

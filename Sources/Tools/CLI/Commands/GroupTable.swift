@@ -6,12 +6,13 @@ internal import Operations
 enum GroupTable {
     case offsets, members, state
 
-    var columns: [Column] {
+    func columns(ofShareGroups: Bool) -> [Column] {
         switch self {
         case .offsets:
             [
                 Column("GROUP"), Column("STATE"), Column("TOPIC"), Column("PARTITION", right: true),
-                Column("COMMITTED", right: true), Column("END", right: true),
+                Column(ofShareGroups ? "START" : "COMMITTED", right: true),
+                Column("END", right: true),
                 Column("LAG", right: true), Column("MEMBER", wide: true),
                 Column("LAG-SECONDS", wide: true, right: true),
                 Column("GROUP-LAG-SECONDS", wide: true, right: true),

@@ -9,9 +9,11 @@ enum ResetOffsets {
         let name = invocation.argument(0) ?? ""
         let (target, topics) = (invocation.text("to") ?? "", invocation.all("topic"))
         let position = try perform { () throws(OperationError) in try OffsetPosition(target) }
+        let isShare = invocation.has("share")
         let cluster = try invocation.operations()
         let plan = try perform { () async throws(OperationError) in
-            try await cluster.planReset(of: name, topics: topics, to: position)
+            try await cluster.planReset(
+                of: name, topics: topics, to: position, asShareGroup: isShare)
         }
         var reset = plan
         if !invocation.has("dry-run") {

@@ -22,6 +22,7 @@ enum SimulateCommand {
             Flag("nodes", .integer(1...9), "Simulate N nodes (default: chosen by the seed)"),
             Flag("transactions", "Include transactions and log compaction"),
             Flag("consumer-protocol", "Include a group that uses the consumer protocol (KIP-848)"),
+            Flag("share-group", "Include a share group (KIP-932)"),
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
                 "storage-faults", .choice(StorageFaults.allCases.map(\.rawValue)),
@@ -41,12 +42,13 @@ enum SimulateCommand {
             Terminal.write(BrokenRules.names.joined(separator: "\n") + "\n")
             return .done
         }
-        if invocation.has("consumer-protocol"), invocation.has("transactions") {
-            throw .usage("--consumer-protocol cannot be combined with --transactions; omit one")
+        let groups = ["consumer-protocol", "share-group"]
+        if let group = groups.first(where: invocation.has), invocation.has("transactions") {
+            throw .usage("--\(group) cannot be combined with --transactions; omit one")
         }
         let others = [
             "seconds", "nodes", "transactions", "consumer-protocol", "reassignments",
-            "storage-faults",
+            "storage-faults", "share-group",
         ]
         if invocation.has("controller-restore"), let other = others.first(where: invocation.has) {
             throw .usage("--controller-restore cannot be combined with --\(other); omit one")
@@ -88,6 +90,7 @@ enum SimulateCommand {
                     storageFaults: invocation.text("storage-faults").flatMap(StorageFaults.init),
                     reassigns: invocation.has("reassignments"),
                     hasConsumerGroup: invocation.has("consumer-protocol"),
+                    hasShareGroup: invocation.has("share-group"),
                     breaking: rules, trace: trace)
                 summary = simulation.run(seconds: invocation.integer("seconds") ?? 60)
             }

@@ -67,6 +67,28 @@ const CONSUMER_MEMBER_COLUMNS = [
   ...MEMBER_COLUMNS.slice(3),
 ];
 
+/** A share group has a start offset, and several members can read one partition. */
+const SHARE_PARTITION_COLUMNS = [
+  ...PARTITION_COLUMNS.slice(0, 4),
+  numberColumn("Start offset", "committed_offset"),
+  numberColumn("End offset", "end_offset"),
+];
+
+const SHARE_MEMBER_COLUMNS = [
+  ...MEMBER_COLUMNS.slice(0, 4),
+  { title: "Subscription", wrap: true, cell: subscription },
+];
+
+function partitionTable(columns, page) {
+  return new Table({
+    label: "Partitions",
+    columns,
+    key: (row) => `${row.topic}-${row.partition}`,
+    empty: "No committed offsets or assigned partitions",
+    page,
+  });
+}
+
 function memberTable(columns) {
   return new Table({
     label: "Members",
@@ -152,21 +174,20 @@ export default function render(page) {
   const tiles = h("div.tiles");
   const records = lagChart(page, "Lag in records", compact, { suggestedMax: 5 });
   const time = lagChart(page, "Time behind", duration, { suggestedMax: 4000, ...durationAxis() });
-  const partitions = new Table({
-    label: "Partitions",
-    columns: PARTITION_COLUMNS,
-    key: (row) => `${row.topic}-${row.partition}`,
-    empty: "No committed offsets or assigned partitions",
-    page,
-  });
+  const ownedPartitions = partitionTable(PARTITION_COLUMNS, page);
+  const sharePartitions = partitionTable(SHARE_PARTITION_COLUMNS, page);
+  const partitionSlot = h("div", ownedPartitions.element);
   const classicMembers = memberTable(MEMBER_COLUMNS);
-  const consumerMembers = memberTable(CONSUMER_MEMBER_COLUMNS);
+  const memberTables = {
+    consumer: memberTable(CONSUMER_MEMBER_COLUMNS),
+    share: memberTable(SHARE_MEMBER_COLUMNS),
+  };
   // A migration changes the group's type while the page is open.
   const memberSlot = h("div", classicMembers.element);
   page.body.append(
     tiles,
     h("div.columns", records.element, time.element),
-    card("Partitions", partitions.element),
+    card("Partitions", partitionSlot),
     card("Members", memberSlot),
   );
 
@@ -188,8 +209,10 @@ export default function render(page) {
       typeTile(group),
     );
     const clients = new Map(group.members.map(({ id, client_id: client }) => [id, client || id]));
+    const partitions = group.type === "share" ? sharePartitions : ownedPartitions;
+    if (!partitions.element.isConnected) fill(partitionSlot, partitions.element);
     partitions.update(group.partitions.map((row) => ({ ...row, client: clients.get(row.member) })));
-    const members = group.type === "consumer" ? consumerMembers : classicMembers;
+    const members = memberTables[group.type] ?? classicMembers;
     if (!members.element.isConnected) fill(memberSlot, members.element);
     members.update(group.members);
     page.ready();

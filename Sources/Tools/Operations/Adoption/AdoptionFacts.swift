@@ -78,7 +78,7 @@ package struct AdoptionFacts: Sendable {
         }
         for (type, groups) in unsupportedGroups.sorted(by: { $0.key < $1.key }) {
             let text =
-                "\(type) groups are not supported (\(Self.list(groups))): move the applications "
+                "\(type) groups cannot be adopted (\(Self.list(groups))): move the applications "
                 + "to consumer groups, and delete these groups"
             found.append(Finding(.groupType, text))
         }
@@ -163,8 +163,9 @@ package struct AdoptionFacts: Sendable {
 
     /// The levels of a new Millrace cluster, in the order in which they can be set.
     private static let defaultLevels: [(String, Int16)] = [
-        ("share.version", 0), ("streams.version", 0), (metadataVersion, supportedLevels.upperBound),
+        ("streams.version", 0), (metadataVersion, supportedLevels.upperBound),
         ("group.version", 1), ("transaction.version", 2), (eligibleLeaders, 1),
+        ("share.version", 1),
     ]
 
     /// The changes that `--finalize` makes.

@@ -138,6 +138,7 @@ extension ClusterOperations {
 
     private static func isRaisedByGrowth(_ topic: String) -> Bool {
         topic == "__consumer_offsets" || topic == transactionTopic || topic.hasPrefix("__millrace_")
+            || topic == "__share_group_state"
     }
 
     /// The numeric settings of a broker or topic.

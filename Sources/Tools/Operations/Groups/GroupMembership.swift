@@ -3,16 +3,34 @@ internal import MillraceClientCore
 internal import MillraceProtocol
 
 extension ClusterOperations {
-    /// The state and members of a group of either type, without offsets; nil if it does not exist.
+    /// The state and members of a group of any type, without offsets; nil if it does not exist.
     func membership(of name: String) async throws(OperationError) -> GroupState? {
         try await request("group \(name)") { () async throws(ClientError) -> GroupState? in
             if let group = try await admin.describeGroup(name) { return GroupState(name, group) }
-            return try await admin.describeConsumerGroup(name).map { GroupState(name, $0) }
+            if let group = try await admin.describeConsumerGroup(name) {
+                return GroupState(name, group)
+            }
+            return try await admin.describeShareGroup(name).map { GroupState(name, $0) }
         }
     }
 }
 
 extension GroupState {
+    fileprivate init(_ name: String, _ group: ShareGroupDescribeResponse.Group) {
+        let members = group.members.map { member in
+            let partitions = member.assignment.topicPartitions.flatMap { topic in
+                topic.partitions.map { NamedPartition(topic.topicName, $0) }
+            }
+            return Member(
+                id: member.memberId, client: member.clientId, host: member.clientHost,
+                partitions: partitions.sorted(), groupProtocol: "share", epoch: member.memberEpoch,
+                rack: member.rackId, subscribedTopics: member.subscribedTopicNames.sorted())
+        }
+        self.init(
+            name: name, state: group.groupState, protocolName: group.assignorName, members: members,
+            type: "share", groupEpoch: group.groupEpoch, assignmentEpoch: group.assignmentEpoch)
+    }
+
     fileprivate init(_ name: String, _ group: DescribeGroupsResponse.Group) {
         let members = group.members.map {
             Member(

@@ -50,7 +50,7 @@ package struct GroupState: Sendable {
     /// The group's progress in one partition.
     package struct Position: Sendable {
         package var partition: NamedPartition
-        /// Nil if the group has not committed an offset.
+        /// Nil if the group has not committed an offset. In a share group, the start offset.
         package var committed: Int64?
         /// The ID of the member that the partition is assigned to.
         package var member: String?
@@ -61,6 +61,8 @@ package struct GroupState: Sendable {
         package var lagSeconds: Int64?
         /// Whether the partition still exists. Offsets can outlive a deleted topic.
         var exists = true
+        /// A share group's lag, which excludes the finished records after its start offset.
+        var unfinished: Int64?
 
         /// The offsets that the group has not consumed and that retention has not removed.
         var unconsumed: Range<Int64>? {
@@ -69,7 +71,9 @@ package struct GroupState: Sendable {
         }
 
         /// The lag in offsets, which includes transaction markers.
-        package var lag: Int64? { unconsumed.map { $0.upperBound - $0.lowerBound } }
+        package var lag: Int64? {
+            unconsumed.map { min($0.upperBound - $0.lowerBound, unfinished ?? .max) }
+        }
 
         var json: JSONValue {
             .object([
@@ -85,13 +89,15 @@ package struct GroupState: Sendable {
     package var state: String
     package var protocolName: String
     package var members: [Member]
-    /// `classic` or `consumer`; nil if only the group's offsets were found.
+    /// `classic`, `consumer` or `share`; nil if only the group's offsets were found.
     package var type: String?
     /// Increases when members, subscriptions or subscribed topics change. Nil in a classic group.
     package var groupEpoch: Int32?
     /// The group epoch for which the target assignment was computed. Nil in a classic group.
     package var assignmentEpoch: Int32?
     package var positions: [Position] = []
+
+    package var isShareGroup: Bool { type == "share" }
 
     /// The sum over the partitions with a committed offset; nil if any of them is unknown.
     package var lag: Int64? { known(\.lag)?.reduce(0, &+) }
@@ -121,7 +127,11 @@ extension ClusterOperations {
         _ name: String, lagSeconds: Bool = true
     ) async throws(OperationError) -> GroupState {
         let found = try await membership(of: name)
-        let committed = try await committedOffsets(of: name)
+        let shared = found?.isShareGroup == true ? try await shareOffsets(of: name) : nil
+        let committed =
+            if let shared { shared.compactMapValues(\.start) } else {
+                try await committedOffsets(of: name)
+            }
         guard !committed.isEmpty || found != nil else {
             throw OperationError("group \(name) not found; see millrace group list", .notFound)
         }
@@ -131,10 +141,20 @@ extension ClusterOperations {
             group.members.flatMap { member in member.partitions.map { ($0, member.id) } }
         ) { first, _ in first }
         let positions = Set(committed.keys).union(owners.keys).sorted().map {
-            GroupState.Position(partition: $0, committed: committed[$0], member: owners[$0])
+            GroupState.Position(
+                partition: $0, committed: committed[$0], member: shared == nil ? owners[$0] : nil,
+                unfinished: shared?[$0]?.lag)
         }
         group.positions = try await addingLag(to: positions, inSeconds: lagSeconds)
         return group
+    }
+
+    func shareOffsets(of group: String) async throws(OperationError) -> [NamedPartition:
+        ShareOffset]
+    {
+        try await request("group \(group)") { () async throws(ClientError) in
+            try await admin.shareOffsets(of: group)
+        }
     }
 
     func committedOffsets(of group: String) async throws(OperationError) -> [NamedPartition: Int64]

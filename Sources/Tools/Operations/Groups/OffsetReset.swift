@@ -18,12 +18,15 @@ package struct OffsetReset: Sendable {
     package let group: String
     /// Sorted by partition.
     package var changes: [Change]
+    var isShareGroup = false
 
     /// The error of the first partition that was not reset.
     package var failure: OperationError? {
         for change in changes {
             guard let code = change.error else { continue }
-            let hint = code == .unknownMemberId ? " (stop the group's active members first)" : ""
+            let hint =
+                [.unknownMemberId, .nonEmptyGroup].contains(code)
+                ? " (stop the group's active members first)" : ""
             let message = refusal("group \(group), \(change.partition)", code, nil) + hint
             return OperationError(message, OperationError.Kind(code))
         }
@@ -46,10 +49,17 @@ package struct OffsetReset: Sendable {
 extension ClusterOperations {
     /// Computes a reset without changing anything. `topics` has entries of the form
     /// `TOPIC[:PARTITION,...]`; if it is empty, all topics with committed offsets are reset.
+    /// - Parameter asShareGroup: whether a group that does not exist becomes a share group.
     package func planReset(
-        of group: String, topics: [String], to position: OffsetPosition
+        of group: String, topics: [String], to position: OffsetPosition, asShareGroup: Bool = false
     ) async throws(OperationError) -> OffsetReset {
-        let committed = try await committedOffsets(of: group)
+        let isShareGroup = try await request("group \(group)") { () async throws(ClientError) in
+            try await admin.describeShareGroup(group) != nil || asShareGroup
+        }
+        let committed =
+            isShareGroup
+            ? try await shareOffsets(of: group).compactMapValues(\.start)
+            : try await committedOffsets(of: group)
         var wanted = try PartitionSelection.parse(topics)
         if wanted.isEmpty {
             for partition in committed.keys { wanted[partition.topic] = .some(nil) }
@@ -74,7 +84,7 @@ extension ClusterOperations {
         let changes = targets.sorted { $0.key < $1.key }.map {
             OffsetReset.Change(partition: $0.key, from: committed[$0.key], to: $0.value)
         }
-        return OffsetReset(group: group, changes: changes)
+        return OffsetReset(group: group, changes: changes, isShareGroup: isShareGroup)
     }
 
     /// Commits the offsets of a plan. The result has the errors of single partitions.
@@ -83,7 +93,9 @@ extension ClusterOperations {
             plan.changes.map { ($0.partition, CommittedOffset(offset: Offset($0.to))) }
         ) { first, _ in first }
         let codes = try await request("group \(plan.group)") { () async throws(ClientError) in
-            try await admin.resetOffsets(of: plan.group, to: offsets)
+            plan.isShareGroup
+                ? try await admin.resetShareOffsets(of: plan.group, to: offsets.mapValues(\.offset))
+                : try await admin.resetOffsets(of: plan.group, to: offsets)
         }
         var result = plan
         for (index, change) in plan.changes.enumerated() {

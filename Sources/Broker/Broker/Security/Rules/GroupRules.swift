@@ -36,11 +36,8 @@ extension AccessRule<LeaveGroupRequest> {
 extension AccessRule<ConsumerGroupHeartbeatRequest> {
     /// The coordinator applies the ACLs to the topics that a regex subscription matches.
     static let consumerGroupHeartbeat = Self { request, check in
-        var denial = check.denial(.read, .group(request.groupId))
-        for topic in request.subscribedTopicNames ?? [] where denial == nil {
-            denial = check.denial(.describe, .topic(topic))
-        }
-        guard let denial else { return .serve }
+        guard let denial = check.denial(joining: request.groupId, request.subscribedTopicNames)
+        else { return .serve }
         let response = ConsumerGroupHeartbeatResponse.with { $0.errorCode = denial.rawValue }
         return .refuse(response, denial)
     }
@@ -260,6 +257,13 @@ extension AccessRule<OffsetFetchRequest> {
 }
 
 extension AccessCheck {
+    /// A member needs Read on its group and Describe on the topics that it subscribes to.
+    func denial(joining group: String, _ topics: [String]?) -> ErrorCode? {
+        var code = denial(.read, .group(group))
+        for topic in topics ?? [] where code == nil { code = denial(.describe, .topic(topic)) }
+        return code
+    }
+
     /// OffsetCommit and OffsetFetch use topic ids from version 10. Returns nil for an unknown id.
     fileprivate func topic(_ name: String, _ id: Uuid) -> Resource? {
         guard context.version >= 10 else { return .topic(name) }

@@ -128,7 +128,7 @@ extension ConsumerGroup {
     }
 
     /// The hash is stored, so it must not depend on the process or on the order of the topics.
-    private static func hash(of topics: [AssignableTopic]) -> Int64 {
+    static func hash(of topics: [AssignableTopic]) -> Int64 {
         topics.reduce(0) { sum, topic in
             let count = UInt64(truncatingIfNeeded: topic.partitionCount)
             var hash: UInt64 = 0

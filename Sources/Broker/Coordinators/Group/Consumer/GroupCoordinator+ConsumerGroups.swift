@@ -63,7 +63,7 @@ extension GroupCoordinator {
         do throws(GroupError) {
             switch group(id) {
             case .consumer(let group): return group.described(try context(of: id, now))
-            case .classic:
+            case .classic, .share:
                 throw GroupError(.groupIdNotFound, "Group \(id) is not a consumer group.")
             case nil: throw GroupError(.groupIdNotFound, "Group \(id) not found.")
             }
@@ -82,7 +82,7 @@ extension GroupCoordinator {
         let (id, isJoin) = (request.groupId, request.memberEpoch == MemberEpoch.join)
         switch group(id) {
         case .consumer(let group): return group
-        case .classic where !isJoin:
+        case .classic where !isJoin, .share:
             throw GroupError(.groupIdNotFound, "Group \(id) is not a consumer group.")
         case nil where !isJoin:
             throw GroupError(.groupIdNotFound, "Consumer group \(id) not found.")
@@ -139,12 +139,7 @@ extension GroupCoordinator {
         let id = changed.id
         guard !changed.journal.isEmpty else { return consumerGroups[id] = changed }
         var records = changed.changedRecords
-        if let bytes = records.map(\.bytesMax).max(), !fits(bytes, group: id, now, &effects) {
-            throw GroupError(
-                .unknownServerError,
-                "A record of group \(id) needs \(bytes) bytes, and the limit is \(appendBytesMax). "
-                    + "Increase max.message.bytes of __consumer_offsets.")
-        }
+        try checkSize(of: records, group: id, now, &effects)
         if classic[id] != nil {
             retireClassicGroup(id, &effects)
             records.insert(GroupRecords.group(id, nil), at: 0)
@@ -210,7 +205,7 @@ extension GroupCoordinator {
         memberDeadlines[deadline] = nil
         let member = deadline.member.text
         guard let group = consumerGroups[deadline.group.text], group.members[member] != nil else {
-            return
+            return expireShareMember(deadline, now, &effects)
         }
         do throws(GroupError) {
             try remove(

@@ -1,0 +1,1 @@
+"""The share suite. Its entry point is __main__.py."""

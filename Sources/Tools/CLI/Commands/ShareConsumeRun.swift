@@ -1,0 +1,104 @@
+internal import CommandIO
+internal import MillraceClient
+internal import MillraceClientCore
+internal import Operations
+
+/// One run of `consume --share-group`.
+struct ShareConsumeRun {
+    static let groupFlag = Flag("share-group", .text("NAME"), "Join this share group")
+    static let ackFlag = Flag(
+        "ack", .choice(["accept", "release", "reject"]),
+        "With --share-group, acknowledge printed records this way (default: accept)")
+
+    /// With `--exit`, the queue counts as empty after this time without a record.
+    private static let idleTime = Duration.seconds(2)
+    private static let noticeDelay = Duration.seconds(3)
+
+    let invocation: Invocation
+    let printer: RecordPrinter
+    let group: String
+
+    static func checkFlags(_ invocation: Invocation) throws(CLIError) {
+        guard invocation.has("share-group") else {
+            if invocation.has("ack") { throw .usage("--ack requires --share-group") }
+            return
+        }
+        let remedies = [
+            ("group", "omit one"), ("partition", "the group assigns the partitions"),
+            ("offset", "run millrace group reset-offsets NAME --share --topic TOPIC --to POSITION"),
+            (
+                "committed",
+                "run millrace config set group NAME share.isolation.level=read_committed"
+            ),
+        ]
+        for (flag, remedy) in remedies where invocation.has(flag) {
+            throw .usage("--\(flag) cannot be used with --share-group; \(remedy)")
+        }
+    }
+
+    func run(_ cluster: ClusterOperations) throws(CLIError) {
+        let (topics, group, settings) = (
+            invocation.arguments, group, try invocation.clientSettings()
+        )
+        _ = try TopicCommand.describe(topics, cluster)
+        let consumer = try blocking { () async throws(ClientError) in
+            try await ShareConsumer.open(settings, group: group, topics: topics)
+        }
+        defer { try? blocking { await consumer.close() } }
+        Interrupt.watch()
+        var (lastRecord, lastHealthy, lastTrouble) = (
+            ContinuousClock.now, ContinuousClock.now, ContinuousClock.now
+        )
+        var (hasStarted, hasWarned) = (false, false)
+        while !printer.isFull, !Interrupt.isSet {
+            let hasRecords = try turn(consumer)
+            let now = ContinuousClock.now
+            if hasRecords { lastRecord = now }
+            if !hasRecords, let trouble = try blocking(nil, { await consumer.trouble }) {
+                lastTrouble = now
+                let isLimited = !hasStarted || invocation.has("timeout") || invocation.has("exit")
+                if isLimited, now - lastHealthy > invocation.timeout {
+                    throw CLIError("cannot read in share group \(group): \(trouble)", .unreachable)
+                }
+                if !hasWarned, now - lastHealthy > Self.noticeDelay {
+                    hasWarned = true
+                    Terminal.note("waiting: \(trouble)")
+                }
+                continue
+            }
+            (lastHealthy, hasStarted, hasWarned) = (now, true, false)
+            if invocation.has("exit"), now - max(lastRecord, lastTrouble) > Self.idleTime { return }
+            if invocation.has("count"), invocation.has("timeout"),
+                now - lastRecord > invocation.timeout
+            {
+                throw CLIError("no records received within --timeout", .unreachable)
+            }
+        }
+    }
+
+    /// Prints and acknowledges the next records. Returns whether there were any.
+    private func turn(_ consumer: ShareConsumer) throws(CLIError) -> Bool {
+        let limit = min(500, printer.remaining)
+        let records = try blocking { () async throws(ClientError) in
+            try await consumer.poll(max: limit, timeout: .milliseconds(200))
+        }
+        guard !records.isEmpty else { return false }
+        printer.print(records.map(\.record), before: [:])
+        let choice = invocation.text("ack")
+        let decision: ShareRecord.Decision =
+            choice == "release" ? .release : choice == "reject" ? .reject : .accept
+        do throws(CLIError) {
+            try blocking { () async throws(ClientError) in
+                for record in records { await consumer.acknowledge(record, decision) }
+                try await consumer.commit()
+            }
+        } catch {
+            let message =
+                "\(counted(records.count, "printed record")) may be delivered again: "
+                + error.message
+            if printer.isFull { throw CLIError(message) }
+            Terminal.note(message)
+        }
+        return true
+    }
+}
