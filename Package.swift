@@ -32,6 +32,7 @@ let targets: [Target] = [
     library("Base/MillraceConfig"),
     library("Base/MillraceNet", "CMillrace CMillraceTLS"),
     library("Base/MillraceHTTP", "CMillraceTLS CMillraceHTTP MillraceNet"),
+    library("Base/AWSWire", "CMillraceCurl CMillraceTLS"),
     library("Protocol/MillraceProtocol", "", .schemas),
     library("Protocol/BrokerProtocol", "MillraceProtocol", .schemas),
     library("Protocol/MillraceRecords", "CMillrace CMillraceCodecs"),
@@ -51,8 +52,8 @@ let targets: [Target] = [
     library("Connectors/MillraceConnectors", "CMillrace CMillraceCodecs MillraceRecords MillraceStreams"),
     library("Connectors/MillracePostgres", "CMillracePostgres MillraceStreams"),
     library("Connectors/MillraceSQLite", "CMillraceSQLite MillraceStreams"),
-    library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS MillraceStreams MillraceConnectors"),
     library("Connectors/MillraceSchemaFormats", "MillraceNet MillraceSchemas MillraceSchemaClient MillraceStreams"),
+    library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS AWSWire MillraceStreams MillraceConnectors"),
     library("Connectors/MillraceIceberg", "CMillraceCodecs MillraceNet MillraceHTTP MillraceRecords MillraceSchemas MillraceStreams MillraceConnectors MillraceAWS"),
     library("Streams/Millrace", "@client MillraceStreams MillraceConnectors MillraceRuntime"),
     library("Streams/MillraceML", "CMillraceKernels MillraceStreams"),
@@ -69,7 +70,7 @@ let targets: [Target] = [
     library("Broker/Settings", "@wire MillraceAuth MillraceConfig Storage Metadata"),
     library("Broker/Broker", "@cores BrokerProtocol MillraceClientCore"),
     library("Broker/Simulator", "@cores BrokerProtocol MillraceClientCore Broker MillraceStreams MillraceStreamCore"),
-    library("Broker/Server", "CMillrace @cores MillraceConfig MillraceNet MillraceHTTP Broker"),
+    library("Broker/Server", "CMillrace @cores MillraceConfig MillraceNet MillraceHTTP AWSWire Broker"),
 
     // SQL
     library("SQL/SQLValues", "CMillraceRegex"),

@@ -25,6 +25,9 @@ struct DocumentedSettingsTests {
         "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file:/a",
         "sasl.jaas.config=Module required username=a password=b;",
     ]
+    private static let remote = [
+        "remote.log.storage.system.enable=true", "millrace.remote.url=file:///a",
+    ]
     /// Keys that matter only together with others.
     private static let contexts = [
         "ssl.keystore.key": inline, "ssl.keystore.certificate.chain": inline,
@@ -50,6 +53,7 @@ struct DocumentedSettingsTests {
         "network": "network", "groups": "groups", "transactions": "transactions",
         "logWork": "work", "quorum": "quorum", "replication": "replication",
         "elections": "elections", "limits": "limits", "listeners": "listener", "tls": "settings",
+        "remote": "settings",
     ]
 
     /// Fields that the code reads under another name.
@@ -156,7 +160,9 @@ struct DocumentedSettingsTests {
         if node.contains("config.int(\"\(key)\")") { return true }
         if key.hasPrefix("group.share.") { return changesShareGroups(key) }
         let isLogin = key.hasPrefix("sasl.") || key == "connections.max.reauth.ms"
-        let base = Self.base + (isLogin ? Self.sasl : Self.contexts[key] ?? [])
+        let base =
+            Self.base + (isLogin ? Self.sasl : Self.contexts[key] ?? [])
+            + (key.contains("remote.") ? Self.remote : [])
         switch key {
         case "ssl.keystore.type", "ssl.truststore.type":
             // The only effect of a store type is that another format is refused.
@@ -164,6 +170,8 @@ struct DocumentedSettingsTests {
         case "cordoned.log.dirs", "millrace.decommissioned":
             // The controller reads these from the cluster metadata.
             return node.contains("\"\(key)\"")
+        case "remote.log.storage.system.enable":
+            return reachesReader(from: Self.fields(base + ["\(key)=false"]), to: Self.fields(base))
         case "process.roles":
             let controller = ["broker.id=2", "listeners=C://:1", "process.roles=controller"]
             let roles = [base + Self.quorum, base + Self.quorum + controller].map {
@@ -201,7 +209,7 @@ struct DocumentedSettingsTests {
     }
 
     @Test func everyDocumentedTopicSettingIsRead() throws {
-        let view = BrokerConfigView(fixed: try ServerConfig())
+        let view = BrokerConfigView(fixed: try ServerConfig(overrides: Self.remote))
         func fields(_ overrides: [String: String]) -> [String: String] {
             Self.fields(of: LogConfig(topic: overrides, view: view), as: "config")
         }
@@ -214,7 +222,8 @@ struct DocumentedSettingsTests {
             key in
             if byName.contains(key) { return !node.contains("= \"\(key)\"") }
             let parts = key.split(separator: ".")
-            let base = parts.last == "level" ? ["compression.type": String(parts[1])] : [:]
+            var base = parts.last == "level" ? ["compression.type": String(parts[1])] : [:]
+            if key.hasPrefix("remote.") { base["remote.storage.enable"] = "true" }
             return !Self.values.contains { value in
                 reachesReader(from: fields(base), to: fields(base.merging([key: value]) { $1 }))
             }

@@ -189,6 +189,7 @@ import Testing
         for seed in first..<first + seeds {
             let summary = try Simulation(
                 seed: seed, hasTransactions: hasTransactions, storageFaults: storageFaults,
+                tiers: rule == "replicas.dropUncovered",
                 hasConsumerGroup: rule.hasPrefix("groups."),
                 hasShareGroup: rule == "groups.confirmUnsaved", breaking: rules
             ).run(seconds: 60)

@@ -139,6 +139,16 @@ groups:
             Find the cause under the log code storage.offline. Free space or replace the disk, then restart
             the node.
 
+      - alert: MillraceRemoteStorageFailing
+        expr: millrace_remote_failing > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Tiered storage is failing on {{ $labels.instance }}.
+          remedy: >-
+            Run millrace cluster health for the cause. Local data grows until uploads resume.
+
       - alert: MillraceDiskLow
         expr: millrace_storage_disk_free_bytes / millrace_storage_disk_size_bytes < 0.15
         for: 5m

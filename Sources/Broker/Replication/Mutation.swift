@@ -50,6 +50,8 @@ package enum Mutation: UInt8, CaseIterable, Sendable {
     case trustBootID
     /// A hole in a compacted log is kept instead of being refilled from the leader.
     case keepCompactedHoles
+    /// Local segments of a tiered log are deleted before the remote store has them.
+    case dropUncovered
 }
 
 /// The rules that are switched off: none, outside a simulation.

@@ -148,6 +148,18 @@ extension Partition {
         return true
     }
 
+    /// The leader has the next records only in the remote store.
+    func restart(
+        at start: LocalStart, answering position: FetchPosition, now: Moment,
+        into effects: inout [PartitionEffect]
+    ) throws(StorageError) {
+        guard isCurrent(position), start.offset > wholeEnd.end else { return }
+        try cutAtHole(now: now, into: &effects)
+        try log.restart(at: start, now: now)
+        (highWatermark, savedStartOffset) = (start.offset, log.startOffset)
+        effects.append(.truncated(to: start.offset, wasFlushed: true, committedEnd: nil))
+    }
+
     /// Drops what lies behind a hole that a power cut left: the leader sends it again, with what is
     /// missing. A gap that a cleaning left costs no more than that.
     private func cutAtHole(

@@ -76,7 +76,7 @@ package final class Partition {
         (self.id, self.name, self.log) = (id, name, log)
         (self.nodeID, self.limits) = (nodeID, limits)
         rules = log.config.appendRules(partitionName: name)
-        highWatermark = max(log.startOffset, min(savedHighWatermark, log.endOffset))
+        highWatermark = max(log.localStartOffset, min(savedHighWatermark, log.endOffset))
         stableMark = log.lastStable(committed: highWatermark)
         savedStartOffset = log.startOffset
         recentEnds = (log.endOffset, log.endOffset)

@@ -66,6 +66,14 @@ extension Replicas {
         _ = try self[slot]?.restart(at: start, answering: position, now: now, into: &told)
     }
 
+    /// The leader's local segments begin beyond this log's end.
+    package func restart(
+        _ slot: PartitionSlot, at start: LocalStart, answering position: FetchPosition, now: Moment
+    ) throws(StorageError) {
+        defer { tell(slot) }
+        try self[slot]?.restart(at: start, answering: position, now: now, into: &told)
+    }
+
     /// Replicas that are late leave the ISR, and open questions are asked again.
     /// - Returns: how many records each follower lacks, over the slots that are led here.
     package func tendReplicas(in slots: Range<Int>, now: Moment) -> [NodeID: Int64] {

@@ -20,6 +20,13 @@ extension Replicas {
         }
     }
 
+    /// Closes and syncs the active segment of a tiered log if it is idle.
+    package func rollIfIdle(_ slot: PartitionSlot, now: Moment) throws(StorageError) {
+        guard let partition = self[slot], try partition.log.rollIfIdle(now: now) else { return }
+        flushIfDue(partition, slot, now: now.instant)
+        tell(slot)
+    }
+
     private func collectRemovals(_ slot: PartitionSlot, _ now: Instant) {
         guard let log = self[slot]?.log, let due = log.nextRemoval, due <= now,
             let job = log.dueRemovals(now: now)

@@ -37,9 +37,10 @@ package struct ConfigRules: Sendable {
 
     /// What no single value can tell.
     private func conflict(in overrides: [String: String]) -> String? {
-        if case .boolean(true)? = view.topicValue("remote.storage.enable", overrides: overrides) {
-            return "Tiered Storage functionality is disabled in the broker. "
-                + "Topic cannot be configured with remote log storage."
+        if case .boolean(true)? = view.topicValue("remote.storage.enable", overrides: overrides),
+            let conflict = tieringConflict(in: overrides)
+        {
+            return conflict
         }
         let (least, most) = ("min.compaction.lag.ms", "max.compaction.lag.ms")
         if case .integer(let low)? = view.topicValue(least, overrides: overrides),

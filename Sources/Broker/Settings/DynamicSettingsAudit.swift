@@ -7,7 +7,8 @@ package struct DynamicSettingsAudit {
     /// Kafka can change these at run time. Millrace reads them only from the static settings.
     static let staticOnly: Set = [
         "listeners", "listener.security.protocol.map", "log.cleaner.backoff.ms",
-        "config.providers",
+        "config.providers", "remote.log.reader.threads",
+        "remote.log.manager.copier.thread.pool.size",
     ]
     /// How many resources one report names for the same setting.
     private static let resourcesMax = 5

@@ -3,6 +3,7 @@
 enum LogKeys {
     static let rows = #"""
         remote.log.storage.system.enable|boolean|false|read-only|-|medium
+          Whether topics can use the store at `millrace.remote.url`.
         remote.log.storage.manager.impl.prefix|string|rsm.config.|read-only|non-empty string|\#
         medium
         remote.log.metadata.manager.impl.prefix|string|rlmm.config.|read-only|non-empty string|\#
@@ -18,22 +19,31 @@ enum LogKeys {
         remote.log.index.file.cache.ttl.ms|long|900000|read-only|[-1,...]|internal
         remote.log.manager.thread.pool.size|int|2|read-only|[1,...]|medium
         remote.log.manager.copier.thread.pool.size|int|10|cluster-wide|[1,...]|medium
+          Maximum number of concurrent uploads.
         remote.log.manager.expiration.thread.pool.size|int|10|cluster-wide|[1,...]|medium
         remote.log.manager.follower.thread.pool.size|int|2|cluster-wide|[1,...]|medium
         remote.log.manager.task.interval.ms|long|30000|read-only|[1,...]|low
+          Longest time between checks for uploads and expiry, and between retries.
         remote.log.manager.task.retry.backoff.ms|long|500|read-only|[1,...]|internal
         remote.log.manager.task.retry.backoff.max.ms|long|30000|read-only|[1,...]|internal
         remote.log.manager.task.retry.jitter|double|0.2|read-only|[0,...,0.5]|internal
         remote.log.reader.threads|int|10|cluster-wide|[1,...]|medium
+          Maximum number of concurrent downloads.
         remote.log.reader.max.pending.tasks|int|100|read-only|[1,...]|medium
         log.local.retention.ms|long|-2|cluster-wide|[-2,...]|medium
+          Time that uploaded records of a tiered topic stay on the local disk. -2 means the total
+          limit.
         log.local.retention.bytes|long|-2|cluster-wide|[-2,...]|medium
+          Local size of a tiered partition above which uploaded segments leave the disk. -2 means
+          the total limit.
         remote.log.manager.copy.max.bytes.per.second|long|9223372036854775807|cluster-wide|[1,..\#
         .]|medium
+          Maximum rate at which a broker uploads to the remote store.
         remote.log.manager.copy.quota.window.num|int|11|read-only|[1,...]|medium
         remote.log.manager.copy.quota.window.size.seconds|int|1|read-only|[1,...]|medium
         remote.log.manager.fetch.max.bytes.per.second|long|9223372036854775807|cluster-wide|[1,.\#
         ..]|medium
+          Maximum rate at which a broker downloads from the remote store.
         remote.log.manager.fetch.quota.window.num|int|11|read-only|[1,...]|medium
         remote.log.manager.fetch.quota.window.size.seconds|int|1|read-only|[1,...]|medium
         remote.fetch.max.wait.ms|int|500|cluster-wide|[1,...]|medium

@@ -32,6 +32,23 @@ enum MillraceKeys {
           Whether the broker checks the CRC of every batch before it sends it. A fetch stops before
           a corrupt batch, and a fetch at that batch fails with CORRUPT_MESSAGE. This costs an extra
           read of all fetched data.
+        millrace.remote.url|string|null|read-only|-|medium
+          Store for tiered topics: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
+          `file:///DIRECTORY`. It must be the same on all nodes.
+        millrace.remote.endpoint|string|null|read-only|-|low
+          `http[s]://HOST[:PORT]` of an S3-compatible service or a VPC endpoint.
+        millrace.remote.region|string|us-east-1|read-only|-|medium
+          Region of the bucket.
+        millrace.remote.ca.file|string|null|read-only|-|low
+          PEM file with the CAs that verify the store, instead of the system's.
+        millrace.remote.access.key.id|password|null|read-only|-|medium
+          Access key ID for the bucket. For Google Cloud Storage, the ID of an HMAC key.
+        millrace.remote.secret.access.key|password|null|read-only|-|medium
+          Secret of the access key.
+        millrace.remote.cache.bytes|long|268435456|read-only|[1048576,...]|low
+          Memory for downloaded records. It is released when remote reads stop.
+        millrace.remote.chunk.bytes|int|4194304|read-only|[256,...,67108864]|low
+          Size of the ranges in which newly uploaded segments are verified and downloaded.
         millrace.repair.after.ms|long|0|cluster-wide|[0,...,31536000000]|medium
           Time after which the controller moves the replicas of a fenced broker to other brokers. 0
           disables self-repair.

@@ -104,6 +104,8 @@ package struct NodeSettings: Sendable {
     package var quorum: Quorum
     package var replication: Replication
     package var elections: Elections
+    /// Nil without tiered storage.
+    package var remote: RemoteSettings?
     package var security = SecuritySettings()
     /// Whence all this comes, for DescribeConfigs and the defaults of topics.
     package var config: ServerConfig
@@ -168,6 +170,7 @@ package struct NodeSettings: Sendable {
             controller = try Self.controllerLink(config, listeners: isSole ? listeners : [])
         }
         try readSecurity()
+        try readRemote()
         try audit()
     }
 

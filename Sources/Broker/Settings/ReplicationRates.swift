@@ -1,4 +1,4 @@
-/// The replication throttles of a broker, in bytes per second. `Int64.max` disables a throttle.
+/// The transfer limits of a broker, in bytes per second. `Int64.max` disables a throttle.
 package struct ReplicationRates: Sendable, Equatable {
     /// Applies to the replicas that a reassignment adds, separately for sending and receiving.
     package var reassignment = Int64.max
@@ -6,6 +6,10 @@ package struct ReplicationRates: Sendable, Equatable {
     package var leader = Int64.max
     /// Applies to the replicas in a topic's `follower.replication.throttled.replicas`.
     package var follower = Int64.max
+    /// Applies to uploads to the remote store.
+    package var upload = Int64.max
+    /// Applies to downloads from the remote store.
+    package var download = Int64.max
 
     package init() {}
 
@@ -18,6 +22,12 @@ package struct ReplicationRates: Sendable, Equatable {
         }
         if case .integer(let rate)? = view.value("millrace.reassignment.rate") {
             reassignment = rate
+        }
+        if case .integer(let rate)? = view.value("remote.log.manager.copy.max.bytes.per.second") {
+            upload = rate
+        }
+        if case .integer(let rate)? = view.value("remote.log.manager.fetch.max.bytes.per.second") {
+            download = rate
         }
         leader = throttle("leader.replication.throttled.rate")
         follower = throttle("follower.replication.throttled.rate")

@@ -79,10 +79,17 @@ enum TopicKeys {
           Replicas that `follower.replication.throttled.rate` limits while they are out of sync, or
           `*` for all.
         remote.storage.enable|boolean|false|cluster-wide|-|medium|
+          Whether closed segments are uploaded to the remote store.
         local.retention.ms|long|-2|cluster-wide|[-2,...]|medium|log.local.retention.ms
+          Time that uploaded records of a tiered topic stay on the local disk. -2 means the total
+          limit.
         local.retention.bytes|long|-2|cluster-wide|[-2,...]|medium|log.local.retention.bytes
+          Local size of a tiered partition above which uploaded segments leave the disk. -2 means
+          the total limit.
         remote.log.copy.disable|boolean|false|cluster-wide|-|medium|
+          Whether uploads are stopped. Remote records stay readable.
         remote.log.delete.on.disable|boolean|false|cluster-wide|-|medium|
+          Must be true to turn off `remote.storage.enable`, which deletes the remote records.
         confluent.key.schema.validation|boolean|false|cluster-wide|-|medium|
           Whether each non-null key must name a schema of the subject `TOPIC-key`.
         confluent.value.schema.validation|boolean|false|cluster-wide|-|medium|

@@ -44,6 +44,15 @@ extension LogConfig {
             deletes = policies.contains("delete")
             compacts = policies.contains("compact")
         }
+        tiers = isSet("remote.storage.enable") && RemoteSettings(view.fixed) != nil
+        deletesRemoteOnDisable = isSet("remote.log.delete.on.disable")
+        if tiers {
+            // The default policy of the brokers can change after the topic was validated.
+            compacts = false
+            isCopyDisabled = isSet("remote.log.copy.disable")
+        }
+        localRetentionMs = integer("local.retention.ms") ?? localRetentionMs
+        localRetentionBytes = integer("local.retention.bytes") ?? localRetentionBytes
         let type = view.topicValue("compression.type", overrides: overrides)?.text ?? "producer"
         codec = Self.codec(named: type)
         if codec != nil, let level = integer("compression.\(type).level") {

@@ -20,6 +20,8 @@ package final class Simulation {
         package var moves: Int
         /// Reassignments that were cancelled or replaced while they added a replica.
         package var abandonedMoves: Int
+        /// Chunks that brokers downloaded from the remote store.
+        package var downloads = 0
         package var frames: Int
         package var events: Int
         /// Of all that was sent: the same wherever the same happened.
@@ -48,6 +50,7 @@ package final class Simulation {
     ///   - hasTransactions: whether clients write transactions instead of single records.
     ///   - hasConnectors: whether a job with sources and sinks replaces all other clients.
     ///   - reassigns: whether partitions move. Even seeds also enable self-repair.
+    ///   - tiers: whether topics are tiered.
     ///   - hasConsumerGroup: whether a group that uses the consumer protocol is added. It has no
     ///     effect with transactions or connectors.
     ///   - hasShareGroup: whether a share group is added, with the same restriction.
@@ -56,7 +59,7 @@ package final class Simulation {
     package init(
         seed: UInt64, nodes: Int? = nil, runsJob: Bool? = nil, hasTransactions: Bool = false,
         hasConnectors: Bool = false, connectorBug: ConnectorBug? = nil,
-        storageFaults: StorageFaults? = nil, reassigns: Bool = false,
+        storageFaults: StorageFaults? = nil, reassigns: Bool = false, tiers: Bool = false,
         hasConsumerGroup: Bool = false,
         hasShareGroup: Bool = false,
         breaking rules: BrokenRules = BrokenRules(),
@@ -65,6 +68,7 @@ package final class Simulation {
         self.seed = seed
         world = World(seed: seed, nodes: nodes, breaking: rules, trace: trace)
         if hasTransactions || hasConnectors { world.plan.workload = .transactions }
+        world.plan.tiers = tiers
         world.plan.storageFaults = storageFaults
         (world.plan.reassigns, world.plan.repairs) = (reassigns, reassigns && seed % 2 == 0)
         reassigner = reassigns ? SimulatedReassigner(world) : nil
@@ -109,6 +113,7 @@ package final class Simulation {
         world.run(until: end - healing)
         disturbances.end()
         reassigner?.stop()
+        world.store.isFaulty = false
         clients.calm()
         consumerGroup?.calm()
         shareGroup?.calm()
@@ -140,6 +145,7 @@ package final class Simulation {
             deadLetters: connectors?.history.deadLetters ?? 0,
             moves: world.metadata.reassignments.completed,
             abandonedMoves: world.metadata.reassignments.abandoned,
+            downloads: world.store.downloads,
             frames: world.record.frames, events: world.timeline.count, hash: world.record.hash,
             violation: world.violation,
             sharedRecords: shareGroup?.history.accepted ?? 0)
@@ -172,6 +178,7 @@ extension Simulation.Summary: CustomStringConvertible {
         let shared = sharedRecords == 0 ? "" : "\(sharedRecords) accepted by the share group, "
         return "seed \(seed): \(nodes) nodes, \(seconds) s, \(acknowledged) acknowledged, "
             + "\(read) read, \(commits) commits, \(grouped)\(shared)\(moved)"
+            + (downloads == 0 ? "" : "\(downloads) remote reads, ")
             + "\(frames) frames, \(events) events, "
             + "hash \(String(hash, radix: 16)): \(result)"
     }

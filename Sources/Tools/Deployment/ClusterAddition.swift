@@ -36,7 +36,8 @@ package struct ClusterAddition {
         (self.workers, self.areControllers) = (workers, areControllers)
         folders = try ClusterFolders(
             hosts: hosts, workers: workers, port: cluster.template.brokerPort - 1,
-            dataDirectory: cluster.template.settings.metadataDirectory, isSecure: cluster.isSecure)
+            dataDirectory: cluster.template.settings.metadataDirectory, isSecure: cluster.isSecure,
+            remoteURL: cluster.template.file["millrace.remote.url"])
         addsSubmitter = !workers.isEmpty && !cluster.has("submitter.crt")
         var cloud = try GoogleCloud(existing: directory)
         try cluster.checkUnused(hosts: hosts, workers: workers)

@@ -14,7 +14,8 @@ extension GoogleCloud {
         """
 
     func write(
-        to directory: String, clusterID: Uuid, port: UInt16, dataDirectory: String
+        to directory: String, clusterID: Uuid, port: UInt16, dataDirectory: String,
+        bucket: String?
     ) throws(CommandError) {
         try writeHosts(to: directory)
         let port = Int(port)
@@ -33,12 +34,13 @@ extension GoogleCloud {
             prefix=millrace-\(String(clusterID.high >> 32, radix: 16))
             region=\(InstallScript.quoted(region))
             subnet=\(InstallScript.quoted(subnet ?? ""))
+            bucket=\(InstallScript.quoted(bucket ?? ""))
             client_ports=tcp:\(port)\(sasl)
             node_ports=tcp:\(port + 1),tcp:\(port + 2)
 
             """
         try LocalFiles.write(
-            header + Self.helpers + Self.checks + Self.resources + Self.installation,
+            header + Self.helpers + Self.checks + Self.resources + Self.storage + Self.installation,
             to: "\(directory)/\(Self.scriptFile)")
         try LocalFiles.write(
             Self.hostScript(dataDirectory: dataDirectory), to: "\(directory)/gcp-host.sh")
@@ -195,6 +197,48 @@ extension GoogleCloud {
 
         """#
 
+    /// The bucket of tiered storage, and a key that can access only that bucket.
+    private static let storage = #"""
+        cloud() { gcloud "$@" --project="$project" --quiet </dev/null; }
+
+        add_key() {
+            [ "$role" = node ] || return 0
+            grep -q '^millrace.remote.secret.access.key' "$name/server.properties" ||
+                { echo && cat remote-key.properties; } >>"$name/server.properties"
+        }
+
+        create_key() {
+            account=$prefix@$project.iam.gserviceaccount.com
+            cloud iam service-accounts describe "$account" >/dev/null 2>&1 ||
+                cloud iam service-accounts create "$prefix"
+            # A new account takes a while to become visible.
+            tries=0
+            until cloud storage buckets add-iam-policy-binding "gs://$bucket" \
+                --member="serviceAccount:$account" --role=roles/storage.objectAdmin >/dev/null; do
+                tries=$((tries + 1))
+                [ "$tries" -lt 12 ] || fail "cannot give $account access to gs://$bucket"
+                sleep 5
+            done
+            cloud storage hmac create "$account" \
+                --format='value(metadata.accessId,secret)' >"$staging/key"
+            read -r id secret <"$staging/key" || true
+            [ -n "$secret" ] || fail 'gcloud returned no HMAC key'
+            (umask 077 && printf 'millrace.remote.%s\n' "access.key.id=$id" \
+                "secret.access.key=$secret" >remote-key.properties)
+        }
+
+        create_bucket() {
+            [ -n "$bucket" ] || return 0
+            cloud storage buckets describe "gs://$bucket" >/dev/null 2>&1 ||
+                cloud storage buckets create "gs://$bucket" --location="$region" \
+                    --uniform-bucket-level-access --public-access-prevention
+            [ -s remote-key.properties ] || create_key
+            each add_key
+        }
+
+
+        """#
+
     private static let installation = #"""
         # Copies a host's files, including its private key, over SSH, and mounts its disk.
         prepare() {
@@ -245,6 +289,7 @@ extension GoogleCloud {
         installed='' pending='' has_data=false failed=false
         read_hosts
         choose_image
+        create_bucket
         create_network
         create_nat
         each create_vm

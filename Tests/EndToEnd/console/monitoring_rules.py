@@ -29,6 +29,7 @@ CASES = {
     "CertificateExpiring": ("millrace_net_certificate_expiry_timestamp_seconds", f"{31 * 86400}+0x30", f"{29 * 86400}+0x30"),
     "MetricsOmitted": ("millrace_metrics_omitted_series", "0+0x30", "5+0x30"),
     "StorageOffline": ("millrace_storage_offline", "0+0x30", "1+0x30"),
+    "RemoteStorageFailing": ("millrace_remote_failing", "0+0x27 1 1 1", "1+0x30"),
     "DiskLow": (DISK, "16+0x30", "14+0x30"),
     "DiskAlmostFull": (DISK, "16+0x30", "16+0x27 4 4 4"),
     # The healthy group lags by millions of records, but only by two minutes.

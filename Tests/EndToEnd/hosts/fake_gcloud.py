@@ -1,4 +1,4 @@
-"""A stand-in for `gcloud compute` that validates and records its calls. It never uses the network.
+"""A stand-in for `gcloud` that validates and records its calls. It never uses the network.
 
 $FAKE_GCLOUD is the directory of its state. With $LAB, the VMs are hosts of deploy/lab; otherwise
 ssh and scp are only recorded. The flags below are a subset of those in Google's reference.
@@ -30,6 +30,12 @@ COMMANDS = {
     "addresses describe": ("region=", ""),
     "disks describe": ("zone=", ""),
     "instances describe": ("zone=", ""),
+    "storage buckets describe": ("", ""),
+    "storage buckets create": ("location= uniform-bucket-level-access public-access-prevention", ""),
+    "storage buckets add-iam-policy-binding": ("member= role=", ""),
+    "storage hmac create": ("format=", ""),
+    "iam service-accounts describe": ("", ""),
+    "iam service-accounts create": ("", ""),
     "ssh": ("zone= command= tunnel-through-iap", ""),
     "scp": ("zone= tunnel-through-iap", ""),
 }
@@ -63,6 +69,7 @@ def require(condition, problem):
 
 def parse(words):
     plain = [word for word in words if not word.startswith("--")]
+    plain = ["compute", *plain] if plain[0] in ("storage", "iam") else plain
     command = next((name for name in COMMANDS if plain[:len(name.split()) + 1] == ["compute", *name.split()]), None)
     require(command, "unknown command")
     given = [word[2:].partition("=") for word in words if word.startswith("--")]
@@ -145,6 +152,14 @@ def main():
         file.write(json.dumps({"call": command, "words": words, **flags}) + "\n")
     require(len(words) > 1 if command == "scp" else len(words) == 1, "wrong number of arguments")
     kind, _, verb = command.rpartition(" ")
+    if kind.startswith(("storage", "iam")):
+        words = [words[0].removeprefix("gs://").partition("@")[0]]
+    if verb == "add-iam-policy-binding":
+        load(kind, words[0])
+        return 0
+    if kind == "storage hmac":
+        load("iam service-accounts", words[0])
+        print("GOOGDUMMY\tdummy/secret")
     if verb == "describe":
         return 0 if resource(kind, words[0]).exists() else 1
     return create(kind, words[0], flags) if verb == "create" else connect(command, words, flags)

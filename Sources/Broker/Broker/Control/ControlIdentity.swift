@@ -109,7 +109,9 @@ package struct ControlIdentity: Sendable {
 
     /// The features that this node lists when it registers.
     var registeredFeatures: [(name: String, levels: ClosedRange<Int16>)] {
-        settings.imitatedRelease?.features ?? Bootstrap.registeredFeatures
+        if let release = settings.imitatedRelease { return release.features }
+        let tiering = (name: TieringFeature.name, levels: Int16(0)...1)
+        return Bootstrap.registeredFeatures + (settings.remote == nil ? [] : [tiering])
     }
 
     /// What the controller is told by these settings.

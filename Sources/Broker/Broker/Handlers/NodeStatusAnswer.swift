@@ -12,6 +12,7 @@ enum NodeStatusAnswer {
         to response: inout DescribeConfigsResponse, for request: DescribeConfigsRequest,
         _ image: ClusterImage, _ shard: Shard
     ) {
+        shard.identity.tiering.add(to: &response, for: request, image)
         guard request.resources.count == 1, response.results.count == 1,
             request.resources[0].resourceType == ConfigResource.Kind.broker.rawValue,
             request.resources[0].configurationKeys == [NodeStatus.key],

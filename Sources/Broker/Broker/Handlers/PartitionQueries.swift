@@ -118,7 +118,14 @@ final class PartitionQueries {
     ) {
         let answer: PartitionAnswer
         switch query {
-        case .listOffsets(let questions): answer = .offsets(questions.map { listOffset($0, shard) })
+        case .listOffsets(let questions):
+            let local = questions.map { listOffset($0, shard) }
+            if let tiering = shard.tiering {
+                return tiering.offsets.complete(local, to: questions, shard) {
+                    $0.post(origin, .answer(operation: operation, .offsets($1)))
+                }
+            }
+            answer = .offsets(local)
         case .logEnds(let questions):
             answer = .logEnds(
                 questions.compactMap { question in
@@ -202,7 +209,7 @@ final class PartitionQueries {
         case -2, -4:
             let epoch = partition.epoch(at: partition.startOffset)?.rawValue ?? latest
             return (-1, partition.startOffset.rawValue, epoch)
-        case -5, -6: return (-1, -1, -1)  // nothing is on tiered storage, nor on its way
+        case -5, -6: return (-1, -1, -1)  // `RemoteOffsets` handles tiered partitions.
         case -3:
             guard let found = try partition.offsetOfMaxTimestamp() else { return (-1, -1, -1) }
             return (found.timestamp.rawValue, found.offset.rawValue, found.leaderEpoch.rawValue)

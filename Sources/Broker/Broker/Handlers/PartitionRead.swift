@@ -7,7 +7,7 @@ internal import Storage
 /// Reads the records of one partition for a fetch whose offset and epoch were validated.
 struct PartitionRead {
     let partition: Partition
-    let offset: Offset
+    var offset: Offset
     let bytesMax: Int
     /// Whether the first batch is returned even if it exceeds `bytesMax`.
     let minOneBatch: Bool
@@ -26,6 +26,7 @@ struct PartitionRead {
         let seen = shard.identity.seen(by: reader)
         guard offset < partition.end(for: seen) else { return false }
         guard bytesMax > 0 || minOneBatch else { return true }
+        if offset < partition.log.localStartOffset { return readRemote(into: &outcome, shard) }
         // While the shard holds too many files open, records are copied instead. A consumer then
         // gets a little from its first partition with records, so every fetch makes progress.
         let copies = !partition.log.allowsHoldingFiles
@@ -65,6 +66,37 @@ struct PartitionRead {
             outcome = FetchOutcome(errorCode: error.errorCode.rawValue)
         }
         return true
+    }
+
+    /// Like `perform`, below the local start offset. A follower gets the leader's `LocalStart` in
+    /// place of records.
+    private func readRemote(into outcome: inout FetchOutcome, _ shard: Shard) -> Bool {
+        if follower != nil {
+            outcome.errorCode = ErrorCode.offsetMovedToTieredStorage.rawValue
+            outcome.slice = try? partition.log.localStartSlice()
+            return true
+        }
+        var result = RemoteReads.Outcome.failed
+        if let tiering = shard.tiering, let tiered = tiering.partitions[partition.id] {
+            result = tiering.reads.read(
+                tiered, from: offset, upTo: partition.end(for: reader), maxBytes: bytesMax, shard)
+        }
+        switch result {
+        case .records(let slice, let end, let aborted):
+            guard slice.byteCount <= bytesMax || minOneBatch else { break }
+            outcome.slice = slice
+            if reader == .committedOnly { outcome.aborted = aborted }
+            if shard.traffic[partition.id.topic] != nil {
+                outcome.meteredRecords = Int32(clamping: end - offset)
+            }
+        case .skip(let next):
+            var rest = self
+            rest.offset = next
+            return rest.perform(into: &outcome, shard)
+        case .loading: outcome.isLoading = true
+        case .failed: outcome = FetchOutcome(errorCode: ErrorCode.kafkaStorageError.rawValue)
+        }
+        return !outcome.isLoading
     }
 
     /// Reads records into the outcome. With `millrace.fetch.verify` they end before the first

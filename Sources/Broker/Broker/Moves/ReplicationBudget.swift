@@ -1,11 +1,11 @@
-internal import MillraceBase
+package import MillraceBase
 internal import Synchronization
 
-/// A token bucket for one replication throttle. All shards of a node share it.
+/// A token bucket for one transfer limit. All threads of a node share it.
 ///
 /// A transfer may start while the balance is positive, and is charged afterwards. The rate is an
 /// argument, so a changed rate applies to the current debt.
-final class ReplicationBudget: Sendable {
+package final class ReplicationBudget: Sendable {
     private struct State {
         var balance = Double.infinity
         var refilledAt = Instant.zero
@@ -16,15 +16,17 @@ final class ReplicationBudget: Sendable {
 
     private let state = Mutex(State())
 
+    package init() {}
+
     /// Returns the time until the debt is paid in seconds, or nil if a transfer may start now.
-    func delay(rate: Int64, at now: Instant) -> Double? {
+    package func delay(rate: Int64, at now: Instant) -> Double? {
         let balance = charge(0, rate: rate, at: now)
         return balance > 0 ? nil : rate > 0 ? -balance / Double(rate) : .infinity
     }
 
     /// Charges transferred bytes and returns the balance.
     @discardableResult
-    func charge(_ bytes: Int, rate: Int64, at now: Instant) -> Double {
+    package func charge(_ bytes: Int, rate: Int64, at now: Instant) -> Double {
         state.withLock { state in
             // Each shard reads the clock separately, so `now` can precede the last refill.
             let elapsed = max(0, (now - state.refilledAt) / .seconds(1))

@@ -360,6 +360,13 @@ final class ReplicaFetchers {
                 try shard.replicas.restart(
                     following.slot, at: Offset(answer.logStartOffset), answering: asked,
                     now: shard.now)
+            case .offsetMovedToTieredStorage where !partition.log.discardsRemote:
+                guard let tiering = shard.tiering, case .frame(let range)? = answer.records,
+                    let start = LocalStart.decode(Array(frame[range]))
+                else { return pause(id, of: node, for: Self.lostDelayMax, shard) }
+                try shard.replicas.restart(
+                    following.slot, at: start, answering: asked, now: shard.now)
+                tiering.track(following.slot, shard)
             case .fencedLeaderEpoch, .unknownLeaderEpoch, .notLeaderOrFollower, .unknownTopicId,
                 .unknownTopicOrPartition:
                 pause(id, of: node, for: Self.refusedDelay, shard)

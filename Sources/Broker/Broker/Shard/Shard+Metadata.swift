@@ -32,6 +32,7 @@ extension Shard {
         }
         if update.brokerConfigChanged { rederiveSettings(update.view) }
         for topic in update.changed { apply(completed(topic, update.view), in: update) }
+        tiering?.apply(update, isFirst: isFirst, self)
         let hasRemoved = !update.deleted.isEmpty || !update.removedReplicas.isEmpty
         replicas.forgetRemoved(isFirst: isFirst, hasRemoved: hasRemoved)
         runReplicasEffects()
@@ -133,6 +134,7 @@ extension Shard {
         for partition in update.partitions {
             guard let slot = entry.partitions[Int(partition.index)].slot else { continue }
             replicas.configure(slot, config, inSyncMin: inSyncMin, now: now)
+            tiering?.track(slot, self)
         }
     }
 

@@ -18,6 +18,8 @@ package struct ShardIdentity: Sendable {
     package var quotas: QuotaLedger
     /// Returns the node's health checks that fail now.
     package var failingChecks: @Sendable () -> [(name: String, problem: String)] = { [] }
+    /// Shared by all shards of the node.
+    package var tiering = TieringStatus()
     /// In a simulation.
     package var brokenRules = BrokenRules()
 
@@ -86,6 +88,7 @@ package final class Shard {
     let fetchers = ReplicaFetchers()
     let deferredReads = DeferredReads()
     let schemas = SchemaAdmissions()
+    let tiering: Tiering?
     var throttles: ThrottleRules
     let peerCalls = PeerCalls()
     let leadershipProofs = LeadershipProofs()
@@ -121,6 +124,7 @@ package final class Shard {
         audit = Audit(log)
         disk = DiskAdmission(identity.directory.reserve)
         throttles = ThrottleRules(identity)
+        tiering = identity.settings.remote.map { Tiering($0, identity, random: makeRandom()) }
         access = ShardAccess(policy: identity.settings.security.authorization)
         replicas = Replicas(
             of: identity.settings.nodeID, in: identity.directory, files: files, log: log,
@@ -202,6 +206,7 @@ package final class Shard {
                 guard let slot = topics.slot(of: change.partition) else { continue }
                 replicas.declined(change.proposal, slot, now: now)
             }
+        case .remoteDone(let ticket): tiering?.jobs.finished(ticket, self)
         case .produce(let part): produces.append(part, self)
         case .produced(let operation, let results): produces.produced(operation, results, self)
         case .fetch(let part): fetches.read(part, self)
@@ -400,6 +405,7 @@ package final class Shard {
             case .replicas(let leader): fetchers.tick(leader, self)
             case .leadership(let id): leadershipProofs.tick(id, self)
             case .deletion(let id): deletions.expire(id, self)
+            case .tiering: tiering?.tick(self)
             case .schemas: schemas.tick(self)
             case .throttledReads: deferredReads.resumeThrottled(self)
             case .throttle(let key): quotas.unmute(connection(key), self)

@@ -56,6 +56,8 @@ package enum ShardEffect {
     indirect case clean(PartitionSlot, CleaningJob)
     /// Read into the page cache on a disk thread, then report `.loaded`.
     indirect case load(PageLoad)
+    /// Run on a thread of tiered storage, then post `ShardMessage.remoteDone`.
+    indirect case remote(RemoteJob)
     /// Remove files on a disk thread.
     indirect case remove(RemovalJob)
     /// Remove a deleted partition's folder on a disk thread, after a delay.

@@ -20,6 +20,8 @@ package enum ShardMessage: Sendable {
     case creationFailed([CreationFailure])
     /// A Kafka controller refused these ISR changes. Sent to every shard.
     case isrDeclined([DeclinedISR])
+    /// A `RemoteJob` has ended.
+    case remoteDone(ticket: UInt64)
 
     /// Append to partitions of this shard, for a request on another's connection.
     case produce(ProducePart)

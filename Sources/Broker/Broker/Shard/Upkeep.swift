@@ -37,6 +37,8 @@ enum ShardTimer: Equatable {
     case throttledReads
     /// The next step of schema validation is due.
     case schemas
+    /// Tiered partitions are checked for uploads and expiry.
+    case tiering
 }
 
 /// Timers of a shard, and the intervals of what is done from time to time.
@@ -97,7 +99,7 @@ struct Upkeep {
     mutating func repeatLater(_ timer: ShardTimer, now: Instant) {
         let interval: Duration
         switch timer {
-        case .schemas: return
+        case .schemas, .tiering: return
         case .retention: interval = work.retentionCheckInterval
         case .cleaning: interval = work.cleaningInterval
         case .recoveryPoints: interval = work.recoveryPointInterval

@@ -186,7 +186,9 @@ extension Controller {
         let former = context.image.configs(of: resource)
         let refusal =
             switch kind {
-            case .topic: rules.refusal(ofTopic: values.mapValues { .some($0) })
+            case .topic:
+                rules.refusal(ofTopic: values.mapValues { .some($0) })
+                    ?? TieringFeature.refusal(of: values, former: former)
             case .broker:
                 rules.refusal(ofBroker: values, former: former, forAll: resource.name.isEmpty)
             case .group: rules.refusal(ofGroup: values)

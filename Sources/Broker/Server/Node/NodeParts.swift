@@ -15,6 +15,7 @@ struct NodeParts {
     let sink: LogSink
     let ledger: QuotaLedger
     var onDecommissioned: (@Sendable () -> Void)?
+    var remote: RemoteThreads?
 
     /// What runs once all threads are started.
     struct Started {
@@ -119,7 +120,7 @@ struct NodeParts {
         let stops = StopCount()
         let surroundings = ShardLoop.Surroundings(
             shards: inboxes, control: { control.post($0) }, disks: disks,
-            cleaner: cleaner,
+            cleaner: cleaner, remote: remote,
             checkpoints: CheckpointWriter(shards: count, log: sink.logger("storage")),
             metrics: metrics, requestMemory: memory, links: links, security: security,
             configureNetwork: configure,
@@ -185,6 +186,7 @@ struct NodeParts {
         var identity = ShardIdentity(
             index: index, count: count, settings: settings,
             clusterID: directory.identity.clusterID, directory: directory, quotas: ledger)
+        if let remote { identity.tiering = remote.status }
         identity.failingChecks = {
             health.checks().compactMap { check in check.problem.map { (check.name, $0) } }
         }

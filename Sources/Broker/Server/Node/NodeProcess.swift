@@ -25,6 +25,7 @@ package final class NodeProcess: Sendable {
     private let control: ControlRunner
     private let disks: DiskThreads
     private let cleaner: LogCleaner
+    private let remote: RemoteThreads?
     private let diskSpace: DiskSpaceMonitor
     private let http: HTTPServer?
     private let health: NodeHealth
@@ -58,9 +59,15 @@ package final class NodeProcess: Sendable {
             minFreeBytes: BrokerConfigView(fixed: settings.config).diskMinFreeBytes)
         let metrics = NodeMetrics()
         metrics.observe(directory)
+        remote = try RemoteThreads.make(settings, directory)
+        (remote?.status ?? TieringStatus()).register(in: metrics.registry)
+        if let status = remote?.status {
+            health.watch("remote storage", isNeededToServe: false) { status.problem }
+        }
         let parts = NodeParts(
             settings: settings, directory: directory, metrics: metrics, sink: sink,
-            ledger: QuotaLedger(settings.security), onDecommissioned: onDecommissioned)
+            ledger: QuotaLedger(settings.security), onDecommissioned: onDecommissioned,
+            remote: remote)
         let sockets = try parts.bind()
         listeners = sockets.map {
             Listener(name: $0.name, host: "\($0.address.ip)", port: $0.address.port)
@@ -132,6 +139,7 @@ package final class NodeProcess: Sendable {
         for inbox in inboxes { inbox.post(.stop) }
         for thread in shardThreads { thread.join() }
         control.stop()
+        remote?.stop()
         disks.stop()
         diskSpace.stop()
         http?.stop()

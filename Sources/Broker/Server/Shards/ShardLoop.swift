@@ -16,6 +16,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         let control: @Sendable (ControlMessage) -> Void
         let disks: DiskThreads
         let cleaner: LogCleaner
+        let remote: RemoteThreads?
         let checkpoints: CheckpointWriter
         let metrics: NodeMetrics
         /// What `queued.max.request.bytes` allows.
@@ -162,6 +163,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     private func receive(_ input: ShardInput) {
         completeGathered()
         switch input {
+        case .message(.remoteDone) where isStopping: break
         case .message(let message):
             tell(.message(message))
             around.requestMemory.drop(message.requestBytes)
@@ -253,6 +255,9 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
                 view ?? BrokerConfigView(fixed: shard.identity.settings.config))
             around.cleaner.clean(job, of: index, settings) { inbox.post(.cleaned(slot, $0)) }
         case .load(let job): load(job)
+        case .remote(let job):
+            let (inbox, ticket) = (around.shards[index], job.ticket)
+            around.remote?.submit(job) { inbox.post(.message(.remoteDone(ticket: ticket))) }
         case .remove(let job): remove(job)
         case .removeTree(let path, let reference, let delay): removeTree(path, reference, delay)
         case .checkpoint(let directory, let checkpoints, isUrgent: true):

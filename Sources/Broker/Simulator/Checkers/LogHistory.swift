@@ -1,4 +1,5 @@
 internal import Broker
+internal import Metadata
 internal import MillraceBase
 internal import MillraceRecords
 internal import Replication
@@ -23,11 +24,15 @@ final class LogHistory {
     /// Each committed batch, by its first offset.
     private var batches: [TopicPartition: [Int64: Print]] = [:]
     private var checked: [Replica: Offset] = [:]
+    private var remoteChecked: [Replica: Offset] = [:]
 
     init(_ world: World) { self.world = world }
 
     /// The node's logs are read again from their start: it lives anew.
-    func forget(_ node: NodeID) { checked = checked.filter { $0.key.node != node } }
+    func forget(_ node: NodeID) {
+        checked = checked.filter { $0.key.node != node }
+        remoteChecked = remoteChecked.filter { $0.key.node != node }
+    }
 
     /// Looks at what has been committed since the last time.
     func check() {
@@ -91,6 +96,11 @@ final class LogHistory {
         let replica = Replica(node: node, partition: partition.id)
         let end = min(partition.highWatermark, partition.endOffset)
         var next = max(checked[replica] ?? .zero, partition.startOffset)
+        if partition.log.isTiered {
+            checkRemote(partition, of: node, from: remoteChecked[replica] ?? .zero)
+            remoteChecked[replica] = partition.log.localStartOffset
+            next = max(next, partition.log.localStartOffset)
+        }
         do {
             while next < end {
                 guard
@@ -107,6 +117,34 @@ final class LogHistory {
         } catch {
             // A directory that failed is no replica any more.
             world.record.note("\(partition.name) of \(node) cannot be read: \(error)")
+        }
+    }
+
+    /// The store has every batch that a replica has deleted locally. No tiered record expires.
+    private func checkRemote(_ partition: Partition, of node: NodeID, from start: Offset) {
+        let end = partition.log.localStartOffset
+        guard start < end, world.metadata.newest?.topics[partition.id.topic] != nil else { return }
+        let remote = RemotePartition(partition.id, in: world.store.snapshot())
+        var next = start
+        do {
+            let coverage = RemoteCoverage(
+                try remote.list().segments, epochs: partition.log.epochStarts,
+                from: partition.startOffset)
+            while next < end {
+                guard let span = coverage.span(at: next),
+                    case let index = try remote.index(of: span.segment),
+                    let number = index.chunk(at: next),
+                    let found = try remote.read(index.chunks[number], of: span.segment)
+                        .read(from: next, upTo: min(end, span.offsets.upperBound), maxBytes: .max)
+                else { throw RemoteFault(missing: next) }
+                next = try found.slice.bytes().withUnsafeBytes {
+                    try check($0, partition, node, from: next, to: end)
+                }
+            }
+        } catch {
+            world.violated(
+                "the remote store has all records below a local start",
+                "\(partition.name) on \(node): \(error)")
         }
     }
 

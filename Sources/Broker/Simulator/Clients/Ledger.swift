@@ -87,6 +87,7 @@ final class Ledger {
             (config.name, config.value) = (name, value)
             return config
         }
+        if world.plan.tiers, name == Self.topic { topic.configs = SimulatedStore.topicSettings }
         var request = CreateTopicsRequest()
         (request.topics, request.timeoutMs) = ([topic], 3000)
         let node = Int.random(in: world.nodes.indices, using: &world.random)
@@ -112,7 +113,9 @@ final class Ledger {
         turns += 1
         if !partitions.isEmpty {
             if turns % 5 == 0 { tendProducers() }
-            for reader in readers {
+            // With tiering, one reader falls behind, so that it reads remote records.
+            let lags = world.plan.tiers && calmSince == nil && turns % 1000 < 700
+            for reader in readers.dropLast(lags ? 1 : 0) {
                 if let place = partitions.randomElement(using: &world.random) { reader.read(place) }
             }
             let index = Int32.random(in: 0..<Self.wordsCount, using: &world.random)

@@ -111,6 +111,9 @@ final class Load {
 
     private func read(_ partitions: [PartitionID]) {
         guard let reader = readers.randomElement(using: &world.random) else { return }
+        // With tiering, one reader falls behind, so that it reads remote records.
+        let lags = world.plan.tiers && isProducing && world.timeline.now / Plan.ms % 10_000 < 7000
+        if lags, reader === readers.last { return }
         // In the end it is about what is missing.
         let late = partitions.filter {
             !isProducing && reader.offset(in: $0) < histories.acknowledgedEnd(of: $0)

@@ -33,6 +33,7 @@ final class SimulatedAdmin {
     private func create(_ name: String, _ partitions: Int32) {
         var topic = CreateTopicsRequest.Topic()
         (topic.name, topic.numPartitions, topic.replicationFactor) = (name, partitions, -1)
+        if world.plan.tiers { topic.configs = SimulatedStore.topicSettings }
         var request = CreateTopicsRequest()
         (request.topics, request.timeoutMs) = ([topic], 3000)
         let node = Int.random(in: world.nodes.indices, using: &world.random)
@@ -148,6 +149,7 @@ final class SimulatedAdmin {
         if hasScratch {
             var topic = CreateTopicsRequest.Topic()
             (topic.name, topic.numPartitions, topic.replicationFactor) = (Self.scratch, 2, -1)
+            if world.plan.tiers { topic.configs = SimulatedStore.topicSettings }
             var request = CreateTopicsRequest()
             (request.topics, request.timeoutMs) = ([topic], 3000)
             ask(request, .createTopics, 7, as: CreateTopicsResponse.self)

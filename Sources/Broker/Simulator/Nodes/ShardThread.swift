@@ -142,6 +142,7 @@ final class ShardThread {
                 }
                 post(.cleaned(slot, .ended(result)))
             }
+        case .remote(let job): run(job)
         case .remove(let job):
             disk.run { _ = Faults.of { () throws(FileFault) in try job.perform() } }
         case .removeTree(let path, let reference, let delay):
@@ -164,6 +165,15 @@ final class ShardThread {
                 let isWritten = process.checkpoints.write(
                     checkpoints, number, of: index, to: directory)
                 post(.startOffsetsSaved(isWritten: isWritten))
+            }
+        }
+    }
+
+    private func run(_ job: RemoteJob) {
+        disk.after(world.store.delay()) { [unowned self] in
+            job.perform(world.store)
+            disk.after(world.store.delay()) { [unowned self] in
+                post(ShardMessage.remoteDone(ticket: job.ticket))
             }
         }
     }

@@ -37,6 +37,8 @@ struct Plan {
 
     /// The number of hosts that are controllers, if the others are brokers only.
     var controllers: Int?
+    /// Whether topics are tiered.
+    var tiers = false
     /// Whether partitions are reassigned during the run.
     var reassigns = false
     /// Whether the controller replaces the replicas of fenced brokers.
@@ -149,6 +151,7 @@ struct Plan {
             + (repairs ? ["millrace.repair.after.ms=\(patienceMs)"] : [])
         if hasConsumerGroup { common += MixedGroup.settings(timeoutMs: patienceMs) }
         if hasShareGroup { common += SimulatedShareGroup.settings(timeoutMs: patienceMs) }
+        if tiers { common += SimulatedStore.settings }
         guard nodes > 1 else {
             return common + [
                 "listeners=PLAINTEXT://:\(client)",

@@ -22,6 +22,7 @@ final class World {
     private(set) lazy var proofs = ProofHistory(self)
     private(set) lazy var logs = LogHistory(self)
     private(set) lazy var replicas = ReplicaHistory(self)
+    private(set) lazy var store = SimulatedStore(self)
     lazy var seats = Seats(voters: min(plan.nodes, 5))
     private(set) lazy var record = Record(self, trace: trace)
     /// One for all shards, as nobody reads them.

@@ -10,7 +10,7 @@ final class FileExcerpt: OpenFile {
     }
 
     let path: String
-    private let memory: Memory
+    private let memory: Memory?
     private let start: Int64
     private let content: [UInt8]
     var descriptor: Int32? { nil }
@@ -23,7 +23,10 @@ final class FileExcerpt: OpenFile {
         memory.bytes.add(content.count, ordering: .relaxed)
     }
 
-    deinit { memory.bytes.subtract(content.count, ordering: .relaxed) }
+    /// Wraps bytes that do not count against a shard's limit.
+    init(_ bytes: [UInt8]) { (path, start, memory, content) = ("", 0, nil, bytes) }
+
+    deinit { memory?.bytes.subtract(content.count, ordering: .relaxed) }
 
     /// - Parameter position: a position in the original file.
     func read(

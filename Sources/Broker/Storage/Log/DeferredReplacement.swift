@@ -14,11 +14,11 @@ final class DeferredReplacement: Sendable {
         contents = Mutex(bytes)
     }
 
-    /// Replaces the file without a sync, unless the replacement was cancelled.
-    func perform(in fileSystem: any FileSystem) throws(FileFault) {
+    /// Replaces the file, unless the replacement was cancelled.
+    func perform(in fileSystem: any FileSystem, durably: Bool = false) throws(FileFault) {
         try contents.withLock { contents throws(FileFault) in
             guard let bytes = contents else { return }
-            try fileSystem.replaceContents(path, with: bytes, durably: false)
+            try fileSystem.replaceContents(path, with: bytes, durably: durably)
             contents = nil
         }
     }

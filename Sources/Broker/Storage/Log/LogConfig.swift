@@ -50,6 +50,16 @@ package struct LogConfig: Hashable, Sendable {
     package var timestampAfterMaxMs: Int64 = 3_600_000
     /// `producer.id.expiration.ms`, a setting of the broker.
     package var producerExpirationMs: Int64 = 86_400_000
+    /// `remote.storage.enable`, on a broker with a remote store.
+    package var tiers = false
+    /// `remote.log.copy.disable`
+    package var isCopyDisabled = false
+    /// `remote.log.delete.on.disable`
+    package var deletesRemoteOnDisable = false
+    /// `local.retention.ms`; negative: only the total limit applies.
+    package var localRetentionMs: Int64 = -2
+    /// `local.retention.bytes`; negative: only the total limit applies.
+    package var localRetentionBytes: Int64 = -2
     /// `confluent.key.schema.validation`
     package var validatesKeySchemas = false
     /// `confluent.value.schema.validation`

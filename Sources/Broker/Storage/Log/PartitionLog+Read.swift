@@ -17,13 +17,13 @@ extension PartitionLog {
     ///   - minOneBatch: give the first batch whole though it is larger than `maxBytes`.
     ///   - trims: omit a last batch that `maxBytes` would cut, if the index has its position.
     /// - Returns: nil if there is nothing to return. The caller has checked that `offset` is within
-    ///   `startOffset...endOffset`.
+    ///   `localStartOffset...endOffset`.
     package func read(
         from offset: Offset, maxBytes: Int, upTo limit: Offset, minOneBatch: Bool,
         trims: Bool = false
     ) throws(StorageError) -> LogSlice? {
         let limit = min(limit, endOffset)
-        guard offset >= startOffset, offset < limit else { return nil }
+        guard offset >= localStartOffset, offset < limit else { return nil }
         var index = segmentIndex(for: offset)
         while index < segments.count, segments[index].baseOffset < limit {
             let segment = segments[index]
@@ -94,7 +94,7 @@ extension PartitionLog {
     /// Returns what must be loaded so that `read` and the transfer of its slice do not wait for the
     /// disk: first the offset index, then the batches. Returns nil if both are cached.
     package func uncachedRange(from offset: Offset, maxBytes: Int) -> UncachedRange? {
-        guard offset >= startOffset, offset < endOffset else { return nil }
+        guard offset >= localStartOffset, offset < endOffset else { return nil }
         let segment = segments[segmentIndex(for: offset)]
         // Faults are left to `read`, which reports them.
         guard let file = try? segment.log.open(), file.descriptor != nil else { return nil }

@@ -25,7 +25,7 @@ extension PartitionLog {
         try folder.checkOnline()
         producerStates.expire(after: config.producerExpirationMs, now: now.instant)
         // Its segments are being read, and would be waited for in vain.
-        guard !isCleaning else { return 0 }
+        guard !isCleaning, !isTiered, localStartJob == nil else { return 0 }
         let time = clock.trusted(now)
         var count = try removeOldest(now: now, committed: committed) { _, next in
             next.map { $0 <= self.startOffset } ?? false
@@ -229,9 +229,11 @@ extension PartitionLog {
             if epochs.truncateEnd(to: endOffset) { areEpochsUnsaved = true }
             return
         }
+        try settleLocalStart(now: now.instant)
         // Nothing before the start can be read: what the leader has there is to come whole.
-        guard offset >= startOffset, offset > segments[0].baseOffset else {
-            return try restart(at: offset, now: now)
+        guard offset >= startOffset, offset > segments[0].baseOffset || offset == boundary else {
+            // A later start offset would give up the remote records before it.
+            return try restart(at: boundary == nil ? offset : min(offset, startOffset), now: now)
         }
         let index = segmentIndex(for: offset)
         // Before anything goes: it may find damage.
@@ -330,7 +332,9 @@ extension PartitionLog {
         precondition(pending.isEmpty, "no append is in flight when a log is cut")
         endEntry?.end = .zero
         defer { endEntry?.end = endOffset }
+        try settleLocalStart(now: now.instant)
         try remove(segments: 0..<segments.count, now: now.instant)
+        try removeLocalStart()
         if mayBeOnDisk(from: startOffset) { try syncFolder() }
         let segment = Segment(folder: folder, baseOffset: offset, now: now.timestamp)
         try folder.guarded { () throws(FileFault) in
@@ -356,7 +360,7 @@ extension PartitionLog {
     /// Breaks a rule in a simulation: all producers are new.
     package func forgetProducers() { producerStates.removeAll() }
 
-    private func reloadProducers(now: Moment) throws(StorageError) {
+    func reloadProducers(now: Moment) throws(StorageError) {
         var loader = LogLoader(folder: folder, config: config, now: now)
         producerStates = try loader.producers(of: segments, end: endOffset)
     }
@@ -372,6 +376,7 @@ extension PartitionLog {
         guard !isClosed else { return }
         precondition(pending.isEmpty, "appends are written before a log is closed")
         cancelFlushingEpochs()
+        _ = localStartJob.take()?.file.cancel()
         try folder.guarded { () throws(FileFault) in
             try active.finish()
             try saveAbortedChecksums(changed: active.baseOffset)
@@ -407,6 +412,7 @@ extension PartitionLog {
 
     private func putAside(as mark: FolderMark, _ id: Uuid) throws(StorageError) -> String {
         cancelFlushingEpochs()
+        _ = localStartJob.take()?.file.cancel()
         for segment in segments { segment.close() }
         if let entry = endEntry.take() { directory.logEnds?.release(entry) }
         folder.name = try folder.directory.putAside(folder.name, as: mark, id)

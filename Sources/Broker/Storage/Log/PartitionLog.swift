@@ -59,6 +59,9 @@ package final class PartitionLog {
     var isFolderUnsynced: Bool
     /// Small files that the next flush makes durable: snapshots, metadata.
     var unsyncedFiles: [String] = []
+    /// The offset of the log's `LocalStart`, which is the base of its first segment.
+    var boundary: Offset?
+    var localStartJob: LocalStartJob?
     var isClosed = false
     var isCleaning = false
     /// Mirrors `endOffset` outside the volume; see `trackEnd`.
@@ -132,6 +135,7 @@ package final class PartitionLog {
         producerStates = loaded.producers
         topicID = loaded.topicID
         startOffset = loaded.start
+        boundary = loaded.localStart?.offset
         endOffset = loaded.end
         stagedEndOffset = loaded.end
         (flushedOffset, foundEnd) = (loaded.flushed, loaded.end)
@@ -151,6 +155,7 @@ package final class PartitionLog {
     }
 
     deinit {
+        _ = localStartJob?.file.cancel()
         cancelFlushingEpochs()
         for segment in segments { segment.close() }
     }

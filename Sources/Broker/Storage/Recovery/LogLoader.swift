@@ -10,6 +10,7 @@ struct LoadedLog {
     var producers = ProducerStates()
     var topicID: TopicID?
     var start = Offset.zero
+    var localStart: LocalStart?
     var end = Offset.zero
     var flushed = Offset.zero
     var bytesCut: Int64 = 0
@@ -56,6 +57,8 @@ struct LogLoader {
         if !log.isNew {
             log.start = max(.zero, checkpoints.startOffsets[folder.name] ?? .zero)
             recoveryPoint = max(.zero, checkpoints.recoveryPoints[folder.name] ?? .zero)
+            log.localStart = try LocalStart.recover(in: folder)
+            log.start = max(log.start, log.localStart?.logStart ?? .zero)
         }
         try guarded { loader throws(FileFault) in try loader.collectSegments() }
         try loadEpochs()
@@ -67,7 +70,7 @@ struct LogLoader {
             try recover(from: recoveryPoint)
         }
         if log.end < log.start { try restartAtStart() }
-        log.start = max(log.start, log.segments[0].baseOffset)
+        if log.localStart == nil { log.start = max(log.start, log.segments[0].baseOffset) }
         log.flushed =
             folder.directory.wasStoppedCleanly && log.bytesCut == 0
             ? log.end : min(recoveryPoint, log.end)
@@ -87,10 +90,10 @@ struct LogLoader {
         return try folder.guarded { () throws(FileFault) in try body(&copy) }
     }
 
-    /// What the producers were at `end` of a log that is open and was cut there. Snapshots beyond
-    /// are removed.
+    /// What the producers were at `end` of a log that is open. If it was cut there, later
+    /// snapshots are removed.
     mutating func producers(
-        of segments: [Segment], end: Offset
+        of segments: [Segment], end: Offset, isCut: Bool = true
     ) throws(StorageError) -> ProducerStates {
         log.segments = segments
         log.end = end
@@ -103,7 +106,7 @@ struct LogLoader {
             else { continue }
             snapshots.append(offset)
         }
-        try dropSnapshots { $0 > end.rawValue }
+        if isCut { try dropSnapshots { $0 > end.rawValue } }
         try loadProducers(upTo: end)
         return log.producers
     }
@@ -491,6 +494,12 @@ struct LogLoader {
             // Recovery has read only the last segments' batches.
             log.epochs = LeaderEpochs()
             try readEpochs()
+        }
+        if let local = log.localStart {
+            let first = log.epochs.epoch(of: local.offset) ?? .none
+            log.epochs = LeaderEpochs(
+                local.epochs + [EpochStart(epoch: first, start: local.offset)]
+                    + log.epochs.entries.filter { $0.start > local.offset })
         }
         // An epoch that begins at the end wrote nothing: its leader, if it leads still, begins it
         // again.

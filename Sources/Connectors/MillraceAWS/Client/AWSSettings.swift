@@ -43,61 +43,39 @@ public struct AWSSettings: Hashable, Sendable {
     /// The address of a service.
     /// - Parameter service: the start of the public host name, such as `kinesis` or `bucket.s3`.
     package func address(of service: String) throws(ConnectorError) -> AWSEndpoint {
-        guard (1...63).contains(region.utf8.count),
-            region.utf8.allSatisfy({ $0.isAlphanumeric || "-_".utf8.contains($0) })
-        else {
-            throw ConnectorError(
-                "the AWS region is not valid; use a name such as us-east-1", needsAction: true)
+        do throws(AWSError) {
+            return try AWSEndpoint.of(service, region: region, endpoint: endpoint)
+        } catch {
+            throw ConnectorError(error)
         }
-        if let endpoint, hasEndpoint { return try AWSEndpoint(endpoint) }
-        let domain = region.hasPrefix("cn-") ? "amazonaws.com.cn" : "amazonaws.com"
-        return try AWSEndpoint("https://\(service).\(region).\(domain)")
     }
 }
 
-/// The scheme, host and port of a service.
-package struct AWSEndpoint: CustomStringConvertible {
-    let isSecure: Bool
-    /// A name, an IPv4 address, or an IPv6 address in brackets.
-    let host: String
-    /// The value of the Host header.
-    let authority: String
+extension ConnectorError {
+    init(_ error: AWSError) { self.init(error.description, needsAction: error.needsAction) }
+}
 
-    package var description: String { "\(isSecure ? "https" : "http")://\(authority)" }
-
-    package var isLoopback: Bool {
-        let parts = host.split(separator: ".", omittingEmptySubsequences: false).map { UInt8($0) }
-        return host == "localhost" || host.hasSuffix(".localhost") || host == "[::1]"
-            || (parts.count == 4 && parts[0] == 127 && !parts.contains(nil))
+extension S3Address {
+    /// The settings with the default endpoint of the URL's service.
+    package func settings(from given: AWSSettings) -> AWSSettings {
+        var settings = given
+        if !given.hasEndpoint { settings.endpoint = defaultEndpoint }
+        return settings
     }
 
-    /// Errors do not repeat the URL, which can contain a password.
-    init(_ url: String) throws(ConnectorError) {
-        func invalid(_ cause: String) -> ConnectorError {
-            ConnectorError("the AWS endpoint \(cause)", needsAction: true)
-        }
-        guard !url.utf8.contains(UInt8(ascii: "@")) else {
-            throw invalid("must not contain a user name or password; pass credentials as secrets")
-        }
-        let text = url.lowercased()
-        isSecure = text.hasPrefix("https://")
-        guard isSecure || text.hasPrefix("http://") else {
-            throw invalid("must start with https:// or http://")
-        }
-        var rest = text.dropFirst(isSecure ? 8 : 7)
-        if rest.hasSuffix("/") { rest.removeLast() }
-        let isIPv6 = rest.hasPrefix("[")
-        let name = rest.dropFirst(isIPv6 ? 1 : 0).prefix { $0 != (isIPv6 ? "]" : ":") }
-        let punctuation = (isIPv6 ? ":." : "-._").utf8
-        host = isIPv6 ? "[\(name)]" : String(name)
-        guard !name.isEmpty, rest.hasPrefix(host), !rest.contains("/"),
-            name.utf8.allSatisfy({ $0.isAlphanumeric || punctuation.contains($0) })
-        else { throw invalid("must have the form https://HOST[:PORT], without a path or query") }
-        rest = rest.dropFirst(host.count)
-        let defaultPort: UInt16 = isSecure ? 443 : 80
-        guard let port = rest.isEmpty ? defaultPort : UInt16(rest.dropFirst()), port > 0,
-            rest.isEmpty || rest.hasPrefix(":")
-        else { throw invalid("must have a port from 1 to 65535, or none") }
-        authority = port == defaultPort ? host : "\(host):\(port)"
+    /// Whether requests are virtual-hosted.
+    package func isInHostName(_ settings: AWSSettings) -> Bool {
+        !settings.hasEndpoint && fitsHostName
+    }
+}
+
+extension AWSFailure {
+    /// Describes the failure and its fix.
+    /// - Parameter action: the IAM action and its resource, such as `s3:GetObject on s3://b/k`.
+    package func error(_ action: String, _ settings: AWSSettings) -> ConnectorError {
+        let cause = explanation(
+            region: settings.region, keyName: "\(settings.accessKeyID)",
+            secretName: "\(settings.secretAccessKey)", tokenName: "\(settings.sessionToken)")
+        return ConnectorError("\(action) failed: \(cause)", needsAction: !isTransient)
     }
 }

@@ -111,7 +111,11 @@ package final class S3Store: ManagedFileStore {
                     "\(action) failed: the response is not a valid ListObjectsV2 result; check "
                         + "that the endpoint is an S3 service")
             }
-            try page.objects.forEach(visit)
+            for object in page.objects {
+                var file = FileEntry(path: object.key, size: object.size, version: object.etag)
+                file.modified = object.modified
+                try visit(file)
+            }
             token = page.continuationToken
         } while token != nil && !onlyFirst
     }

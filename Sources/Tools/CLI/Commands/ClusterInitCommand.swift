@@ -22,6 +22,10 @@ enum ClusterInitCommand {
             With --gcp, DIR/gcp.sh creates the hosts on Google Compute Engine and installs them.
             The addresses must then be private IPv4 addresses in one /24. Each zone is a rack.
 
+            With --remote, topics can use tiered storage. The credentials of a bucket come from the
+            environment variables REMOTE_ACCESS_KEY_ID and REMOTE_SECRET_ACCESS_KEY. Without them,
+            gcp.sh creates a gs:// bucket and its key.
+
               millrace cluster init --secure --out c \\
                 --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
             """,
@@ -43,6 +47,11 @@ enum ClusterInitCommand {
             Flag(
                 "data-dir", .text("DIR"),
                 "Store data in this directory on each host (default: /var/lib/millrace)"),
+            Flag(
+                "remote", .text("URL"),
+                "Store tiered topics in s3://BUCKET/PREFIX, gs://BUCKET/PREFIX or file:///DIR"),
+            Flag("remote-region", .text("REGION"), "Use this bucket region (default: us-east-1)"),
+            Flag("remote-endpoint", .text("URL"), "Use this S3-compatible service"),
             Flag("gcp", "Also write gcp.sh, which creates the cluster on Google Cloud"),
             Flag(
                 "zones", .text("ZONE,..."),
@@ -86,6 +95,11 @@ enum ClusterInitCommand {
         if invocation.has("zones"), !invocation.has("gcp") {
             throw .usage("--zones requires --gcp")
         }
+        let url = invocation.text("remote")
+        if url == nil, let flag = ["remote-region", "remote-endpoint"].first(where: invocation.has)
+        {
+            throw .usage("--\(flag) requires --remote")
+        }
         let zones = invocation.text("zones")?.split(separator: ",").map(String.init)
         let directory = try LocalCommand.command { () throws(CommandError) in
             var cloud: GoogleCloud?
@@ -97,11 +111,16 @@ enum ClusterInitCommand {
                 hosts[index].rack = zone ?? (host.rack.isEmpty ? host.name : host.rack)
             }
             for worker in workers { _ = try cloud?.add(worker) }
+            let remote = try url.map { url throws(CommandError) in
+                try RemoteStoreOptions(
+                    url: url, region: invocation.text("remote-region"),
+                    endpoint: invocation.text("remote-endpoint"), isOnGoogleCloud: cloud != nil)
+            }
             return try ClusterFolders(
                 hosts: hosts, workers: workers,
                 port: UInt16(clamping: invocation.integer("port") ?? 9092),
                 dataDirectory: invocation.text("data-dir") ?? ClusterFolders.dataDirectory,
-                isSecure: invocation.has("secure")
+                isSecure: invocation.has("secure"), remote: remote, remoteURL: url
             ).write(to: invocation.text("out") ?? "", cloud: cloud)
         }
         invocation.report(

@@ -23,6 +23,7 @@ enum SimulateCommand {
             Flag("transactions", "Include transactions and log compaction"),
             Flag("consumer-protocol", "Include a group that uses the consumer protocol (KIP-848)"),
             Flag("share-group", "Include a share group (KIP-932)"),
+            Flag("tiered", "Use tiered topics and a faulty remote store"),
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
                 "storage-faults", .choice(StorageFaults.allCases.map(\.rawValue)),
@@ -48,7 +49,7 @@ enum SimulateCommand {
         }
         let others = [
             "seconds", "nodes", "transactions", "consumer-protocol", "reassignments",
-            "storage-faults", "share-group",
+            "storage-faults", "share-group", "tiered",
         ]
         if invocation.has("controller-restore"), let other = others.first(where: invocation.has) {
             throw .usage("--controller-restore cannot be combined with --\(other); omit one")
@@ -88,7 +89,7 @@ enum SimulateCommand {
                     seed: seed, nodes: invocation.integer("nodes"),
                     hasTransactions: invocation.has("transactions"),
                     storageFaults: invocation.text("storage-faults").flatMap(StorageFaults.init),
-                    reassigns: invocation.has("reassignments"),
+                    reassigns: invocation.has("reassignments"), tiers: invocation.has("tiered"),
                     hasConsumerGroup: invocation.has("consumer-protocol"),
                     hasShareGroup: invocation.has("share-group"),
                     breaking: rules, trace: trace)

@@ -39,6 +39,7 @@ package struct Doctor: Sendable {
             }
             admin = client
             await QuotaCheck(admin: client, log: log, settings: settings).run()
+            await checkRemoteStore(of: brokers.map(\.id), client, log)
             if topic == nil { scratch = ScratchTopic(client, log) }
             try await scratch?.create(on: brokers.map(\.id))
             try await RoundTrip(
@@ -95,6 +96,20 @@ package struct Doctor: Sendable {
         }
         var seen: Set<Int32> = []
         return brokers.filter { seen.insert($0.id).inserted }
+    }
+
+    /// Reports nothing if the principal may not describe the brokers.
+    private func checkRemoteStore(of brokers: [Int32], _ admin: Admin, _ log: DoctorLog) async {
+        let budget = log.step
+        for id in brokers {
+            let result = await budget.attempt { () async throws(ClientError) in
+                try await admin.statusAndChecks(ofBroker: id).1?.failures["remote storage"]
+            }
+            guard case .success(let problem?) = result else { continue }
+            log.add(
+                .remote, .warning, "tiered storage is failing on broker \(id): \(problem)",
+                fix: "check the store and the broker's millrace.remote settings")
+        }
     }
 
     private func warnAboutSettings(_ log: DoctorLog) {

@@ -1,5 +1,5 @@
 internal import MillraceBase
-internal import MillraceClient
+package import MillraceClient
 internal import MillraceClientCore
 package import MillraceProtocol
 
@@ -12,10 +12,21 @@ package struct TopicDescriptions: Sendable {
         package let offsets: PartitionOffsets.Range?
         /// The size of the leader's log in bytes; nil if the leader did not report it.
         package let size: Int64?
+        /// Nil unless the topic is tiered.
+        package let tiers: PartitionTiers?
+
+        private var tierFields: [(String, JSONValue)] {
+            guard let tiers else { return [] }
+            return [
+                ("local_start_offset", JSONValue(tiers.localStartOffset)),
+                ("remote_bytes", JSONValue(tiers.remoteBytes)),
+                ("upload_backlog_bytes", JSONValue(tiers.backlogBytes)),
+            ]
+        }
 
         fileprivate var json: JSONValue {
             func nodes(_ ids: [Int32]) -> JSONValue { .list(ids.map { JSONValue($0) }) }
-            return .object([
+            let fields: [(String, JSONValue)] = [
                 ("partition", JSONValue(metadata.partitionIndex)),
                 ("leader", JSONValue(metadata.leaderId)),
                 ("leader_epoch", JSONValue(metadata.leaderEpoch)),
@@ -23,7 +34,8 @@ package struct TopicDescriptions: Sendable {
                 ("offline_replicas", nodes(metadata.offlineReplicas)),
                 ("start_offset", JSONValue(offsets?.start)),
                 ("end_offset", JSONValue(offsets?.end)), ("size_bytes", JSONValue(size)),
-            ])
+            ]
+            return .object(fields + tierFields)
         }
     }
 
@@ -57,14 +69,15 @@ extension ClusterOperations {
     ) async throws(OperationError) -> TopicDescriptions {
         let found = try await existingTopics(names)
         let offsets = try await offsetRanges(found.namedPartitions)
-        let sizes = await leaderSizes(found, offsets)
+        let (sizes, tiers) = await leaderSizes(found, offsets)
         let topics = found.map { topic in
             let name = topic.name ?? ""
             let sorted = topic.partitions.sorted { $0.partitionIndex < $1.partitionIndex }
             let partitions = sorted.map { metadata in
                 let partition = NamedPartition(name, metadata.partitionIndex)
                 return TopicDescriptions.Partition(
-                    metadata: metadata, offsets: offsets[partition], size: sizes[partition])
+                    metadata: metadata, offsets: offsets[partition], size: sizes[partition],
+                    tiers: tiers[partition])
             }
             return TopicDescriptions.Topic(
                 name: name, id: "\(topic.topicId)", isInternal: topic.isInternal,
@@ -77,7 +90,7 @@ extension ClusterOperations {
     /// because DescribeLogDirs requires a cluster permission that describing a topic does not.
     private func leaderSizes(
         _ topics: [MetadataResponse.Topic], _ offsets: PartitionOffsets
-    ) async -> [NamedPartition: Int64] {
+    ) async -> ([NamedPartition: Int64], [NamedPartition: PartitionTiers]) {
         var byLeader: [Int32: [NamedPartition]] = [:]
         for topic in topics {
             for metadata in topic.partitions {
@@ -87,7 +100,12 @@ extension ClusterOperations {
             }
         }
         var sizes: [NamedPartition: Int64] = [:]
+        var tiers: [NamedPartition: PartitionTiers] = [:]
         for (leader, partitions) in byLeader {
+            for topic in Set(partitions.map(\.topic)) {
+                guard let found = try? await admin.tiers(of: topic, on: leader) else { break }
+                for (index, value) in found { tiers[NamedPartition(topic, index)] = value }
+            }
             let directories = try? await admin.describeLogDirs(
                 of: NodeID(leader), partitions: partitions)
             for topic in (directories ?? []).flatMap(\.topics) {
@@ -96,7 +114,7 @@ extension ClusterOperations {
                 }
             }
         }
-        return sizes
+        return (sizes, tiers)
     }
 }
 

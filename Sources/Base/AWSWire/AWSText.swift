@@ -2,20 +2,20 @@ internal import MillraceBase
 
 extension UInt8 {
     /// Whether the byte is an ASCII letter or digit.
-    var isAlphanumeric: Bool { (self | 0x20) &- 0x61 < 26 || self &- 0x30 < 10 }
+    package var isAlphanumeric: Bool { (self | 0x20) &- 0x61 < 26 || self &- 0x30 < 10 }
 }
 
 /// The text encodings of AWS requests and responses.
-enum AWSText {
+package enum AWSText {
     /// Lower-case hexadecimal digits.
-    static func hex(_ bytes: [UInt8]) -> String {
+    package static func hex(_ bytes: [UInt8]) -> String {
         let digits = Array("0123456789abcdef".utf8)
         let text = bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
         return String(decoding: text, as: UTF8.self)
     }
 
     /// Percent-encodes all bytes except the unreserved characters of RFC 3986.
-    static func percentEncoded(_ text: String, keepingSlashes: Bool = false) -> String {
+    package static func percentEncoded(_ text: String, keepingSlashes: Bool = false) -> String {
         let kept = (keepingSlashes ? "-._~/" : "-._~").utf8
         var result = ""
         for byte in text.utf8 {
@@ -30,7 +30,7 @@ enum AWSText {
 
     /// Decodes a key in a listing with `encoding-type=url`, where `+` is a space.
     /// - Returns: nil for an invalid escape or invalid UTF-8.
-    static func formDecoded(_ text: String) -> String? {
+    package static func formDecoded(_ text: String) -> String? {
         var (bytes, rest) = ([UInt8](), text.utf8.makeIterator())
         func digit() -> Int? { rest.next().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
         while let byte = rest.next() {
@@ -45,14 +45,14 @@ enum AWSText {
     }
 
     /// Removes ASCII white space, control characters and a byte order mark from both ends.
-    static func stripped(_ text: some StringProtocol) -> String {
+    package static func stripped(_ text: some StringProtocol) -> String {
         var scalars = String(text).unicodeScalars.drop { $0 <= " " || $0 == "\u{FEFF}" }
         while let last = scalars.last, last <= " " { scalars = scalars.dropLast() }
         return String(scalars)
     }
 
     /// The first 400 characters of a server's first line, with control characters escaped.
-    static func firstLine(_ text: String) -> String {
+    package static func firstLine(_ text: String) -> String {
         let scalars = stripped(text).unicodeScalars.prefix { $0 != "\n" && $0 != "\r" }
         return String(String.UnicodeScalarView(scalars.prefix(400))).escapedForDisplay()
     }

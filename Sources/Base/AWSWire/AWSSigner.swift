@@ -1,34 +1,24 @@
+// Whole-module builds attribute `tm` to whichever C module declares it first.
+internal import CMillraceCurl
 internal import CMillraceTLS
 internal import Glibc
-internal import MillraceStreams
+internal import MillraceBase
 
 /// Signs requests with AWS Signature Version 4.
-struct AWSSigner: Sendable {
+package struct AWSSigner: Sendable {
     private let accessKeyID: String
     private let secretAccessKey: String
     private let sessionToken: String?
     private let region: String
     private let service: String
 
-    /// Reads the credentials.
-    init(_ settings: AWSSettings, service: String, context: ConnectorContext) throws {
-        func checked(_ value: String, of secret: Secret) throws -> String {
-            let text = AWSText.stripped(value)
-            guard !text.isEmpty, text.utf8.allSatisfy({ (0x20..<0x7F).contains($0) }) else {
-                throw ConnectorError(
-                    "\(secret) must contain only the value, as one line of ASCII text",
-                    needsAction: true)
-            }
-            return text
-        }
-        func read(_ secret: Secret) throws -> String {
-            try checked(context.value(of: secret), of: secret)
-        }
-        accessKeyID = try read(settings.accessKeyID)
-        secretAccessKey = try read(settings.secretAccessKey)
-        let token = AWSText.stripped(try context.valueIfPresent(of: settings.sessionToken) ?? "")
-        sessionToken = token.isEmpty ? nil : try checked(token, of: settings.sessionToken)
-        (region, self.service) = (settings.region, service)
+    /// The credentials must be printable ASCII.
+    package init(
+        accessKeyID: String, secretAccessKey: String, sessionToken: String?, region: String,
+        service: String
+    ) {
+        (self.accessKeyID, self.secretAccessKey) = (accessKeyID, secretAccessKey)
+        (self.sessionToken, self.region, self.service) = (sessionToken, region, service)
     }
 
     /// Replaces the credentials in a text, also where they are percent-encoded.
@@ -40,8 +30,11 @@ struct AWSSigner: Sendable {
     }
 
     /// - Returns: the encoded path and query, and all header lines.
-    func sign(_ request: AWSRequest, host: String) throws -> (target: String, headers: [String]) {
-        let (time, bodyHash) = (Self.currentTime(), try Self.hash(request.body))
+    func sign(_ request: AWSRequest, host: String, signsBody: Bool) throws -> (
+        target: String, headers: [String]
+    ) {
+        let time = Self.currentTime()
+        let bodyHash = signsBody ? try Self.hash(request.body) : "UNSIGNED-PAYLOAD"
         var fields = ["host": host, "x-amz-date": time]
         fields["x-amz-security-token"] = sessionToken
         if service == "s3" { fields["x-amz-content-sha256"] = bodyHash }
@@ -49,7 +42,7 @@ struct AWSSigner: Sendable {
             guard name.utf8.allSatisfy({ $0.isAlphanumeric || $0 == UInt8(ascii: "-") }),
                 !name.isEmpty, value.utf8.allSatisfy({ (0x20..<0x7F).contains($0) }),
                 value.contains(where: { $0 != " " })
-            else { throw ConnectorError("an HTTP header is empty or is not printable ASCII") }
+            else { throw AWSError("an HTTP header is empty or is not printable ASCII") }
             fields[name.lowercased()] = value.split(separator: " ").joined(separator: " ")
         }
         let headers = fields.sorted { $0.key < $1.key }
@@ -87,10 +80,26 @@ struct AWSSigner: Sendable {
         return String(decoding: text.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
+    /// The value of the Content-MD5 header for a body in parts.
+    package static func contentMD5(parts: Int, _ part: (Int) throws -> [UInt8]) throws -> String {
+        let context = EVP_MD_CTX_new()
+        defer { EVP_MD_CTX_free(context) }
+        var isValid = context != nil && EVP_DigestInit_ex(context, EVP_md5(), nil) == 1
+        for index in 0..<parts where isValid {
+            let bytes = try part(index)
+            isValid = EVP_DigestUpdate(context, bytes, bytes.count) == 1
+        }
+        var digest = [UInt8](repeating: 0, count: 16)
+        guard isValid, EVP_DigestFinal_ex(context, &digest, nil) == 1 else {
+            throw AWSError("OpenSSL failed to compute an MD5 digest")
+        }
+        return Base64.encode(digest)
+    }
+
     private static func hash(_ bytes: [UInt8]) throws -> String {
         var digest = [UInt8](repeating: 0, count: 32)
         guard EVP_Digest(bytes, bytes.count, &digest, nil, EVP_sha256(), nil) == 1 else {
-            throw ConnectorError("OpenSSL failed to compute a SHA-256 digest")
+            throw AWSError("OpenSSL failed to compute a SHA-256 digest")
         }
         return AWSText.hex(digest)
     }
@@ -99,7 +108,7 @@ struct AWSSigner: Sendable {
         var digest = [UInt8](repeating: 0, count: 32)
         let bytes = Array(text.utf8)
         guard HMAC(EVP_sha256(), key, Int32(key.count), bytes, bytes.count, &digest, nil) != nil
-        else { throw ConnectorError("OpenSSL failed to compute an HMAC") }
+        else { throw AWSError("OpenSSL failed to compute an HMAC") }
         return digest
     }
 }

@@ -1,19 +1,18 @@
-internal import CMillraceCurl
-internal import CMillraceTLS
-internal import Glibc
-internal import MillraceConnectors
+internal import MillraceBase
 
 /// One page of a ListObjectsV2 response.
-struct S3Listing {
-    /// The paths are whole keys, and the versions are ETags.
-    private(set) var objects: [FileEntry] = []
+package struct S3Listing {
+    /// An object, with its modification time in milliseconds since 1970.
+    package typealias Entry = (key: String, size: Int64, etag: String, modified: Int64?)
+
+    package private(set) var objects: [Entry] = []
     /// Nil on the last page.
-    private(set) var continuationToken: String?
+    package private(set) var continuationToken: String?
 
     /// - Returns: nil unless the body is a complete listing.
-    init?(_ body: [UInt8]) {
+    package init?(_ body: [UInt8]) {
         var (page, object) = ([String: String](), [String: String]())
-        var (objects, isValid) = ([FileEntry](), true)
+        var (objects, isValid) = ([Entry](), true)
         let isComplete = XMLScanner.scan(body) { path, text in
             if path[0] != "ListBucketResult" { isValid = false }
             if path.count == 3, path[1] == "Contents" { object[path[2]] = text }
@@ -22,9 +21,8 @@ struct S3Listing {
             guard path[1] == "Contents" else { return }
             if let key = object["Key"], let size = object["Size"].flatMap({ Int64($0) }), size >= 0
             {
-                var file = FileEntry(path: key, size: size, version: object["ETag"] ?? "")
-                file.modified = object["LastModified"].flatMap(Self.milliseconds)
-                objects.append(file)
+                let modified = object["LastModified"].flatMap(Self.milliseconds)
+                objects.append((key, size, object["ETag"] ?? "", modified))
             } else {
                 isValid = false
             }
@@ -33,8 +31,8 @@ struct S3Listing {
         guard isComplete, isValid else { return nil }
         // Some compatible servers ignore the request for encoded keys.
         for index in objects.indices where page["EncodingType"] == "url" {
-            guard let key = AWSText.formDecoded(objects[index].path) else { return nil }
-            objects[index].path = key
+            guard let key = AWSText.formDecoded(objects[index].key) else { return nil }
+            objects[index].key = key
         }
         self.objects = objects
         guard page["IsTruncated"] == "true" else { return }
@@ -44,11 +42,11 @@ struct S3Listing {
 
     /// Parses a time such as `2026-03-02T07:00:00.000Z`, to the second.
     private static func milliseconds(_ text: String) -> Int64? {
-        let parts = text.split { !$0.isNumber }.prefix(6).compactMap { Int16($0).map(Int32.init) }
+        let parts = text.split { !$0.isNumber }.prefix(6).compactMap { Int16($0).map(Int64.init) }
         guard parts.count == 6 else { return nil }
-        var time = tm()
-        (time.tm_year, time.tm_mon, time.tm_mday) = (parts[0] - 1900, parts[1] - 1, parts[2])
-        (time.tm_hour, time.tm_min, time.tm_sec) = (parts[3], parts[4], parts[5])
-        return Int64(timegm(&time)) * 1000
+        let date = CivilDate(year: parts[0], month: parts[1], day: parts[2])
+        guard date.isValid else { return nil }
+        let minutes: Int64 = (date.daysSince1970 * 24 + parts[3]) * 60 + parts[4]
+        return (minutes * 60 + parts[5]) * 1000
     }
 }

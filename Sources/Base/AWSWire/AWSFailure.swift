@@ -1,5 +1,3 @@
-package import MillraceStreams
-
 /// An error response of an AWS service, without credentials.
 package struct AWSFailure {
     package let status: Int
@@ -44,34 +42,31 @@ package struct AWSFailure {
             || Self.transientCodes.contains(code)
     }
 
-    /// Describes the failure and its fix.
-    /// - Parameter action: the IAM action and its resource, such as `s3:GetObject on s3://b/k`.
-    package func error(_ action: String, _ settings: AWSSettings) -> ConnectorError {
-        ConnectorError("\(action) failed: \(explanation(settings))", needsAction: !isTransient)
-    }
-
+    /// The cause and its fix, with the names of the settings or secrets that hold the credentials.
     /// Messages about signatures are left out, because they can quote the signed request.
-    private func explanation(_ settings: AWSSettings) -> String {
+    package func explanation(
+        region expected: String, keyName: String, secretName: String, tokenName: String?
+    ) -> String {
         if isTransient { return summary }
         if isClockSkew {
             let time = serverTime.map { " (\($0))" } ?? ""
             return "this host's clock differs too much from the server's\(time); synchronize it"
         }
-        if let region, region != settings.region, status == 400 || (300..<400).contains(status) {
-            return "the bucket is in the region \(region), not \(settings.region); set the region"
+        if let region, region != expected, status == 400 || (300..<400).contains(status) {
+            return "the bucket is in the region \(region), not \(expected); set the region"
         }
-        if isWrongRegion { return "the endpoint is not in \(settings.region); set the region" }
+        if isWrongRegion { return "the endpoint is not in \(expected); set the region" }
         switch code {
         case "InvalidAccessKeyId", "UnrecognizedClientException", "InvalidClientTokenId":
-            return "the credentials were rejected (\(code)); check \(settings.accessKeyID), the "
-                + "region and, for temporary credentials, \(settings.sessionToken)"
+            let rest = tokenName.map { ", the region and, for temporary credentials, \($0)" }
+            return "the credentials were rejected (\(code)); check \(keyName)\(rest ?? "")"
         case "SignatureDoesNotMatch", "InvalidSignatureException", "IncompleteSignature",
             "IncompleteSignatureException", "AuthorizationHeaderMalformed":
-            return "the credentials were rejected (\(code)); check \(settings.accessKeyID) and "
-                + "\(settings.secretAccessKey)"
+            return "the credentials were rejected (\(code)); check \(keyName) and "
+                + secretName
         case "ExpiredToken", "ExpiredTokenException", "InvalidToken", "TokenRefreshRequired":
             return "the session token has expired or is invalid (\(code)); replace "
-                + "\(settings.sessionToken) and the keys that belong to it"
+                + "\(tokenName ?? "the token") and the keys that belong to it"
         case "NoSuchBucket": return "the bucket does not exist; create it or correct its name"
         case "AccessDenied", "AccessDeniedException":
             return "\(summary); allow this action in the IAM policy of the credentials"

@@ -1,0 +1,142 @@
+internal import AWSWire
+internal import MillraceBase
+internal import Settings
+internal import Storage
+
+/// A store in S3 or Google Cloud Storage. It uses only the requests that both support.
+struct BucketStore: ObjectStore {
+    /// The validated settings, from which each thread opens its own connection.
+    struct Location: Sendable {
+        let settings: RemoteSettings
+        let address: S3Address
+        let endpoint: AWSEndpoint
+        let signer: AWSSigner
+        /// The path of the bucket; empty if the host name contains it.
+        let root: String
+        let prefix: String
+
+        init(_ settings: RemoteSettings, clusterID: String) throws {
+            func credential(_ value: String?, _ name: String) throws -> String {
+                let text = AWSText.stripped(value ?? "")
+                guard !text.isEmpty, text.utf8.allSatisfy({ (0x20..<0x7F).contains($0) }) else {
+                    throw RemoteFault("a bucket requires \(name), as one line of ASCII text")
+                }
+                return text
+            }
+            self.settings = settings
+            address = try S3Address(settings.url)
+            let given = settings.endpoint ?? address.defaultEndpoint
+            root = given == nil && address.fitsHostName ? "" : "/\(address.bucket)"
+            prefix = "\(address.prefix)\(clusterID)/"
+            endpoint = try .of(
+                root.isEmpty ? "\(address.bucket).s3" : "s3", region: settings.region,
+                endpoint: given)
+            signer = AWSSigner(
+                accessKeyID: try credential(settings.accessKeyID, keyName),
+                secretAccessKey: try credential(settings.secretAccessKey, secretName),
+                sessionToken: nil, region: settings.region, service: "s3")
+        }
+    }
+
+    private static let keyName = "millrace.remote.access.key.id"
+    private static let secretName = "millrace.remote.secret.access.key"
+    private let location: Location
+    private let pace: TransferPace
+    private let connection: AWSConnection
+
+    /// - Parameter stallSeconds: a request fails after this long without progress.
+    init(_ location: Location, _ pace: TransferPace, stallSeconds: Int) {
+        (self.location, self.pace) = (location, pace)
+        connection = AWSConnection(
+            to: location.endpoint, signer: location.signer, caFile: location.settings.caFile,
+            caSetting: "millrace.remote.ca.file", stallSeconds: stallSeconds
+        ) { pace.isStopped }
+    }
+
+    func list(_ directory: String, after: String) throws -> [StoredObject] {
+        let prefix = location.prefix + directory
+        var (objects, token, tokens) = ([StoredObject](), String?.none, Set<String>())
+        repeat {
+            var request = AWSRequest(
+                method: "GET", path: location.root.isEmpty ? "/" : location.root)
+            request.query = [("list-type", "2"), ("encoding-type", "url"), ("prefix", prefix)]
+            if let token {
+                request.query.append(("continuation-token", token))
+            } else if !after.isEmpty {
+                request.query.append(("start-after", prefix + after))
+            }
+            let response = try connection.send(request)
+            try check(response, "ListBucket")
+            guard let page = S3Listing(response.body),
+                page.continuationToken.map({ tokens.insert($0).inserted }) ?? true
+            else {
+                throw RemoteFault(
+                    "\(location.endpoint) sent an invalid listing; check the endpoint")
+            }
+            for object in page.objects where object.key.hasPrefix(prefix) {
+                let name = String(object.key.dropFirst(prefix.count))
+                guard name > after else { continue }
+                objects.append(
+                    StoredObject(
+                        name: name, size: object.size, modified: Timestamp(object.modified ?? .max))
+                )
+            }
+            token = page.continuationToken
+        } while token != nil
+        return objects
+    }
+
+    func get(_ key: String, range: Range<Int64>?) throws -> [UInt8]? {
+        var request = request("GET", key)
+        request.responseBytesMax = range?.count ?? Self.wholeBytesMax
+        if let range {
+            request.headers["range"] = "bytes=\(range.lowerBound)-\(range.upperBound - 1)"
+            try pace.admit(range.count)
+        }
+        let response = try connection.send(request)
+        if Self.isMissing(response) { return nil }
+        try check(response, "GetObject")
+        return response.body
+    }
+
+    func put(_ key: String, _ body: ObjectBody) throws {
+        var request = request("PUT", key)
+        request.headers["content-md5"] = try AWSSigner.contentMD5(parts: body.partCount) {
+            guard !pace.isStopped else { throw CancellationError() }
+            return try body.part($0)
+        }
+        var (next, rest) = (0, ArraySlice<UInt8>())
+        let upload = AWSUpload(byteCount: body.byteCount) { buffer in
+            if rest.isEmpty, next < body.partCount {
+                (rest, next) = (try body.part(next)[...], next + 1)
+            }
+            let count = min(buffer.count, rest.count, pace.stepBytes)
+            try pace.admit(count)
+            rest.prefix(count).withUnsafeBytes { buffer.copyMemory(from: $0) }
+            rest = rest.dropFirst(count)
+            return count
+        }
+        try check(connection.send(request, upload: upload), "PutObject")
+    }
+
+    func delete(_ key: String) throws {
+        let response = try connection.send(request("DELETE", key))
+        if !Self.isMissing(response) { try check(response, "DeleteObject") }
+    }
+
+    private func request(_ method: String, _ key: String) -> AWSRequest {
+        AWSRequest(method: method, path: "\(location.root)/\(location.prefix)\(key)")
+    }
+
+    private static func isMissing(_ response: AWSResponse) -> Bool {
+        response.status == 404 && AWSFailure(response).code == "NoSuchKey"
+    }
+
+    private func check(_ response: AWSResponse, _ action: String) throws {
+        guard !(200..<300).contains(response.status) else { return }
+        let cause = AWSFailure(response).explanation(
+            region: location.settings.region, keyName: Self.keyName, secretName: Self.secretName,
+            tokenName: nil)
+        throw RemoteFault("s3:\(action) on \(location.address) failed: \(cause)")
+    }
+}

@@ -1,0 +1,200 @@
+package import MillraceBase
+
+// The local part of a tiered log. Its segments are deleted only by advancing its `LocalStart`.
+extension PartitionLog {
+    /// Records from `startOffset` to this offset are only in the remote store.
+    package var localStartOffset: Offset { max(startOffset, boundary ?? startOffset) }
+
+    /// Whether tiered storage applies retention, instead of `enforceRetention`.
+    package var isTiered: Bool { config.tiers || boundary != nil }
+
+    /// Whether tiering is off and the remote records are to be deleted.
+    package var discardsRemote: Bool { !config.tiers && config.deletesRemoteOnDisable }
+
+    package var isOpen: Bool { !isClosed && directory.offlineCause == nil }
+
+    package var uploads: Bool { config.tiers && !config.isCopyDisabled }
+
+    // MARK: Uploads
+
+    /// The size of the closed segments that have records from `offset` on.
+    package func closedBytes(from offset: Offset) -> Int64 {
+        segments[segmentIndex(for: offset)...].dropLast().reduce(0) { $0 + $1.size }
+    }
+
+    /// The upload that continues at `offset`, if its segment is closed, synced and stable.
+    package func upload(
+        from offset: Offset, stable: Offset, by leader: LeaderEpoch, chunkBytes: Int,
+        now: Timestamp, nonce: () -> UInt64
+    ) throws(StorageError) -> RemoteUpload? {
+        let index = segmentIndex(for: offset)
+        guard index + 1 < segments.count, !isCleaning,
+            segments[index + 1].baseOffset <= min(stable, flushedOffset)
+        else { return nil }
+        let nextEpoch = epochs.entries.first { $0.start > offset }?.start ?? endOffset
+        let end = min(segments[index + 1].baseOffset, nextEpoch)
+        // Compaction before the topic was tiered can leave a range without batches.
+        let slice = try read(from: offset, maxBytes: .max, upTo: end, minOneBatch: true)
+        var description = RemoteIndex(partitionName: name)
+        if let slice { description.aborted = try abortedTransactions(in: slice, from: offset) }
+        return RemoteUpload(
+            segment: RemoteSegment(
+                offsets: offset..<end, epoch: epoch(of: offset) ?? .none, uploadEpoch: leader,
+                maxTimestamp: now, byteCount: Int64(slice?.byteCount ?? 0),
+                nonce: Int64(nonce() >> 1)),
+            index: description, path: segments[index].log.path, position: slice?.position ?? 0,
+            chunkBytes: chunkBytes, fileSystem: folder.fileSystem)
+    }
+
+    /// Closes the active segment if it has been idle for `local.retention.ms` or has expired.
+    /// - Returns: whether it did.
+    package func rollIfIdle(now: Moment) throws(StorageError) -> Bool {
+        guard active.size > 0, !hasAppendsInFlight, holeAtOpening == nil else { return false }
+        return try folder.guarded { () throws(FileFault) in
+            let written = max(try active.largest().timestamp, active.createdAt)
+            let age = clock.trusted(now).rawValue &- written.rawValue
+            let isIdle = uploads && config.localRetentionMs >= 0 && age > config.localRetentionMs
+            guard isIdle || startOffset >= endOffset else { return false }
+            try roll(at: stagedEndOffset, now: now.timestamp)
+            return true
+        }
+    }
+
+    // MARK: Retention
+
+    /// The log start offset that `retention.ms` and `retention.bytes` require for both tiers.
+    package func retainedStart(
+        with coverage: RemoteCoverage, committed: Offset, now: Moment
+    ) throws(StorageError) -> Offset {
+        guard config.deletes else { return startOffset }
+        let remote = coverage.spans(before: localStartOffset)
+        var limit = RetentionLimit(
+            ms: config.retentionMs, bytes: config.retentionBytes, now: clock.trusted(now),
+            total: remote.reduce(liveBytes) { $0 + $1.byteCount })
+        var start = startOffset
+        for span in remote {
+            guard limit.drops(span.byteCount, span.segment.maxTimestamp) else { return start }
+            start = span.offsets.upperBound
+        }
+        return try end(under: limit, upTo: committed) ?? start
+    }
+
+    /// The local start offset that the local limits require, if the store has the earlier records.
+    package func retainedLocalStart(committed: Offset, now: Moment) throws(StorageError) -> Offset {
+        guard uploads else { return localStartOffset }
+        let limit = RetentionLimit(
+            ms: config.localRetentionMs, bytes: config.localRetentionBytes, now: clock.trusted(now),
+            total: liveBytes)
+        return try end(under: limit, upTo: min(committed, activeBaseOffset)) ?? localStartOffset
+    }
+
+    private var liveBytes: Int64 { closedBytes(from: startOffset) + active.size }
+
+    /// The end of the last local segment that a limit drops.
+    private func end(under limit: RetentionLimit, upTo bound: Offset) throws(StorageError)
+        -> Offset?
+    {
+        var (limit, found) = (limit, Offset?.none)
+        for index in segmentIndex(for: startOffset)..<segments.count {
+            let segment = segments[index]
+            let end = segment === active ? stagedEndOffset : segments[index + 1].baseOffset
+            let time = try folder.guarded { () throws(FileFault) in try segment.largest().timestamp
+            }
+            guard end <= bound, end > segment.baseOffset,
+                limit.drops(segment.size, time > .none ? time : segment.createdAt)
+            else { break }
+            found = end
+        }
+        return found
+    }
+
+    // MARK: The local start
+
+    /// Whether a whole local segment lies before `offset` and can be deleted now.
+    package func canDropSegments(before offset: Offset) -> Bool {
+        segmentIndex(for: offset) > 0 && !isCleaning && holeAtOpening == nil
+    }
+
+    /// Starts to delete the local segments before `offset`, which are uploaded or expired.
+    /// `settleLocalStart` must follow the job.
+    package func beginDroppingSegments(
+        before offset: Offset, now: Moment
+    ) throws(StorageError) -> LocalStartJob? {
+        guard canDropSegments(before: offset), localStartJob == nil else { return nil }
+        let base = segments[segmentIndex(for: offset)].baseOffset
+        var loader = LogLoader(folder: folder, config: config, now: now)
+        let producers = try loader.producers(of: segments, end: base, isCut: false)
+        let start = LocalStart(
+            logStart: startOffset, offset: base, epochs: epochs.entries.filter { $0.start < base },
+            producers: ProducerSnapshotFile.encode(producers))
+        let file = DeferredReplacement(of: folder.path(LocalStart.fileName), with: start.bytes)
+        localStartJob = LocalStartJob(offset: base, file: file, directory: directory)
+        return localStartJob
+    }
+
+    /// Deletes the segments if the job has run, and otherwise cancels it.
+    package func settleLocalStart(now: Instant) throws(StorageError) {
+        guard let job = localStartJob.take(), !job.file.cancel() else { return }
+        boundary = job.offset
+        try remove(segments: 0..<segmentIndex(for: job.offset), now: now)
+    }
+
+    /// The encoded `LocalStart`, for a follower.
+    package func localStartSlice() throws(StorageError) -> LogSlice? {
+        let bytes = try folder.guarded { () throws(FileFault) in
+            try folder.fileSystem.contents(folder.path(LocalStart.fileName), max: .max)
+        }
+        return bytes.map { LogSlice($0, $0.indices, at: localStartOffset) }
+    }
+
+    /// Empties the log and continues at the leader's local start, which lies beyond its end.
+    package func restart(at leaders: LocalStart, now: Moment) throws(StorageError) {
+        try settleLocalStart(now: now.instant)
+        var start = leaders
+        start.logStart = min(start.offset, max(start.logStart, startOffset))
+        try folder.guarded { () throws(FileFault) in
+            try folder.fileSystem.replaceContents(
+                folder.path(LocalStart.fileName), with: start.bytes)
+        }
+        // Without a boundary, the restart leaves the new file in place.
+        boundary = nil
+        try restart(at: start.offset, now: now)
+        (boundary, startOffset, epochs) = (start.offset, start.logStart, LeaderEpochs(start.epochs))
+        areEpochsUnsaved = true
+        try folder.guarded { () throws(FileFault) in try start.prepare(folder) }
+        try reloadProducers(now: now)
+    }
+
+    /// Gives up the remote records: the log then starts with its first local segment.
+    package func dropRemotePart(now: Instant) throws(StorageError) {
+        try settleLocalStart(now: now)
+        try deleteRecords(before: localStartOffset)
+        try removeLocalStart()
+    }
+
+    func removeLocalStart() throws(StorageError) {
+        guard boundary.take() != nil else { return }
+        try folder.guarded { () throws(FileFault) in
+            // Deleted segments must not return without the file.
+            try folder.fileSystem.syncDirectory(folder.path)
+            try folder.fileSystem.removeIfPresent(folder.path(LocalStart.fileName))
+            try folder.fileSystem.syncDirectory(folder.path)
+        }
+    }
+}
+
+/// Applies a time limit and a size limit to segments, from the oldest on. A negative limit is off.
+private struct RetentionLimit {
+    private let oldest: Timestamp?
+    private var excess: Int64
+
+    init(ms: Int64, bytes: Int64, now: Timestamp, total: @autoclosure () -> Int64) {
+        oldest = ms < 0 ? nil : Timestamp(now.rawValue &- ms)
+        excess = bytes < 0 ? -1 : total() - bytes
+    }
+
+    mutating func drops(_ size: Int64, _ maxTimestamp: Timestamp) -> Bool {
+        excess = max(excess, -1) - size
+        return excess >= 0 || oldest.map { maxTimestamp < $0 } ?? false
+    }
+}
