@@ -34,6 +34,7 @@ def running(nodes: int, settings: list[str] | None = None) -> Iterator[Cluster]:
             yield cluster
         finally:
             atexit.unregister(cluster.end)
+            cluster.admin = None
             cluster.end()
 
 
@@ -87,6 +88,7 @@ def reads(mib: int) -> None:
             pipe, other = multiprocessing.Pipe()
             prober = multiprocessing.get_context("fork").Process(target=probe, args=(cluster.bootstrap, other), daemon=True)
             prober.start()
+            other.close()
 
             def p99() -> float:
                 pipe.send(True)

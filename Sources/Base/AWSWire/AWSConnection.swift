@@ -159,7 +159,8 @@ package final class AWSConnection {
                     + "or set \(caSetting) to the CA that issued it", needsAction: true)
         case CURLE_SSL_CACERT_BADFILE:
             return AWSError(
-                "cannot load the CA certificates: \(cause); set \(caSetting) to a readable PEM file",
+                "cannot load the CA certificates: \(cause); set \(caSetting) to a readable "
+                    + "PEM file",
                 needsAction: true)
         case CURLE_SSL_CONNECT_ERROR:
             return AWSError(

@@ -54,7 +54,7 @@ package struct S3Address: Sendable, CustomStringConvertible {
         return (directory, String(decoding: key[start...], as: UTF8.self))
     }
 
-    /// Whether requests can be virtual-hosted. The certificates of AWS do not cover names with dots.
+    /// Whether requests can be virtual-hosted. AWS's certificates do not cover names with dots.
     package var fitsHostName: Bool {
         bucket.utf8.count <= 63 && bucket == bucket.lowercased()
             && bucket.utf8.allSatisfy { $0.isAlphanumeric || $0 == UInt8(ascii: "-") }

@@ -46,13 +46,15 @@ def send(producer, value, topic="orders", **more):
     """Return the set of error codes from three partitions; None stands for success."""
     codes = set()
     for partition in range(3):
-        producer.produce(topic, value, partition=partition, on_delivery=lambda error, _: codes.add(error and error.code()), **more)
+        producer.produce(topic, value, partition=partition,
+                         on_delivery=lambda error, _: codes.add(error and error.code()), **more)
     assert producer.flush(60) == 0
     return codes
 
 
 def test_validation_follows_the_registry(millrace, directory):
-    up = [millrace, "local", "up", "--dir", directory, "--nodes", "3", "--secure", "--tls", "--config", "millrace.shards=2", "-o", "json"]
+    up = [millrace, "local", "up", "--dir", directory, "--nodes", "3", "--secure", "--tls",
+          "--config", "millrace.shards=2", "-o", "json"]
     try:
         local = json.loads(subprocess.check_output(up, timeout=120))
         login = "admin", Path(local["users"]["admin"]["password_file"]).read_text().strip()
@@ -89,7 +91,8 @@ def check_validation(clients):
 
 def test_producers_retry_in_order_while_schemas_are_unavailable(cluster):
     local = cluster(3)
-    create(local, NewTopic("_schemas", 1, replica_assignment=[[3]]), NewTopic("orders", 1, replica_assignment=[[1]], config=VALUES))
+    create(local, NewTopic("_schemas", 1, replica_assignment=[[3]]),
+           NewTopic("orders", 1, replica_assignment=[[1]], config=VALUES))
     Registry(local).write("orders-value", 1)
     local.local("kill", 3)
     producer, reports = Producer(local.librdkafka(enable_idempotence=True, batch_num_messages=1)), []

@@ -1,4 +1,5 @@
 """Tiered storage with real nodes and clients."""
+import json
 import socket
 import struct
 from pathlib import Path
@@ -106,6 +107,25 @@ def test_store_faults_lose_and_skip_nothing(start, store, run, millrace):
         path.write_bytes(content)
     topic.wait_for("local_start_offset", 1000)
     assert topic.read(1000) == list(range(1000))
+
+
+def test_sql_reads_more_partitions_than_the_cache_holds(cluster, store, directory):
+    topic = Topic(cluster(settings=[*store_settings(f"file://{store}"), "millrace.remote.cache.bytes=1048576"]),
+                  internal_segment_bytes=2 << 20, local_retention_ms=100)
+    limit = "remote.log.manager.copy.max.bytes.per.second"
+    topic.command("config", "set", "broker", "default", f"{limit}=1")
+    topic.command("topic", "alter", topic.name, "--partitions", "6")
+    (directory / "rows").write_text("".join(f'{{"n": {number}, "text": "{"x" * 1000}"}}\n' for number in range(12_000)))
+    topic.command("produce", topic.name, directory / "rows")
+
+    def partitions():
+        return json.loads(topic.command("topic", "describe", topic.name, "-o", "json"))[0]["partitions"]
+
+    wait_until("a throttled backlog", lambda: sum(each.get("upload_backlog_bytes", 0) for each in partitions()) > 0)
+    assert len(list(store.rglob("*.meta"))) <= 1  # A transfer is charged after it starts.
+    topic.command("config", "unset", "broker", "default", limit)
+    wait_until("all uploads", lambda: all(each["local_start_offset"] == each["end_offset"] for each in partitions()))
+    assert str(sum(range(12_000))) in topic.command("sql", "--bounded", "SELECT SUM(n) FROM events")
 
 
 def test_unclean_election_hides_the_abandoned_records(start, store):

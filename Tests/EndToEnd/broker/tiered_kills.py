@@ -8,15 +8,17 @@ import threading
 from pathlib import Path
 
 from confluent_kafka import TopicPartition
+from connectors.aws_signatures import verify
 from harness.cluster import Cluster
 from harness.moto_server import CREDENTIALS, Moto
 from harness.tiered import Topic, bucket_settings
 from harness.waiting import wait_until
 from kafka import KafkaConsumer
+from werkzeug.datastructures import EnvironHeaders
 
 
 class Gate:
-    """Checks upload digests, rejects the credentials on request, and holds one request until its sender is dead."""
+    """Checks signatures and digests, rejects the credentials on request, and holds one request until its sender is dead."""
 
     def __init__(self):
         self.trap, self.rejects = None, False
@@ -29,6 +31,7 @@ class Gate:
             if self.rejects:
                 start_response("403 Forbidden", [])
                 return [f"<Error><Code>AccessDenied</Code><Message>{' '.join(CREDENTIALS.values())}</Message></Error>".encode()]
+            assert not verify(environ["REQUEST_METHOD"], environ["RAW_URI"], EnvironHeaders(environ), body, *CREDENTIALS.values())
             assert not body or base64.b64decode(environ["HTTP_CONTENT_MD5"]) == hashlib.md5(body).digest()
             if self.trap == (environ["REQUEST_METHOD"], Path(environ["PATH_INFO"]).suffix):
                 self.trap = None
@@ -65,7 +68,8 @@ def check(cluster, gate, keys):
     gate.kill_leader(topic, ("PUT", ".log"), lambda: write(0))
     topic.wait_for("local_start_offset", 500)
     deletion = [TopicPartition(topic.name, 0, 150)]
-    gate.kill_leader(topic, ("DELETE", ".meta"), lambda: [each.result(60) for each in cluster.admin.delete_records(deletion).values()])
+    gate.kill_leader(topic, ("DELETE", ".meta"),
+                     lambda: [each.result(60) for each in cluster.admin.delete_records(deletion).values()])
     wait_until("the deletion to resume", lambda: not any(f"/{0:020}_" in key for key in keys()), interval=0.3)
     topic.wait_for("local_start_offset", 500)
 

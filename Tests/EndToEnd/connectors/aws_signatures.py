@@ -35,9 +35,10 @@ def verify(method, target, headers, body, key_id, secret):
     request.context["timestamp"] = headers["x-amz-date"]
     signer = (S3SigV4Auth if service == "s3" else SigV4Auth)(Credentials(key_id, secret), service, region)
     canonical = signer.canonical_request(request)
+    digests = [hashlib.sha256(body).hexdigest(), *(["UNSIGNED-PAYLOAD"] if "content-md5" in signed else [])]
     is_valid = (signature == signer.signature(signer.string_to_sign(request, canonical), request)
                 and all(name in signed for name in headers if name == "host" or name.startswith("x-amz-"))
-                and (service != "s3" or headers.get("x-amz-content-sha256") == hashlib.sha256(body).hexdigest()))
+                and (service != "s3" or headers.get("x-amz-content-sha256") in digests))
     if is_valid and found_id == key_id:
         return None
     message = f"Key {found_id} with token {headers.get('x-amz-security-token')} was rejected.\n{canonical}"

@@ -22,7 +22,8 @@ def bucket_settings(endpoint, credentials, scheme="s3"):
 class Topic:
     def __init__(self, cluster, name="events", replicas=(1,), **config):
         self.cluster, self.name = cluster, name
-        config = {**TIERED, "internal.segment.bytes": "20000", **{key.replace("_", "."): str(value) for key, value in config.items()}}
+        config = {**TIERED, "internal.segment.bytes": "20000",
+                  **{key.replace("_", "."): str(value) for key, value in config.items()}}
         cluster.admin.create_topics([NewTopic(name, 1, replica_assignment=[list(replicas)], config=config)])[name].result(60)
         cluster.wait_until_in_sync(name, len(replicas))
 
@@ -58,7 +59,8 @@ class Topic:
         assert producer.flush(60) == 0 and not any(errors), errors
 
     def read(self, count, offset=-2):
-        consumer, found = Consumer(self.cluster.librdkafka(group_id="unused", enable_auto_commit=False, auto_offset_reset="error")), []
+        found = []
+        consumer = Consumer(self.cluster.librdkafka(group_id="unused", enable_auto_commit=False, auto_offset_reset="error"))
         consumer.assign([TopicPartition(self.name, 0, offset)])
         try:
             wait_until(f"{count} records", lambda: len(found) >= count, details=lambda: f"{len(found)}\n{self.cluster.logs()}",

@@ -78,7 +78,7 @@ final class Tiering {
         guard partition.isLeader, log.isTiered else { return }
         if let node = unsupportedBrokers.first, log.uploads, report.problem == nil {
             report.problem =
-                "uploads wait for broker \(node.rawValue); upgrade it and set its millrace.remote.url"
+                "uploads wait for broker \(node.rawValue); upgrade it and set millrace.remote.url"
         }
         report.partitions[partition.id] = TieringStatus.Partition(
             localStart: log.localStartOffset,

@@ -23,6 +23,8 @@ final class RemoteThreads: Sendable {
         let pace = TransferPace()
 
         func run(_ store: any ObjectStore) {
+            // Checksums and TLS must not delay the shards. On Linux, this affects one thread.
+            _ = nice(5)
             while true {
                 semaphore.wait()
                 guard let next = state.withLock({ $0.jobs.isEmpty ? nil : $0.jobs.removeFirst() })

@@ -77,6 +77,8 @@ final class GroupHistory {
         }
     }
 
+    func readEnd(of partition: PartitionID) -> Int64 { partitions[partition]?.read ?? 0 }
+
     /// When nothing is wrong any more, the group has read all.
     func judge(_ histories: Histories, topic: String) {
         for partition in histories.partitions where partition.topic == topic {

@@ -129,7 +129,10 @@ final class Load {
         producers.contains { !$0.waiting.isEmpty } || job?.isBehind(histories) == true
             || histories.partitions.contains { partition in
                 let end = histories.acknowledgedEnd(of: partition)
+                // A fetch of remote records returns only one small chunk.
+                let isGroupSlow = world.plan.tiers && partition.topic == SimulatedGroup.topic
                 return readers.contains { $0.offset(in: partition) < end }
+                    || isGroupSlow && group.history.readEnd(of: partition) < end
             }
     }
 

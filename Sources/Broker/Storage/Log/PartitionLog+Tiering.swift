@@ -135,7 +135,7 @@ extension PartitionLog {
     /// Deletes the segments if the job has run, and otherwise cancels it.
     package func settleLocalStart(now: Instant) throws(StorageError) {
         guard let job = localStartJob.take(), !job.file.cancel() else { return }
-        boundary = job.offset
+        (boundary, isCleaningVoid) = (job.offset, true)
         try remove(segments: 0..<segmentIndex(for: job.offset), now: now)
     }
 

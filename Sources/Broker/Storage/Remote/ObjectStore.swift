@@ -35,7 +35,7 @@ extension ObjectBody {
 ///
 /// A write or a deletion that throws can still take effect, at any later time.
 package protocol ObjectStore {
-    /// Lists the objects below a directory, which ends with a slash, whose names sort after `after`.
+    /// Lists the objects below a directory (with a final slash) whose names sort after `after`.
     func list(_ directory: String, after: String) throws -> [StoredObject]
     /// Reads an object or a part of it. Returns nil if it does not exist.
     func get(_ key: String, range: Range<Int64>?) throws -> [UInt8]?

@@ -39,7 +39,7 @@ package struct RemoteSegment: Hashable, Sendable {
 
 /// The offsets of one replica's history that remote segments contain.
 ///
-/// Two logs that have the same epoch at an offset have the same record there. A segment is therefore
+/// Two logs that have the same epoch at an offset have the same record there. A segment is thus
 /// valid exactly where the replica has its epoch. The rest belongs to an abandoned history.
 package struct RemoteCoverage: Sendable {
     /// The part of a segment that is used.
