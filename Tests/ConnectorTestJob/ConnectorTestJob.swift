@@ -8,6 +8,7 @@ import Millrace
         case "schemas": SchemaCase.build(job)
         case "kinesis": try Self.kinesis(job)
         case "postgres": try Self.postgres(job)
+        case "postgres-changes": try Self.postgresChanges(job)
         case "read-files": try Self.readFiles(job)
         case "s3-copy": try S3Case.build(job)
         case "file-formats": try Self.fileFormats(job)

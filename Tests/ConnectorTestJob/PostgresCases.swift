@@ -32,6 +32,15 @@ private struct AllTypes: Codable {
 }
 
 extension ConnectorTestJob {
+    /// Writes the changes of the table `items` to a topic, and applies them to the table `copy`.
+    static func postgresChanges(_ job: Job) throws {
+        let url = try job.parameters.string("url")
+        job.lostRecords = try job.parameters.string("lost") == "skip" ? .skip : .stop
+        let changes = job.postgresChanges(url, table: "items", as: Item.self, slot: "items")
+        changes.to(.topic("changes", as: .json))
+        changes.table(by: \.id).to(.postgres(url, table: "copy", mode: .upsert(key: ["id"])))
+    }
+
     /// Copies a topic to a PostgreSQL table.
     static func postgres(_ job: Job) throws {
         let parameters = job.parameters

@@ -5,6 +5,9 @@ package import MillraceStreams
 /// A validated connection URL.
 package struct PostgresAddress: Sendable, CustomStringConvertible {
     private static let tcpTimeoutSeconds = 30
+    package static let sslModes = [
+        "disable", "allow", "prefer", "require", "verify-ca", "verify-full",
+    ]
 
     /// The libpq parameters in the URL.
     private var given: [String: String] = [:]
@@ -37,8 +40,7 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         guard given["password"] == nil, given["sslpassword"] == nil else { throw hasPassword }
         guard list("port").allSatisfy({ $0.isEmpty || UInt16($0) ?? 0 > 0 }),
             given["connect_timeout"].map({ UInt16($0) != nil }) ?? true,
-            ["disable", "allow", "prefer", "require", "verify-ca", "verify-full", nil]
-                .contains(given["sslmode"])
+            given["sslmode"].map(Self.sslModes.contains) ?? true
         else { throw invalid }
     }
 
@@ -69,6 +71,13 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
             all["sslrootcert"] = Self.systemCertificates
         }
         return all
+    }
+
+    /// The same address for a logical replication session.
+    var replicating: Self {
+        var address = self
+        address.given["replication"] = "database"
+        return address
     }
 
     /// The limit for connecting to one server.

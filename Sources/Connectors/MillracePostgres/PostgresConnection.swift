@@ -19,6 +19,10 @@ final class PostgresConnection {
     let timeout: Duration
     private let context: ConnectorContext
     private let isCancelled: () -> Bool
+    /// If it is set, `timeout` does not apply, and it is called repeatedly after 5 s of silence.
+    var onLongWait: (() -> Void)?
+    /// How long `readCopy` has waited since the last message.
+    private var silence = Duration.zero
 
     init(
         _ address: PostgresAddress, password: Secret?, timeout: Duration, context: ConnectorContext,
@@ -113,9 +117,44 @@ final class PostgresConnection {
         _ = try reply()
     }
 
+    /// Passes on the rows of `COPY … TO STDOUT`, or the messages of a replication stream, until
+    /// `body` returns false or none is available. It waits only for the first.
+    /// - Returns: false if the output has ended.
+    func readCopy(
+        waiting limit: Duration, _ body: (UnsafeMutableBufferPointer<UInt8>) throws -> Bool
+    ) throws -> Bool {
+        let end = ContinuousClock.now + limit
+        var wait = Int32(min(limit / .milliseconds(1), 1000))
+        while true {
+            var buffer: UnsafeMutablePointer<CChar>?
+            let count = Int(PQgetCopyData(handle, &buffer, 1))
+            if count > 0 {
+                defer { PQfreemem(buffer) }
+                (wait, silence) = (0, .zero)
+                let bytes = UnsafeMutableRawBufferPointer(start: buffer, count: count)
+                if try body(bytes.assumingMemoryBound(to: UInt8.self)) { continue }
+                return true
+            }
+            guard count == 0 else {
+                guard count == -1 else { throw lost() }
+                _ = try reply()
+                return false
+            }
+            var descriptor = pollfd(fd: PQsocket(handle), events: Int16(POLLIN), revents: 0)
+            guard poll(&descriptor, 1, max(wait, 0)) > 0 else { break }
+            guard PQconsumeInput(handle) == 1 else { throw lost() }
+            if ContinuousClock.now >= end { return true }
+        }
+        silence += .milliseconds(wait)
+        guard silence < timeout else { throw timedOut(after: timeout) }
+        return true
+    }
+
     /// Throws if the job is stopping.
     func checkCancellation() throws {
-        if context.isCancelled || isCancelled() { throw ConnectorError("the sink was stopped") }
+        if context.isCancelled || isCancelled() {
+            throw ConnectorError("the connector was stopped")
+        }
     }
 
     private func flush() throws {
@@ -141,7 +180,7 @@ final class PostgresConnection {
             guard let result = PQgetResult(handle) else { break }
             defer { PQclear(result) }
             switch PQresultStatus(result) {
-            case PGRES_COPY_IN: return reply
+            case PGRES_COPY_IN, PGRES_COPY_OUT, PGRES_COPY_BOTH: return reply
             case PGRES_COMMAND_OK, PGRES_TUPLES_OK:
                 reply.changedRows = Int(String(cString: PQcmdTuples(result))) ?? 0
                 reply.columns = (0..<PQnfields(result)).map {
@@ -171,10 +210,15 @@ final class PostgresConnection {
         guard descriptor.fd >= 0 else { throw lost() }
         while poll(&descriptor, 1, 100) <= 0 {
             try checkCancellation()
-            guard ContinuousClock.now - start >= limit else { continue }
-            throw ConnectorError(
-                "\(address) did not respond within \(limit); check the server and the network")
+            let elapsed = ContinuousClock.now - start
+            if elapsed >= .seconds(5) { onLongWait?() }
+            if elapsed >= limit, onLongWait == nil { throw timedOut(after: limit) }
         }
+    }
+
+    private func timedOut(after limit: Duration) -> ConnectorError {
+        ConnectorError(
+            "\(address) did not respond within \(limit); check the server and the network")
     }
 
     private var lastMessage: String {
@@ -195,6 +239,9 @@ final class PostgresConnection {
             advice = password.map { "\($0) is empty" } ?? "pass a secret as `password:`"
         } else if message.contains("28P01:") {
             advice = "check the user in the URL and \(password?.description ?? "the password")"
+        } else if message.contains("42501:"), address.parameters["replication"] != nil {
+            let user = TableLayout.quoted(address.parameters["user"] ?? "USER")
+            advice = "as a superuser, run: ALTER ROLE \(user) REPLICATION"
         } else if ["28000:", "3D000:", "42501:"].contains(where: { message.contains($0) }) {
             advice = "check the user and the database in the URL, and the server's pg_hba.conf"
         } else if message.contains("certificate") {

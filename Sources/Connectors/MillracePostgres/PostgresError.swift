@@ -61,6 +61,8 @@ struct PostgresError: Error, CustomStringConvertible {
             switch state {
             case "42501": "; grant the privilege to the job's database user"
             case "53100": "; free disk space on the database server"
+            case "53400" where message.contains("slot"):
+                "; drop an unused slot, or raise max_replication_slots"
             case "55P03": "; another session holds a lock on the table or its rows"
             case "2200H": "; widen the column and its sequence with ALTER TABLE and ALTER SEQUENCE"
             case _ where isMissingPartition: "; create the partition, or a DEFAULT partition"

@@ -1,6 +1,7 @@
 internal import MillraceAWS
 internal import MillraceConnectors
 internal import MillraceSchemaFormats
+internal import MillracePostgres
 package import MillraceStreams
 package import SQLEngine
 package import SQLLanguage
@@ -18,6 +19,8 @@ package final class SQLTables: TableConnectors {
     private let secretsPlace: String?
     /// The journal of each table that a source connector reads.
     private var journals: [TableDefinition: String] = [:]
+    /// The node with the changes of each `postgres-cdc` table.
+    private var changeNodes: [TableDefinition: Int] = [:]
 
     /// - Parameters:
     ///   - print: gets whole lines of `print` tables. With nil, they go to a `ConsoleSink`.
@@ -85,6 +88,16 @@ package final class SQLTables: TableConnectors {
                 stream: kinesis.stream, aws: kinesis.aws, start: kinesis.start,
                 misrouted: kinesis.misrouted)
             (topics, layout) = (journal(of: source, partitions: kinesis.partitions), kinesis.layout)
+        case .postgresChanges(let postgres):
+            guard builder.query.defersResults else {
+                let node = try changes(of: table, postgres, in: builder.job)
+                return ChangeScan.add(
+                    table, columns, fields: relation.fields, changes: node, to: builder)
+            }
+            let rows = RecordLayout.Part(
+                format: RowFormat(.json), columns: Array(table.columns.indices),
+                fields: table.columns)
+            (topics, layout) = (journal(of: postgres.snapshot), RecordLayout(value: rows))
         case .socket(let socket): (topics, layout) = (journal(of: socket.source), socket.layout)
         case .datagen(let rows):
             let source = DatagenSource(
@@ -101,6 +114,16 @@ package final class SQLTables: TableConnectors {
         }
         return builder.addRecordScan(
             table, columns, fields: relation.fields, topics: topics, layout: layout)
+    }
+
+    private func changes(
+        of table: TableDefinition, _ postgres: PostgresChangesTable, in job: Job
+    ) throws(ScriptError) -> Int {
+        if let node = changeNodes[table] { return node }
+        let name = Self.name(for: table, among: job.connectors.sources.map(\.name))
+        let node = job.addChanges(of: try postgres.source(named: name, in: job), name: name)
+        changeNodes[table] = node
+        return node
     }
 
     func prepare(

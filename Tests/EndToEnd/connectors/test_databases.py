@@ -1,4 +1,4 @@
-"""The database sinks, with a PostgreSQL server and SQLite files."""
+"""The database connectors, with a PostgreSQL server and SQLite files."""
 import pytest
 from harness import soak
 
@@ -10,6 +10,11 @@ def test_postgres_sink(script, scenario):
 
 def test_sql_writes_and_looks_up_the_right_postgres_values(script):
     script("postgres_values.py", environment="connectors", timeout=300)
+
+
+@pytest.mark.parametrize("scenario", ["shell", "job"])
+def test_postgres_changes(script, scenario):
+    script("postgres_changes.py", scenario, environment="connectors", timeout=400)
 
 
 @pytest.mark.slow

@@ -8,6 +8,7 @@ enum Connector {
     case iceberg(IcebergTable)
     case files(FileTable)
     case jdbc(JDBCTable)
+    case postgresChanges(PostgresChangesTable)
     case kinesis(KinesisTable)
     case socket(SocketTable)
     case datagen(DatagenTable)
@@ -17,7 +18,7 @@ enum Connector {
 
     private static let names = [
         "kafka", "upsert-kafka", "filesystem", "jdbc", "kinesis", "socket", "dashboard", "print",
-        "blackhole", "datagen", "iceberg",
+        "blackhole", "datagen", "iceberg", "postgres-cdc",
     ]
 
     init(_ options: TableOptions) throws(ScriptError) {
@@ -38,6 +39,7 @@ enum Connector {
         case "iceberg": self = .iceberg(try IcebergTable(options))
         case "filesystem": self = .files(try FileTable(options))
         case "jdbc": self = .jdbc(try JDBCTable(options))
+        case "postgres-cdc": self = .postgresChanges(try PostgresChangesTable(options))
         case "kinesis": self = .kinesis(try KinesisTable(options))
         case "socket": self = .socket(try SocketTable(options))
         case "datagen": self = .datagen(try DatagenTable(options))
@@ -64,7 +66,7 @@ enum Connector {
         case .topic: [.timestamp, .topic, .partition, .offset, .headers]
         case .files: [.filePath, .fileName]
         case .kinesis, .socket: [.timestamp]
-        case .jdbc, .datagen, .iceberg, .dashboard, .print, .blackhole: []
+        case .jdbc, .postgresChanges, .datagen, .iceberg, .dashboard, .print, .blackhole: []
         }
     }
 }

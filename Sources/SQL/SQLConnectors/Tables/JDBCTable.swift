@@ -99,7 +99,7 @@ struct JDBCTable {
         }
     }
 
-    private static func escaped(_ text: String) -> String {
+    static func escaped(_ text: String) -> String {
         text.utf8.map { "%" + String(256 + Int($0), radix: 16).dropFirst() }.joined()
     }
 }

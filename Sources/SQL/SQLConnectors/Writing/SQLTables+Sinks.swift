@@ -49,7 +49,7 @@ extension SQLTables {
                 let made = context.wiring.counter(context.node)
                 return { made.pointee += $0.rows.count }
             }
-        case .socket, .datagen:
+        case .socket, .datagen, .postgresChanges:
             throw ScriptError(
                 "cannot write '\(table.name.text)': a '\(table[option: "connector"] ?? "")' table "
                     + "can only be read")

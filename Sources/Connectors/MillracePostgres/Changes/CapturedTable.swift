@@ -1,0 +1,173 @@
+internal import MillraceStreams
+
+/// A column that a job reads from a PostgreSQL table.
+package struct CapturedField: Sendable {
+    /// What the job parses the column's JSON as.
+    package indirect enum Kind: Equatable, Sendable {
+        case text, number, boolean, bytes, date, timeOfDay, timestamp, json
+        case array(Kind)
+    }
+
+    let name: String
+    let kind: Kind
+
+    package init(_ name: String, _ kind: Kind) { (self.name, self.kind) = (name, kind) }
+}
+
+/// The columns and the key of a source's table, checked against the catalog.
+struct CapturedTable {
+    struct Column {
+        /// The name in the journal.
+        let field: String
+        let name: String
+        let form: ValueForm
+        let typeID: UInt32
+        /// Changes if the column is replaced, or if its values may have been converted.
+        let version: String
+    }
+
+    let id: UInt32
+    /// Quoted, with its schema.
+    let name: String
+    let isPartitioned: Bool
+    let defaultPublication: String
+    /// The source's fields, followed by the key columns that are not among them.
+    private(set) var columns: [Column] = []
+    /// Indices into `columns`.
+    private(set) var key: [Int] = []
+
+    private static let tableQuery = """
+        SELECT c.oid, relkind, nspname, relname, quote_ident(current_user),
+            EXISTS (SELECT FROM pg_inherits WHERE inhparent = c.oid), row_security_active(c.oid)
+        FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1::regclass
+        """
+
+    /// A longer `varchar` has the same values.
+    private static let columnQuery = """
+        SELECT attname, atttypid, attgenerated <> '',
+            has_column_privilege(attrelid, attnum, 'SELECT'),
+            attnum || ' ' || CASE atttypid WHEN 'varchar'::regtype THEN -1 ELSE atttypmod END
+        FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped
+        """
+
+    /// The key columns of the table and of each partition. Only these are logged for a deletion.
+    private static let identityQuery = """
+        WITH RECURSIVE tree(id) AS (
+            SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)
+        SELECT id::regclass, attname, relpersistence <> 'p'
+        FROM tree JOIN pg_class c ON c.oid = id
+        LEFT JOIN pg_index ON indrelid = id AND indisvalid AND indimmediate AND CASE relreplident
+            WHEN 'i' THEN indisreplident WHEN 'n' THEN false ELSE indisprimary END
+        LEFT JOIN pg_attribute ON attrelid = id AND attnum = ANY (indkey[0:indnkeyatts - 1])
+        ORDER BY attname
+        """
+
+    init(_ source: PostgresSource, on connection: PostgresConnection) throws {
+        guard let relation = try PostgresRelation(source.table, on: connection),
+            let row = try connection.texts(Self.tableQuery, relation.name).first
+        else {
+            throw ConnectorError.refusal(
+                "table \(source.table.exact) does not exist in \(source.address); check the "
+                    + "database, the schema and the letter case")
+        }
+        (id, name, isPartitioned) = (UInt32(row[0]) ?? 0, relation.name, row[1] == "p")
+        defaultPublication = PostgresSource.serverName(row[2], row[3])
+        guard isPartitioned || row[1] == "r" && row[5] == "f" else {
+            throw ConnectorError.refusal(
+                "\(name) is a view, a foreign table or an inheritance parent, which has no "
+                    + "changes of its own; read the underlying tables")
+        }
+        guard row[6] == "f" else {
+            throw ConnectorError.refusal(
+                "row-level security hides rows of \(name); run: ALTER ROLE \(row[4]) BYPASSRLS")
+        }
+        let identity = try keyNames(on: connection)
+        let details = try connection.texts(Self.columnQuery, row[0])
+        let names = relation.columns.map(\.name)
+        let matches = TableLayout.match(source.fields.map(\.name), with: names)
+        for (field, match) in zip(source.fields, matches) {
+            guard let match else {
+                throw ConnectorError.refusal(
+                    "table \(name) has no column '\(field.name)' (its columns are "
+                        + "\(names.joined(separator: ", "))); rename or remove it in the job")
+            }
+            try add(field, relation.columns[match], details, user: row[4])
+        }
+        if let declared = source.key?.map({ columns[$0].name }), Set(declared) != Set(identity) {
+            throw ConnectorError.refusal(
+                "the key of table \(name) differs from the declared one; declare PRIMARY KEY "
+                    + "(\(identity.joined(separator: ", "))) NOT ENFORCED")
+        }
+        for (index, column) in relation.columns.enumerated()
+        where identity.contains(column.name) && !matches.contains(index) {
+            try add(CapturedField(column.name, .text), column, details, user: row[4])
+        }
+        key = identity.compactMap { name in columns.firstIndex { $0.name == name } }
+    }
+
+    /// Publishing a table without a replica identity would make its UPDATE statements fail.
+    private func keyNames(on connection: PostgresConnection) throws -> [String] {
+        let rows = try connection.texts(Self.identityQuery, "\(id)")
+        if let table = rows.first(where: { $0[2] == "t" })?[0] {
+            throw ConnectorError.refusal(
+                "the changes of table \(table) are not logged; run: ALTER TABLE \(table) SET LOGGED"
+            )
+        }
+        if let table = rows.first(where: { $0[1].isEmpty })?[0] {
+            throw ConnectorError.refusal(
+                "table \(table) has no key that identifies its changes; it needs a primary key "
+                    + "that is not DEFERRABLE (ALTER TABLE \(table) ADD PRIMARY KEY (…)) with "
+                    + "REPLICA IDENTITY DEFAULT or FULL, or REPLICA IDENTITY USING INDEX")
+        }
+        let keys = Set(Dictionary(grouping: rows) { $0[0] }.values.map { $0.map { $0[1] } })
+        guard keys.count == 1, let names = keys.first else {
+            throw ConnectorError.refusal(
+                "the partitions of \(name) have different keys; give all REPLICA IDENTITY DEFAULT")
+        }
+        return names
+    }
+
+    private mutating func add(
+        _ field: CapturedField, _ column: DatabaseColumn, _ details: [[String]], user: String
+    ) throws(ConnectorError) {
+        let place = "column '\(column.name)' of table \(name)"
+        guard let row = details.first(where: { $0[0] == column.name }) else {
+            throw ConnectorError("\(place) was altered while it was examined")
+        }
+        guard row[2] == "f" else {
+            throw .refusal(
+                "\(place) is generated, so its changes are not sent; compute it in the job")
+        }
+        guard row[3] == "t" else {
+            throw .refusal("cannot read \(place); run: GRANT SELECT ON \(name) TO \(user)")
+        }
+        guard let form = ValueForm(column.type, as: field.kind) else {
+            throw .refusal("\(place) is \(column.type); declare it with that type, or as a string")
+        }
+        columns.append(
+            Column(
+                field: field.name, name: column.name, form: form, typeID: UInt32(row[1]) ?? 0,
+                version: row[4]))
+    }
+
+    /// Differs if the rows that were journaled earlier may differ from those of a new snapshot.
+    var shape: [String] {
+        columns.enumerated().map {
+            "\($1.field) \($1.form.name) \($1.typeID) \($1.version) \(key.contains($0))"
+        }.sorted()
+    }
+
+    var selection: String {
+        let list = columns.map { TableLayout.quoted($0.name) }.joined(separator: ", ")
+        return "SELECT \(list) FROM \(name)"
+    }
+}
+
+extension PostgresConnection {
+    /// Runs a query. NULL is an empty string.
+    func texts(_ query: String, _ parameters: String...) throws -> [[String]] {
+        // A replication connection accepts no parameters.
+        try (parameters.isEmpty ? execute(query) : execute(query, parameters)).rows
+            .map { $0.map { $0 ?? "" } }
+    }
+}

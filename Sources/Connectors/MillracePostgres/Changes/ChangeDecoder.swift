@@ -1,0 +1,191 @@
+internal import MillraceBase
+internal import MillraceStreams
+
+/// How far the changes are journaled. The positions of rows are neither unique nor ordered, so
+/// this uses those of commits.
+struct ChangePosition: Codable, Equatable {
+    /// All transactions that committed before this WAL position are complete.
+    var complete: UInt64
+    /// The commit position of a transaction that is partly journaled, and its journaled changes.
+    var transaction: UInt64 = 0
+    var count = 0
+}
+
+/// The stream of changes cannot continue, so only a new snapshot can bring the rows up to date.
+enum Discontinuity: Error {
+    /// The job or the table has other columns now.
+    case columnsChanged
+    case lost(String)
+}
+
+/// Turns the messages of a replication stream (`pgoutput`, protocol 1) into journal records. It
+/// performs no I/O.
+struct ChangeDecoder {
+    /// PostgreSQL counts time from 2000.
+    private static let epochMilliseconds: Int64 = 946_684_800_000
+
+    private(set) var position: ChangePosition
+    private let table: CapturedTable
+    private var encoder: ChangeEncoder
+    /// For each column of the stream, its index in the table's `columns`.
+    private var targets: [Int?] = []
+    private var old: [TupleValue]
+    private var new: [TupleValue]
+    /// The commit position of the current transaction, and its changes so far.
+    private var transaction: UInt64?
+    private var count = 0
+
+    init(_ table: CapturedTable, from position: ChangePosition) {
+        (self.table, self.position, encoder) = (table, position, ChangeEncoder(table))
+        old = table.columns.map { _ in .null }
+        new = old
+    }
+
+    var isInTransaction: Bool { transaction != nil || position.count > 0 }
+
+    mutating func read(_ message: Bytes, into batch: inout SourceBatch) throws {
+        var reader = ByteReader(UnsafeRawBufferPointer(message))
+        guard try reader.readUInt8() == UInt8(ascii: "w") else {
+            // A keepalive has the position up to which the server has sent everything.
+            let sent = try reader.readUInt64()
+            if transaction == nil { position.complete = max(position.complete, sent) }
+            return
+        }
+        try reader.skip(24)
+        let tag = Unicode.Scalar(try reader.readUInt8())
+        switch tag {
+        case "B":
+            (transaction, count) = (try reader.readUInt64(), 0)
+            encoder.time = Timestamp(try reader.readInt64() / 1000 + Self.epochMilliseconds)
+        case "C":
+            try reader.skip(9)
+            let end = try reader.readUInt64()
+            if end > position.transaction { (position.transaction, position.count) = (0, 0) }
+            (position.complete, transaction) = (max(position.complete, end), nil)
+        case "R": if try reader.readUInt32() == table.id { try readRelation(&reader) }
+        case "I", "U", "D":
+            guard try reader.readUInt32() == table.id, advance() else { return }
+            try readChange(&reader, isDeletion: tag == "D", into: &batch)
+        case "T":
+            let tables = try reader.readUInt32()
+            try reader.skip(1)
+            for _ in 0..<tables where try reader.readUInt32() == table.id && advance() {
+                encoder.add(.snapshotStart, to: &batch)
+                encoder.add(.snapshotEnd, to: &batch)
+            }
+        default: break
+        }
+    }
+
+    /// Counts a change.
+    /// - Returns: false if it was journaled before.
+    private mutating func advance() -> Bool {
+        count += 1
+        guard let transaction, transaction >= position.complete,
+            (transaction, count) > (position.transaction, position.count)
+        else { return false }
+        (position.transaction, position.count) = (transaction, count)
+        return true
+    }
+
+    private mutating func readChange(
+        _ reader: inout ByteReader, isDeletion: Bool, into batch: inout SourceBatch
+    ) throws {
+        guard try reader.readUInt8() != UInt8(ascii: "N") else {
+            try Self.readTuple(&reader, targets, into: &new)
+            return encoder.add(new, replacing: nil, to: &batch)
+        }
+        try Self.readTuple(&reader, targets, into: &old)
+        if isDeletion { return encoder.add(deletionOf: old, to: &batch) }
+        try reader.skip(1)
+        try Self.readTuple(&reader, targets, into: &new)
+        for index in table.key { if case .unchanged = new[index] { new[index] = old[index] } }
+        encoder.add(new, replacing: old, to: &batch)
+    }
+
+    private static func readTuple(
+        _ reader: inout ByteReader, _ targets: [Int?], into tuple: inout [TupleValue]
+    ) throws {
+        guard try Int(reader.readUInt16()) == targets.count else {
+            throw ConnectorError("the server sent a row that does not match its table's columns")
+        }
+        for target in targets {
+            let tag = try reader.readUInt8()
+            var value = tag == UInt8(ascii: "u") ? TupleValue.unchanged : .null
+            if tag == UInt8(ascii: "t") {
+                let text = try reader.readSlice(Int(try reader.readUInt32()))
+                value = .text(text.assumingMemoryBound(to: UInt8.self))
+            }
+            if let target { tuple[target] = value }
+        }
+    }
+
+    /// Reads the columns that the table had when the following changes were made.
+    private mutating func readRelation(_ reader: inout ByteReader) throws {
+        func name() throws -> String {
+            var bytes: [UInt8] = []
+            while case let byte = try reader.readUInt8(), byte != 0 { bytes.append(byte) }
+            return String(decoding: bytes, as: UTF8.self)
+        }
+        _ = try (name(), name(), reader.readUInt8())
+        targets = []
+        for _ in 0..<(try reader.readUInt16()) {
+            let (isKey, name) = (try reader.readBool(), try name())
+            let (type, _) = (try reader.readUInt32(), try reader.readUInt32())
+            let index = table.columns.firstIndex { $0.name == name && $0.typeID == type }
+            targets.append(index.flatMap { isKey || !table.key.contains($0) ? $0 : nil })
+        }
+        guard table.columns.indices.allSatisfy(targets.contains) else {
+            throw Discontinuity.columnsChanged
+        }
+    }
+}
+
+/// Turns the lines of `COPY … TO STDOUT` into journal records.
+struct SnapshotDecoder {
+    var encoder: ChangeEncoder
+    private let isPlain: Bool
+    private var row: [TupleValue]
+
+    /// - Parameter isPlain: whether the records are only the JSON rows.
+    init(_ table: CapturedTable, isPlain: Bool) {
+        (encoder, self.isPlain) = (ChangeEncoder(table), isPlain)
+        row = table.columns.map { _ in .null }
+    }
+
+    /// Removes the line's escapes in place.
+    mutating func read(_ line: UnsafeMutableBufferPointer<UInt8>, into batch: inout SourceBatch) {
+        var rest = Bytes(rebasing: line.dropLast())
+        var probe = rest
+        let hasEscapes = probe.take(until: 0x5C).count < rest.count
+        for index in row.indices {
+            let text = rest.take(until: 0x09)
+            row[index] = hasEscapes ? Self.unescape(.init(mutating: text)) : .text(text)
+        }
+        if isPlain { return encoder.add(plain: row, to: &batch) }
+        encoder.add(row, replacing: nil, to: &batch)
+    }
+
+    private static func unescape(_ text: UnsafeMutableBufferPointer<UInt8>) -> TupleValue {
+        var (index, count) = (0, 0)
+        while index < text.count {
+            var byte = text[index]
+            if byte == 0x5C, index + 1 < text.count {
+                index += 1
+                switch Unicode.Scalar(text[index]) {
+                case "N": return .null
+                case "b": byte = 0x08
+                case "t": byte = 0x09
+                case "n": byte = 0x0A
+                case "v": byte = 0x0B
+                case "f": byte = 0x0C
+                case "r": byte = 0x0D
+                default: byte = text[index]
+                }
+            }
+            text[count] = byte
+            (index, count) = (index + 1, count + 1)
+        }
+        return .text(Bytes(rebasing: text[..<count]))
+    }
+}

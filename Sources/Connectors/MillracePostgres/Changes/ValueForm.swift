@@ -1,0 +1,126 @@
+internal import MillraceBase
+internal import MillraceStreams
+
+/// Converts the text of a PostgreSQL value to JSON that has no tabs or line breaks.
+struct ValueForm {
+    private enum Scalar: String { case text, number, boolean, bytes, date, timestamp, json }
+
+    private var scalar: Scalar
+    private var isArray = false
+
+    /// - Parameter type: as `format_type` returns it.
+    /// - Returns: nil if values of the type cannot be read as `kind`.
+    init?(_ type: String, as kind: CapturedField.Kind) {
+        let column = PostgresTypeClass(type)
+        switch (kind, column) {
+        case (.text, _): scalar = .text
+        case _ where type == "json" || type == "jsonb": scalar = .json
+        case (.array(.array(let inner)), .array):
+            guard let form = Self(type, as: .array(inner)) else { return nil }
+            (scalar, isArray) = (form.scalar, true)
+        // Only `box` has another delimiter.
+        case (.array(let element), .array(let name)) where name != "box":
+            guard let form = Self(name, as: element) else { return nil }
+            (scalar, isArray) = (form.scalar, true)
+        case (.number, _) where column.isNumber || type == "oid": scalar = .number
+        case (.boolean, .boolean): scalar = .boolean
+        case (.bytes, .bytes): scalar = .bytes
+        case (.date, .date): scalar = .date
+        case (.timestamp, _) where column.isTime: scalar = .timestamp
+        case (.timeOfDay, _) where type == "time without time zone": scalar = .text
+        default: return nil
+        }
+    }
+
+    /// Is stored in checkpoints.
+    var name: String { scalar.rawValue + (isArray ? "[]" : "") }
+
+    func append(_ text: Bytes, to out: StoreKey) {
+        if isArray { append(array: text, to: out) } else { append(scalar: text, to: out) }
+    }
+
+    private func append(scalar text: Bytes, to out: StoreKey) {
+        switch scalar {
+        case .text: Self.append(string: text, to: out)
+        case .number: out.append(bytes: text)
+        case .boolean: out.put(text.first == UInt8(ascii: "t") ? "true" : "false")
+        case .json: for byte in text { out.append(byte: max(byte, 0x20)) }
+        case .date, .timestamp: append(time: text, to: out)
+        case .bytes:
+            func digit(_ index: Int) -> UInt8 { text[index] & 15 + (text[index] > 0x39 ? 9 : 0) }
+            var encoded = Base64.encode(
+                stride(from: 3, to: text.count, by: 2).map { digit($0 - 1) << 4 | digit($0) })
+            encoded.withUTF8 { Self.append(string: $0, to: out) }
+        }
+    }
+
+    private static func append(string text: Bytes, to out: StoreKey) {
+        out.put("\"")
+        var (start, index) = (0, 0)
+        while index < text.count {
+            let byte = text[index]
+            index += 1
+            guard byte < 0x20 || byte == 0x22 || byte == 0x5C else { continue }
+            out.append(bytes: Bytes(rebasing: text[start..<index - 1])).put("\\")
+            start = index
+            if byte == 0x0A {
+                out.put("n")
+            } else if byte < 0x20 {
+                out.put("u00").append(byte: 0x30 + byte >> 4)
+                out.append(byte: byte & 15 + (byte & 15 < 10 ? 0x30 : 0x57))
+            } else {
+                out.append(byte: byte)
+            }
+        }
+        out.append(bytes: Bytes(rebasing: text[start...])).put("\"")
+    }
+
+    /// Writes RFC 3339. An infinite time is the last or first day, as in lookup joins.
+    private func append(time text: Bytes, to out: StoreKey) {
+        if text.last == UInt8(ascii: "y") {
+            out.put(text.first == UInt8(ascii: "-") ? "\"0001-01-01" : "\"9999-12-31")
+        } else if text.count < 10 || text[4] != UInt8(ascii: "-") || text.last == 0x43 {
+            // The job refuses a year that is BC or has five digits.
+            return Self.append(string: text, to: out)
+        } else {
+            out.put("\"").append(bytes: Bytes(rebasing: text[..<10]))
+        }
+        if text.count >= 19 {
+            let end = text.count - (text[text.count - 3] == UInt8(ascii: "+") ? 3 : 0)
+            out.put("T").append(bytes: Bytes(rebasing: text[11..<end])).put("Z\"")
+        } else {
+            out.put(scalar == .date ? "\"" : "T00:00:00Z\"")
+        }
+    }
+
+    /// Bounds before the first brace, as in `[0:1]={a,b}`, are dropped.
+    private func append(array text: Bytes, to out: StoreKey) {
+        var (rest, item) = (text.drop { $0 != UInt8(ascii: "{") }, [UInt8]())
+        while let first = rest.popFirst() {
+            item.removeAll(keepingCapacity: true)
+            switch Unicode.Scalar(first) {
+            case "{": out.put("[")
+            case "}": out.put("]")
+            case ",": out.put(",")
+            case "\"":
+                while let byte = rest.popFirst(), byte != first {
+                    item.append(byte == UInt8(ascii: "\\") ? rest.popFirst() ?? byte : byte)
+                }
+                item.withUnsafeBufferPointer { append(scalar: $0, to: out) }
+            default:
+                let start = rest.startIndex - 1
+                rest = rest.drop { $0 != UInt8(ascii: ",") && $0 != UInt8(ascii: "}") }
+                let word = Bytes(rebasing: text[start..<rest.startIndex])
+                let isNull = word.elementsEqual("NULL".utf8)
+                if isNull { out.put("null") } else { append(scalar: word, to: out) }
+            }
+        }
+    }
+}
+
+extension StoreKey {
+    @discardableResult @inline(__always)
+    func put(_ text: StaticString) -> StoreKey {
+        append(bytes: Bytes(start: text.utf8Start, count: text.utf8CodeUnitCount))
+    }
+}
