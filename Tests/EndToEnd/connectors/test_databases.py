@@ -17,6 +17,10 @@ def test_postgres_changes(script, scenario):
     script("postgres_changes.py", scenario, environment="connectors", timeout=400)
 
 
+def test_iceberg_copy_of_a_postgres_table_survives_kills(script):
+    script("lakehouse_faults.py", environment="lake", timeout=600)
+
+
 @pytest.mark.slow
 def test_idle_postgres_sink_restores_lost_commits(script):
     script("postgres_values.py", "--lost-commits", environment="connectors", timeout=600)

@@ -81,8 +81,9 @@ private final class ChangeOperator {
         return reader.number()
     }
 
+    /// With its length first, ascending integers stay in order, which makes insertion faster.
     private func stateKey(_ own: Bytes) -> Bytes {
-        key.reset().append(bucket: 0).append(bytes: own).bytes
+        key.reset().append(bucket: 0).append(key: own).bytes
     }
 
     /// The result is valid until the next call.

@@ -1,0 +1,5 @@
+"""The tutorial that takes a PostgreSQL table to a dashboard and an Iceberg table."""
+
+
+def test_lakehouse_tutorial(script):
+    script("lakehouse_tutorial.py", environment="lake", timeout=400)
