@@ -25,7 +25,7 @@ TOOLS = Path(sys.executable).parent
 PROGRAMS = ("millrace", "millrace-sql", "millrace-registry")
 ENVIRONMENT_LIBRARY = "libmillrace-environment.so"
 # The Debian packages whose code or data is part of the executables or is copied without auditwheel.
-EMBEDDED_PACKAGES = ("libjs-chart.js", "librocksdb-dev", "tzdata")
+EMBEDDED_PACKAGES = ("libjs-chart.js", "libjs-codemirror", "librocksdb-dev", "tzdata")
 METADATA = """\
 Metadata-Version: 2.1
 Name: millrace

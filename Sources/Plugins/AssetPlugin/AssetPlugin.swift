@@ -1,23 +1,31 @@
 import Foundation
 import PackagePlugin
 
-/// Embeds a target's assets as raw string literals, for the console with Chart.js and its license.
+/// Embeds a target's assets as raw string literals, for the console with its JavaScript libraries.
 ///
-/// A missing Chart.js fails the command, not the plugin, so every other target still builds.
+/// A missing library fails the command, not the plugin, so every other target still builds.
 @main
 struct AssetPlugin: BuildToolPlugin {
-    private static let library = "/usr/share/javascript/chart.js/chart.min.js"
-    private static let license = "/usr/share/doc/libjs-chart.js/copyright"
+    /// The files of Debian's packages, by their names as assets.
+    private static let libraries = [
+        "chart.min.js": "javascript/chart.js/chart.min.js",
+        "chart.LICENSE.txt": "doc/libjs-chart.js/copyright",
+        "codemirror.js": "javascript/codemirror/lib/codemirror.js",
+        "codemirror.css": "javascript/codemirror/lib/codemirror.css",
+        "codemirror.sql.js": "javascript/codemirror/mode/sql/sql.js",
+        "codemirror.python.js": "javascript/codemirror/mode/python/python.js",
+        "codemirror.hint.js": "javascript/codemirror/addon/hint/show-hint.js",
+        "codemirror.runmode.js": "javascript/codemirror/addon/runmode/runmode.js",
+        "codemirror.LICENSE.txt": "doc/libjs-codemirror/copyright",
+    ].mapValues { "/usr/share/\($0)" }.sorted { $0.key < $1.key }
 
-    /// Arguments: the asset directory, the output file, and optionally the library and its license.
+    /// Arguments: the asset directory, the output file, and a NAME=PATH for each library file.
     private static let script = #"""
         set -e
         marks='########'
         fail() { echo "error: $*" >&2; exit 1; }
-        for file in ${3:+"$3" "$4"}; do
-            [ -r "$file" ] || fail "the console requires Chart.js, but $file is missing;" \
-                "run make deps, or install the Debian package libjs-chart.js"
-        done
+        assets=$1 output=$2
+        shift 2
         embed() {
             iconv -f UTF-8 -t UTF-8 "$2" >/dev/null 2>&1 ||
                 fail "cannot embed $2: assets must be UTF-8 text"
@@ -30,15 +38,16 @@ struct AssetPlugin: BuildToolPlugin {
         }
         {
             echo 'let embeddedAssets: [(path: String, text: StaticString)] = ['
-            if [ $# = 4 ]; then
-                embed chart.min.js "$3"
-                embed chart.LICENSE.txt "$4"
-            fi
-            find "$1" -name '.*' -prune -o -type f -printf '%P\n' | LC_ALL=C sort |
-                while read -r path; do embed "$path" "$1/$path"; done
+            for entry; do
+                [ -r "${entry#*=}" ] || fail "the console requires ${entry#*=}; run make deps," \
+                    "or install the Debian packages libjs-chart.js and libjs-codemirror"
+                embed "${entry%%=*}" "${entry#*=}"
+            done
+            find "$assets" -name '.*' -prune -o -type f -printf '%P\n' | LC_ALL=C sort |
+                while read -r path; do embed "$path" "$assets/$path"; done
             echo ']'
-        } >"$2.new"
-        mv "$2.new" "$2"
+        } >"$output.new"
+        mv "$output.new" "$output"
         """#
 
     func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
@@ -47,11 +56,11 @@ struct AssetPlugin: BuildToolPlugin {
         // Directories are inputs too: their modification time reveals added and removed files.
         let own = FileManager.default.enumerator(
             at: assets, includingPropertiesForKeys: nil, options: .skipsHiddenFiles)
-        let libraries = target.name == "Console" ? [Self.library, Self.license] : []
+        let libraries = target.name == "Console" ? Self.libraries : []
         let inputs =
-            [assets] + libraries.map { URL(filePath: $0) }
+            [assets] + libraries.map { URL(filePath: $0.value) }
             + (own?.compactMap { $0 as? URL } ?? []).sorted { $0.path < $1.path }
-        let paths = [assets.path, output.path] + libraries
+        let paths = [assets.path, output.path] + libraries.map { "\($0.key)=\($0.value)" }
         return [
             .buildCommand(
                 displayName: "Embedding the assets of \(target.name)",

@@ -57,7 +57,7 @@ final class Shell {
         let statements: [StatementSyntax]
         do throws(ScriptError) {
             statements = try Parser.statements(in: script.text)
-            if !isPrompt { try Self.checkOrder(of: statements) }
+            if !isPrompt { try Script.checkOrder(of: statements) }
         } catch { throw script.failure(error) }
         for statement in statements {
             let outcome = Result { () throws(ScriptError) in try session.execute(statement) }
@@ -69,20 +69,6 @@ final class Shell {
             try show(try outcome.mapError(script.failure).get(), of: statement, in: script)
         }
         if !isPrompt, statements.isEmpty { Console.warn("\(script.name) has no statements") }
-    }
-
-    private static func checkOrder(of statements: [StatementSyntax]) throws(ScriptError) {
-        for (statement, next) in zip(statements, statements.dropFirst()) {
-            switch statement.kind {
-            case .createTable(let table, _) where table.query == nil: continue
-            case .query, .insert, .createTable:
-                throw ScriptError(
-                    "a script ends with its one SELECT or INSERT; move declarations before it, and "
-                        + "put several INSERTs in EXECUTE STATEMENT SET BEGIN … END",
-                    at: next.position)
-            default: continue
-            }
-        }
     }
 
     private func show(

@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceClient
 internal import MillraceClientCore
 internal import SQLRuntime
@@ -14,6 +15,8 @@ struct ShellOptions {
     private var requiresTLS = false
     private(set) var isBounded = false
     private var lanes = 1
+    /// Replaces the SASL login of the flags and files.
+    var login: (user: String, password: String)?
 
     var file: String? { values["file"] }
     var script: String? { values["script"] }
@@ -54,8 +57,14 @@ struct ShellOptions {
             values.filter { ConnectionFlags.names.contains($0.key) }, requiresTLS: requiresTLS)
         let timeout = Duration.milliseconds(values["timeout-ms"].flatMap { Int64($0) } ?? 30_000)
         do throws(ClientError) {
+            var properties = try flags.properties()
+            if login != nil { ConnectionFlags.deferLogin(in: &properties) }
             var settings = try ClientSettings(
-                servers: bootstrapServers, properties: try flags.properties(), flags: flags)
+                servers: bootstrapServers, properties: properties, flags: flags)
+            if let (user, password) = login {
+                let mechanism = settings.sasl?.mechanism ?? .scramSHA512
+                settings.useSASL(user: user, password: password, mechanism: mechanism)
+            }
             (settings.requestTimeout, settings.connectTimeout) = (
                 timeout, min(.seconds(5), timeout)
             )

@@ -9,6 +9,7 @@ onLargeStack {
     TopicTableScript.runIfRequested(words)
     JobMode.runIfRequested(words)
     ReferenceMode.runIfRequested(words)
+    RestrictedMode.runIfRequested(words)
     SparkMode.runIfRequested(words)
     Shell.main(words)
 }

@@ -26,6 +26,7 @@ struct RunningJob {
     private let post: @Sendable (JobProcess.Event) -> Void
     private let findLayout: () async throws(ClientError) -> JobLayout?
     private let status: StatusWriter
+    private var sampler = LaneSampler()
     private var layout: JobLayout
     private var lanes: RunningLanes
     private var connectors: RunningConnectors
@@ -170,6 +171,7 @@ struct RunningJob {
             }
             let others = warnings(besides: lane)
             if !others.isEmpty { lane.warnings = (lane.warnings ?? []) + others }
+            if let sample = sampler.note(&lane) { await status.write(sample) }
             told[lane.lane] = lane
             await status.write(lane)
             return try await advanceToEnd()

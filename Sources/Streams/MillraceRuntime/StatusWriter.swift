@@ -42,6 +42,12 @@ package struct StatusWriter {
         ])
     }
 
+    func write(_ sample: LaneSample) async {
+        try? await producer.enqueue([
+            ProducerRecord(topic: topic, key: sample.key, value: sample.json)
+        ])
+    }
+
     /// Tells of a lane that cannot do so itself.
     func write(_ lane: LaneStatus, stoppedBy why: String) async {
         var (status, now) = (lane, timespec())

@@ -40,13 +40,15 @@ final class Changelog {
     }
 
     /// Stores the positions that have moved, with their partitions' watermarks.
-    func storePositions(_ clocks: LaneClocks) throws {
+    func storePositions(_ clocks: LaneClocks, totals: LaneTotals) throws {
+        var unstored: LaneTotals? = totals
         for partition in moved.sorted() {
             guard var position = positions[partition] else { continue }
             if let index = scope.partitions.firstIndex(of: partition) {
                 position.times.merge(clocks.marks(ofPartition: index)) { $1 }
             }
             position.topicID = scope.topicIDs[partition.topic]
+            position.totals = unstored.take()
             positions[partition] = position
             let key = LaneKey(kind: .position, name: partition.topic, slice: Int64(partition.index))
             control.store(key, try StateCoding.bytes(of: position))

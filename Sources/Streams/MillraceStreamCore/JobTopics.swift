@@ -44,4 +44,6 @@ struct Position: Codable, Hashable, Sendable {
     var leaderEpoch: Int32?
     /// How far time has come in it, by the operators that tell time.
     var times: [String: Int64] = [:]
+    /// Earlier versions do not write this field and ignore it.
+    var totals: LaneTotals?
 }

@@ -4,7 +4,7 @@ internal import MillraceStreams
 
 /// What a lane tells of itself once a second, for people and tools.
 package struct LaneStatus: StatusRecord, Equatable, Sendable {
-    /// What an operator has done since the lane's life began.
+    /// What an operator has done in all runs of the lane.
     package struct Operator: Codable, Equatable, Sendable {
         /// Its place in the plan.
         package var id: Int
@@ -91,6 +91,8 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
     package var lateRecords = 0
     /// Gone before they were read.
     package var lostRecords = 0
+    /// When this process last saw the number of bad, late or lost records grow.
+    package var droppedAt: Timestamp?
     package var batches = 0
     package var lastBatch = Batch()
     /// How often it has begun anew in this process.
@@ -107,7 +109,7 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
     package var connectors: [ConnectorStatus]?
     /// True once the source connectors of a job that runs to the end of its input have caught up.
     package var areSourcesRead: Bool?
-    /// Records read from sources and written to sinks since the lane last started.
+    /// Records read from sources and written to sinks in all runs of the lane.
     package var recordsIn: Int?
     package var recordsOut: Int?
     /// Committed records per second, averaged over the last seconds.
@@ -157,12 +159,13 @@ extension StreamTask {
     /// What it has done; the lane adds the rest.
     package var status: LaneStatus {
         var status = LaneStatus(lane: scope.lane)
+        let totals = earlierTotals.adding(self)
         status.operators = scope.plan.nodes.map { node in
             // What is moved here comes in through a topic.
-            let before = node.inputs.reduce(0) { $0 + made(by: $1) }
-            let recordsIn = node.inputs.isEmpty ? received(by: node.id) : before
+            let before = node.inputs.reduce(0) { $0 &+ totals.made[$1] }
+            let recordsIn = node.inputs.isEmpty ? totals.received[node.id] : before
             return LaneStatus.Operator(
-                id: node.id, name: node.kind, recordsIn: recordsIn, recordsOut: made(by: node.id))
+                id: node.id, name: node.kind, recordsIn: recordsIn, recordsOut: totals.made[node.id])
         }
         status.times = watermarks.operators.sorted { $0.key < $1.key }.map { node, line in
             let slowest = line.lanes.indices.min { line.lanes[$0] < line.lanes[$1] }
@@ -173,10 +176,10 @@ extension StreamTask {
                 isUnused: watermarks.isUnused(node) ? true : nil,
                 hasEnded: Wiring.hasEnded(line.value) ? true : nil)
         }
-        (status.recordsIn, status.recordsOut) = (counts.recordsIn, counts.recordsOut)
+        (status.recordsIn, status.recordsOut) = (totals.read, totals.written)
         if scope.lane == 0 { status.graph = GraphNode.all(in: scope.plan) }
         status.stateKeys = stateCount
-        (status.badRecords, status.lateRecords) = (counts.bad, counts.late)
+        (status.badRecords, status.lateRecords) = (totals.bad, counts.late)
         return status
     }
 }

@@ -42,6 +42,8 @@ package final class StreamTask {
     private var sourceCounts: [Int: Int] = [:]
 
     package private(set) var counts = Counts()
+    /// What earlier runs of the lane have counted.
+    private(set) var earlierTotals: LaneTotals
     /// The time of the last record of each partition.
     private(set) var lastTimes: [NamedPartition: Timestamp] = [:]
     /// The partitions that were read up to where they ended when the lane started.
@@ -66,6 +68,7 @@ package final class StreamTask {
         backpressureBytes: Int = LaneSettings().backpressureBytes, seed: UInt64 = 0
     ) {
         (self.scope, self.mode) = (scope, mode)
+        earlierTotals = LaneTotals(scope)
         let plan = scope.plan
         wiring = Wiring(
             lane: Int(scope.lane), partitions: scope.partitions.count,
@@ -135,6 +138,8 @@ package final class StreamTask {
     /// - Throws: also if the state belongs to another plan.
     package func settle() throws(LaneFailure) {
         do { try changelog.loadCopy() } catch { throw LaneFailure(storage: error) }
+        earlierTotals = LaneTotals(
+            scope, restoring: changelog.positions.values.compactMap(\.totals))
         do throws(ClientError) { try changelog.verify() } catch { throw .client(error) }
         watermarks.settle(positions: changelog.positions)
         for store in wiring.stores.values { store.settle() }
@@ -338,9 +343,9 @@ package final class StreamTask {
         batchLimit.didFlush(elements: keyedElements)
         isBehind = !wiring.hasBudget
         wiring.budget.pointee = Wiring.workBudget
-        checkpoint()
         counts.recordsOut += outputs.count
         counts.bad = rejections.count
+        checkpoint()
         guard !control.isEmpty || outputs.count > 0 || rejections.hasLetters || changelog.hasChanges
         else { return false }
         watermarks.storeWallClock()
@@ -349,8 +354,10 @@ package final class StreamTask {
     }
 
     private func checkpoint() {
+        earlierTotals.serial &+= 1
+        let totals = earlierTotals.adding(self)
         // Without its positions a lane would start over, so the batch must not be committed.
-        do { try changelog.storePositions(watermarks.clocks) } catch {
+        do { try changelog.storePositions(watermarks.clocks, totals: totals) } catch {
             rejections.fail("the checkpoint", error)
         }
         watermarks.storeKeyedMarks()

@@ -32,7 +32,7 @@ package struct ExitCause: Sendable {
     /// The innermost function in the executable, for builds without debug information.
     private var function: String?
     private var reads: String?
-    private var isOutOfMemory = false
+    private(set) var isOutOfMemory = false
     private var isInStack = false
 
     package init() {}

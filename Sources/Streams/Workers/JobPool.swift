@@ -18,6 +18,8 @@ package struct JobPool: Sendable {
         package var absentWorker: String?
         /// Whether any worker is connected to the cluster.
         package var hasWorkers = true
+        /// In milliseconds since 1970; nil unless the job is cancelled.
+        package var cancelledAt: Int64?
 
         /// Whether the job should run, but no worker that may run it is connected.
         package var lacksWorker: Bool {
@@ -116,7 +118,15 @@ package struct JobPool: Sendable {
         let topic = JobTopics(job).status
         guard let told = try await TopicReading.newest(of: topic, client, admin) else { return nil }
         // What cannot be read is another version's.
-        return told.values.compactMap { try? LaneStatus.read($0) }.sorted { $0.lane < $1.lane }
+        return told.filter { !$0.key.hasPrefix(LaneSample.keyPrefix) }.values
+            .compactMap { try? LaneStatus.read($0) }.sorted { $0.lane < $1.lane }
+    }
+
+    /// The stored history of a job's lanes, in no order.
+    package func samples(of job: String) async throws(ClientError) -> [LaneSample] {
+        let told = try await TopicReading.newest(of: JobTopics(job).status, client, admin) ?? [:]
+        return told.filter { $0.key.hasPrefix(LaneSample.keyPrefix) }.values
+            .compactMap { try? LaneSample.read($0) }
     }
 
     /// What these workers tell, by job.

@@ -148,8 +148,8 @@ final class LaneMetrics: Sendable {
             $0.lastBatch.commitMs / 1000
         }
         gauge("state_keys", "Keys in the lane's operator state.") { Double($0.stateKeys) }
-        gauge("bad_records", "Bad records since the lane started.") { Double($0.badRecords) }
-        gauge("late_records", "Late records since the lane started.") { Double($0.lateRecords) }
+        gauge("bad_records", "Bad records in all runs of the lane.") { Double($0.badRecords) }
+        gauge("late_records", "Late records in all runs of the lane.") { Double($0.lateRecords) }
         gauge("lost_records", "Records deleted before the lane read them.") {
             Double($0.lostRecords)
         }
@@ -162,7 +162,7 @@ final class LaneMetrics: Sendable {
     /// Registers an operator's gauges, unless they exist.
     private func show(_ id: Int, _ name: String, of lane: Lane) {
         let labels = lane.labels + [(name: "operator", value: "\(id) \(name)")]
-        let help = "Records in and out of an operator since the lane started."
+        let help = "Records in and out of an operator in all runs of the lane."
         for (direction, count) in [("in", \LaneStatus.Operator.recordsIn), ("out", \.recordsOut)] {
             registry.gauge(
                 "millrace_lane_operator_records", help: help,

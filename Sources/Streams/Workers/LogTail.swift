@@ -45,7 +45,7 @@ final class LogTail: Sendable {
     }
 
     /// The index of the next LF, or the count. A Swift loop is slow in this unoptimized module.
-    private static func endOfLine(in bytes: [UInt8], from start: Int) -> Int {
+    static func endOfLine(in bytes: [UInt8], from start: Int) -> Int {
         bytes.withUnsafeBytes { all in
             guard let base = all.baseAddress,
                 let match = memchr(base + start, 0x0A, all.count - start)

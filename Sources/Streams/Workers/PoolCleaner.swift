@@ -42,12 +42,15 @@ package struct PoolCleaner: Sendable {
         let living = Set(try await Membership.members(admin))
         let told = try await TopicReading.newest(of: PoolTopics.status, client, admin) ?? [:]
         let gone = told.keys.filter { !living.contains(String($0.drop { $0 != "/" }.dropFirst())) }
-        var records = gone.sorted().map {
+        let cancelled = CancelledJob.all(in: told)
+        let scripts = cancelled.values.map(\.record)
+            .filter { $0.isBundle && $0.size <= JobSource.bundleBytesMax }
+        var records = gone.filter { cancelled[$0] == nil }.sorted().map {
             ProducerRecord(topic: PoolTopics.status, partition: 0, key: Array($0.utf8), value: nil)
         }
         // Last, so that little time passes until they are removed: who submits one meanwhile has to
         // send it once more.
-        let pieces = try await unneededPieces(client, admin)
+        let pieces = try await unneededPieces(client, admin, keeping: scripts.map(\.executable))
         records += pieces.map {
             ProducerRecord(topic: PoolTopics.executables, partition: 0, key: $0, value: nil)
         }
@@ -56,7 +59,7 @@ package struct PoolCleaner: Sendable {
 
     /// The keys of what is to be removed of executables.
     private mutating func unneededPieces(
-        _ client: ClientSettings, _ admin: Admin
+        _ client: ClientSettings, _ admin: Admin, keeping scripts: [String]
     ) async throws(ClientError) -> [[UInt8]] {
         var newest: [String: Offset] = [:]
         var pieces: [String: [UInt8]] = [:]
@@ -79,7 +82,7 @@ package struct PoolCleaner: Sendable {
         // What the worker itself has heard of jobs may be old, or nothing.
         let jobs = try await TopicReading.newest(of: PoolTopics.jobs, client, admin)
         guard let named = Self.named(by: jobs) else { return [] }
-        let removed = look(newest, named: named)
+        let removed = look(newest, named: named.union(scripts))
         return pieces.filter { removed.contains(String($0.key.prefix { $0 != "/" })) }.map(\.value)
     }
 }

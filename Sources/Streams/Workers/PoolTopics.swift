@@ -12,7 +12,7 @@ package enum PoolTopics {
     /// `JOB/WORKER` → `JobReport`.
     static let status = "__millrace_status"
     /// The group of the workers.
-    static let group = "__millrace_workers"
+    package static let group = "__millrace_workers"
 
     /// Makes those that are missing.
     static func make(_ admin: Admin) async throws(ClientError) {

@@ -9,6 +9,7 @@ package struct ConsoleOptions: Sendable {
     package var assetDirectory: String?
     /// The version that `/api/session` reports.
     package var version = ""
+    package var sql = SQLOptions()
 
     let listen: Authority
     let tls: MillraceNet.TLSSettings?

@@ -30,6 +30,7 @@ package final class ConsoleServer: Sendable {
             throw OperationError(
                 "cannot use --http-cert and --http-key: \(error.description)", .invalid)
         }
+        let routes = routes + SQLRoutes(options).all
         let dispatcher = Dispatcher(options, cluster: cluster, routes: routes, log: log)
         do throws(NetError) {
             server = try HTTPServer(

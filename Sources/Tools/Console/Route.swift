@@ -20,6 +20,17 @@ package struct Route: Sendable {
     let respond: Respond
     /// Produces the event stream. If nil, the server polls `respond` for `snapshot` events.
     let events: Events?
+    /// A query is a POST that responds with `events`. It runs once, also on a read-only console.
+    private(set) var isQuery = false
+
+    var isPost: Bool { isWrite || isQuery }
+
+    static func query(_ path: String, parameters: [String], events: @escaping Events) -> Route {
+        Route(
+            path: path, parameters: parameters, isWrite: false,
+            respond: { _, _ in throw APIError.wrongMethod(allowed: "POST") }, events: events,
+            isQuery: true)
+    }
 
     /// A GET that returns a JSON document.
     package static func read(
@@ -51,7 +62,9 @@ package struct Route: Sendable {
     }
 
     /// Every endpoint that works on the cluster.
-    package static var all: [Route] { ClusterRoutes.all + RecordRoutes.all + JobRoutes.all }
+    package static var all: [Route] {
+        ClusterRoutes.all + RecordRoutes.all + JobRoutes.all + SecurityRoutes.all
+    }
 }
 
 /// The body of a successful API response.

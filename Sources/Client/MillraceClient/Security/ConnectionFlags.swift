@@ -55,6 +55,14 @@ package struct ConnectionFlags: Sendable {
         values.merge(defaults) { own, _ in own }
     }
 
+    /// Selects SASL with placeholder credentials, which the caller replaces. Keeps the mechanism.
+    package static func deferLogin(in properties: inout [String: String]) {
+        properties = properties.filter { key, _ in
+            !key.contains("sasl.") || key.hasPrefix("sasl.mechanism")
+        }
+        (properties["sasl.username"], properties["sasl.password"]) = ("-", "-")
+    }
+
     var asksForTLS: Bool { requiresTLS || ["ca", "cert", "key"].contains { values[$0] != nil } }
     var asksForSASL: Bool { requiresSASL || values.keys.contains { $0.hasPrefix("sasl-") } }
 

@@ -106,13 +106,20 @@ package enum Console {
 
     // MARK: Messages
 
+    /// Replaces standard error.
+    nonisolated(unsafe) static var onMessage: ((String, _ isWarning: Bool) -> Void)?
+
     package static func note(_ text: String) {
+        if let onMessage { return onMessage(text, false) }
         removeLiveTable()
         let line = text.escapedForDisplay(keepingLayout: true) + "\n"
         _ = write(Array(line.utf8), to: STDERR_FILENO)
     }
 
-    package static func warn(_ text: String) { note("millrace: warning: \(text)") }
+    package static func warn(_ text: String) {
+        if let onMessage { return onMessage(text, true) }
+        note("millrace: warning: \(text)")
+    }
 
     package static func report(_ error: ShellError) {
         guard !error.message.isEmpty else { return }

@@ -2,11 +2,24 @@ internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
 
+/// Receives the result of a `SELECT` on the query's thread.
+protocol ResultOutput: AnyObject {
+    /// How many rows were added or retracted.
+    var changes: Int { get }
+    /// How many rows the result has now.
+    var rowCount: Int { get }
+    func receive(_ batch: Batch)
+    func didCommit()
+    /// Is called between the steps of the query.
+    func refresh() throws(ShellError)
+    func finish(isComplete: Bool) throws(ShellError)
+}
+
 /// Prints the result of a `SELECT`.
 ///
 /// Rows are printed as they arrive, with two exceptions: an updating result is materialized if the
 /// query is bounded, or if a terminal shows it as a live table.
-final class ResultPrinter {
+final class ResultPrinter: ResultOutput {
     /// How many rows are collected to find the widths of a table's columns.
     private static let rowsPerBlock = 1000
     private static let redrawInterval = Duration.milliseconds(100)
@@ -23,9 +36,7 @@ final class ResultPrinter {
     private var hasHeader = false
     private var nextRedraw = ContinuousClock.now
     private var drawnChanges = 0
-    /// How many rows were added or retracted.
     private(set) var changes = 0
-    /// How many rows the result has now.
     private(set) var rowCount = 0
 
     init(_ relation: Relation, isBounded: Bool, asJSON: Bool) {

@@ -17,6 +17,8 @@ package final class LocalQuery {
         let writesJSON: Bool
         let bootstrapServers: String
         let secretsDirectory: String?
+        /// Replaces the printed result.
+        var output: (any ResultOutput)?
 
         package init(
             lanes: Int, writesJSON: Bool, bootstrapServers: String, secretsDirectory: String?
@@ -31,7 +33,7 @@ package final class LocalQuery {
     private let cluster: Cluster
     private let plan: Plan
     private let tables: SQLTables
-    private let printer: ResultPrinter?
+    private let printer: (any ResultOutput)?
     private let started = ContinuousClock.now
     private var warned: Set<String>
 
@@ -41,8 +43,9 @@ package final class LocalQuery {
         (self.query, self.options, self.cluster) = (query, options, cluster)
         warned = Set(query.warnings)
         let printer = query.outputs.first { $0.table == nil }.map {
-            ResultPrinter(
-                $0.relation, isBounded: query.settings.isBounded, asJSON: options.writesJSON)
+            options.output
+                ?? ResultPrinter(
+                    $0.relation, isBounded: query.settings.isBounded, asJSON: options.writesJSON)
         }
         self.printer = printer
         let secrets = SecretFiles(directory: options.secretsDirectory)

@@ -65,6 +65,21 @@ package struct Script {
         return String(String(scalars).map { $0 == "\r\n" ? "\n" : $0 })
     }
 
+    /// Refuses statements after a query, which may never end.
+    package static func checkOrder(of statements: [StatementSyntax]) throws(ScriptError) {
+        for (statement, next) in zip(statements, statements.dropFirst()) {
+            switch statement.kind {
+            case .createTable(let table, _) where table.query == nil: continue
+            case .query, .insert, .createTable:
+                throw ScriptError(
+                    "a script ends with its one SELECT or INSERT; move declarations before it, and "
+                        + "put several INSERTs in EXECUTE STATEMENT SET BEGIN … END",
+                    at: next.position)
+            default: continue
+            }
+        }
+    }
+
     /// `FILE:LINE:COLUMN: message`.
     package func describe(_ error: ScriptError) -> String {
         name + (error.position == nil ? ": " : ":") + error.description

@@ -24,6 +24,7 @@ final class QueryStatusWriter {
     private var errors: [String: (message: String?, time: Timestamp?)] = [:]
     /// The partition ends of the last lookup that succeeded.
     private var knownEnds = Offsets()
+    private var sampler = LaneSampler()
 
     init(_ job: SubmittedJob, cluster: SparkCluster) {
         (self.job, self.cluster, topic) = (job, cluster, JobTopics(job.name).status)
@@ -34,8 +35,11 @@ final class QueryStatusWriter {
         do {
             let producer = try producer ?? open()
             let client = newClient()
-            let statuses = reports.enumerated().map { status(of: $1, number: $0, client) }
-            var records = try statuses.map { record($0.lane, try $0.json) }
+            var statuses = reports.enumerated().map { status(of: $1, number: $0, client) }
+            var records = try statuses.indices.compactMap { sampler.note(&statuses[$0]) }.map {
+                ProducerRecord(topic: topic, partition: 0, key: $0.key, value: try $0.json)
+            }
+            records += try statuses.map { record($0.lane, try $0.json) }
             records += written.keys.filter { $0 >= statuses.count }.map { record($0, nil) }
             try wait(unless: newClient().isCancelled) { [records] in
                 for result in try await producer.send(records) { _ = try result.get() }

@@ -36,18 +36,26 @@ enum ConsoleCommand {
             Flag("public-url", .text("URL"), "Accept requests for this https:// address"),
             Flag("password-file", .file, "Require a login with the password in this file"),
             Flag("sasl-login", "Require a login with a cluster user, and connect as that user"),
+            Flag("sql-timeout", .duration, "Stop a SQL query after this time (default: 10m)"),
+            Flag(
+                "sql-memory-mb", .integer(256...1_048_576),
+                "Limit each SQL query to N MiB of memory (default: 1024)"),
+            Flag(
+                "sql-rows", .integer(1...1_000_000),
+                "Stop a SQL query whose result exceeds N rows (default: 10000)"),
         ], isClient: true, run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         ServiceSignals.surviveHangup()
         let keyPassword = try invocation.password(in: "http-key-password-file")
         let password = try invocation.password(in: "password-file")
-        let options = try checked { () throws(OperationError) in
+        var options = try checked { () throws(OperationError) in
             try Self.options(invocation, password: password, keyPassword: keyPassword)
         }
         let signals = ServiceSignals()
         let log = LogSink().logger("console")
         let cluster = try Self.cluster(invocation)
+        options.sql = try sqlOptions(invocation)
         let console = try checked { () throws(OperationError) in
             try ConsoleServer(options, cluster: cluster, log: log)
         }
@@ -75,6 +83,17 @@ enum ConsoleCommand {
         let directory = SettingsLoader.environment()["MILLRACE_CONSOLE_ASSETS"]
         options.assetDirectory = directory?.isEmpty == false ? directory : nil
         return options
+    }
+
+    private static func sqlOptions(_ invocation: Invocation) throws(CLIError) -> SQLOptions {
+        var sql = SQLOptions()
+        sql.connection = try invocation.sqlConnectionArguments(
+            isLoginDeferred: invocation.has("sasl-login"))
+        sql.environment = SettingsLoader.environment()
+        sql.timeout = invocation.duration("sql-timeout") ?? sql.timeout
+        sql.memoryMiB = invocation.integer("sql-memory-mb") ?? sql.memoryMiB
+        sql.rows = invocation.integer("sql-rows") ?? sql.rows
+        return sql
     }
 
     /// Checks the connection flags. The client connects on its first request.

@@ -8,6 +8,7 @@ internal import Workers
 /// `millrace job`: jobs that the workers run.
 enum JobPoolCommand {
     private static let name = Argument("name", "Job name")
+    private static let cancelled = Flag("all", "Include jobs cancelled in the last 7 days")
 
     static let all: [Command] = [
         Command(
@@ -48,12 +49,12 @@ enum JobPoolCommand {
                 Flag("no-wait", "Return without waiting for the job to start"),
             ] + SparkCommand.jobFlags, isClient: true, run: submit),
         Command(
-            path: ["job", "list"], summary: "List submitted jobs", isClient: true,
-            run: JobView.list),
+            path: ["job", "list"], summary: "List submitted jobs", flags: [cancelled],
+            isClient: true, run: JobView.list),
         Command(
             path: ["job", "describe"], summary: "Show a job's status on each worker",
-            details: "Also shows the job's connectors and the table of millrace job progress.",
-            arguments: [name], isClient: true, run: JobView.describe),
+            details: "Also shows the job's connectors, its progress, and its script or program.",
+            arguments: [name], flags: [cancelled], isClient: true, run: JobView.describe),
         Command(
             path: ["job", "logs"], summary: "Show a job's recent output",
             details:

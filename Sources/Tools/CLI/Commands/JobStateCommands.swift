@@ -303,6 +303,9 @@ enum JobStateCommands {
                 } catch .refused(.unknownTopicOrPartition, _) {}
             }
         }
+        let pool = try JobPoolCommand.pool(invocation)
+        // The entry also expires by itself.
+        try? blocking { () async throws(ClientError) in try await pool.forgetCancelled(job) }
         invocation.report(
             "Deleted the state of \(job).",
             json: .object([("name", .text(job)), ("topics", .list(topics.map { .text($0) }))]))

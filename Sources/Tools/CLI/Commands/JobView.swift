@@ -19,8 +19,10 @@ enum JobView {
     }
 
     static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let cluster = try invocation.operations()
-        let list = try perform { () async throws(OperationError) in try await cluster.listJobs() }
+        let (cluster, all) = (try invocation.operations(), invocation.has("all"))
+        let list = try perform { () async throws(OperationError) in
+            try await cluster.listJobs(includingCancelled: all)
+        }
         invocation.show(
             Listing(
                 columns: [
@@ -43,8 +45,9 @@ enum JobView {
 
     static func describe(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let (name, cluster) = (invocation.argument(0) ?? "", try invocation.operations())
+        let all = invocation.has("all")
         let described = try perform { () async throws(OperationError) in
-            try await cluster.describeJob(name)
+            try await cluster.describeJob(name, includingCancelled: all)
         }
         let (job, state) = (described.job, described.state.rawValue)
         var rows = job.reports.map { report in
@@ -66,6 +69,12 @@ enum JobView {
         if invocation.output != .json, !described.lanes.isEmpty {
             Terminal.write("\n")
             JobProgressCommand.show(described.lanes, invocation)
+        }
+        if invocation.output != .json, let source = described.source {
+            let heading = "\(source.file)\(source.isTruncated ? " (truncated)" : ""):"
+            let text = source.text.escapedForDisplay(keepingLayout: true)
+            Terminal.write("\n\(heading.escapedForDisplay())\n\(text)")
+            if text.last != "\n" { Terminal.write("\n") }
         }
         return described.isHealthy ? .done : .unhealthy
     }

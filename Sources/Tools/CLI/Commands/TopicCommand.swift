@@ -144,6 +144,13 @@ enum TopicCommand {
     private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let (cluster, names) = (try invocation.operations(), invocation.arguments)
         let isDry = invocation.has("dry-run")
+        for name in names {
+            // The check is advice, so its failure does not prevent the deletion.
+            let risk = try? perform { () async throws(OperationError) in
+                try await cluster.deletionRisk(of: name)
+            }
+            if let risk { Terminal.warning(risk) }
+        }
         if !isDry {
             try invocation.confirm(
                 "Delete \(names.joined(separator: ", ")), including all records?")

@@ -110,25 +110,17 @@ enum UserCommand {
     }
 
     private static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let admin = try invocation.connect()
-        let users = try blocking("users") { () async throws(ClientError) in
-            try await admin.listUsers()
-        }
-        let rows = users.sorted { ExactName($0.name) < ExactName($1.name) }.map { user in
-            (name: user.name, mechanisms: user.credentials.map(\.hash.mechanism.rawValue).sorted())
-        }
+        let cluster = try invocation.operations()
+        let list = try perform { () async throws(OperationError) in try await cluster.listUsers() }
         invocation.show(
             Listing(
                 columns: [Column("USER"), Column("MECHANISMS")],
-                rows: rows.map { [$0.name, $0.mechanisms.joined(separator: ",")] },
-                json: .list(
-                    rows.map {
-                        json($0.name, [("mechanisms", .list($0.mechanisms.map(JSONValue.text)))])
-                    })))
+                rows: list.users.map { [$0.name, $0.mechanisms.joined(separator: ",")] },
+                json: list.json))
         return .done
     }
 
-    private static func json(_ name: String, _ more: [(String, JSONValue)] = []) -> JSONValue {
-        .object([("name", .text(name)), ("principal", .text("User:\(name)"))] + more)
+    private static func json(_ name: String) -> JSONValue {
+        .object([("name", .text(name)), ("principal", .text("User:\(name)"))])
     }
 }

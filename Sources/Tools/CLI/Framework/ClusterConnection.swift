@@ -48,8 +48,8 @@ extension Invocation {
     }
 
     /// The connection flags for `millrace-sql`, with the profile and the environment applied.
-    func sqlConnectionArguments() throws(CLIError) -> [String] {
-        let (_, servers, flags) = try resolveConnection(isLoginDeferred: false)
+    func sqlConnectionArguments(isLoginDeferred: Bool = false) throws(CLIError) -> [String] {
+        let (_, servers, flags) = try resolveConnection(isLoginDeferred: isLoginDeferred)
         return ["--bootstrap-server", servers, "--timeout-ms", "\(timeout.milliseconds)"]
             + (flags.requiresTLS ? ["--tls"] : [])
             + flags.values.sorted(by: <).flatMap { ["--\($0.key)", $0.value] }
@@ -89,10 +89,7 @@ extension Invocation {
             try Self.refuseKeyMaterial(in: flags)
             if isLoginDeferred {
                 for name in Self.loginFlags { flags.values[name] = nil }
-                properties = properties.filter { key, _ in
-                    !key.contains("sasl.") || key.hasPrefix("sasl.mechanism")
-                }
-                (properties["sasl.username"], properties["sasl.password"]) = ("-", "-")
+                ConnectionFlags.deferLogin(in: &properties)
             }
             let servers = chosen ?? properties["bootstrap.servers"] ?? "localhost:9092"
             var settings = try ClientSettings(

@@ -49,10 +49,19 @@ export async function get(route, parameters, signal) {
   return readDocument(await request(route, parameters, { signal }));
 }
 
-export async function post(route, body = {}) {
+function postOptions(body) {
   const headers = { "Content-Type": "application/json" };
-  const options = { method: "POST", headers, body: stringifyJSON(body) };
-  return readDocument(await request(route, {}, options));
+  return { method: "POST", headers, body: stringifyJSON(body) };
+}
+
+export async function post(route, body = {}) {
+  return readDocument(await request(route, {}, postOptions(body)));
+}
+
+/** Like `readEvents`, for a POST. */
+export async function postEvents(route, body, signal, onEvent) {
+  const response = await request(route, {}, { ...postOptions(body), signal });
+  return dispatchEvents(route, response, signal, onEvent);
 }
 
 /**
@@ -62,6 +71,10 @@ export async function post(route, body = {}) {
 export async function readEvents(route, parameters, signal, onEvent) {
   const headers = { Accept: "text/event-stream" };
   const response = await request(route, parameters, { headers, signal });
+  return dispatchEvents(route, response, signal, onEvent);
+}
+
+async function dispatchEvents(route, response, signal, onEvent) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   onEvent("open", null);
   let partialLine = "";

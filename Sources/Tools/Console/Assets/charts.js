@@ -19,8 +19,8 @@ function merge(target, source) {
 }
 
 /**
- * Options: `label` (the accessible name), `type` ("line" or "scatter"), `formatX` and `formatY`
- * (axis ticks), `describeX` and `describeY` (tooltips), and `options` (Chart.js overrides).
+ * Options: `label` (the accessible name), `type` ("line", "bar" or "scatter"), `formatX` and
+ * `formatY` (axis ticks), `describeX` and `describeY` (tooltips), and Chart.js `options`.
  */
 export class ChartView {
   #settings;

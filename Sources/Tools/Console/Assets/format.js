@@ -14,6 +14,22 @@ export function number(value) {
   return String(value).replace(/^-?\d+/, (whole) => whole.replace(/\B(?=(\d{3})+$)/g, ","));
 }
 
+const IDENTIFIER_COLUMN = /(^|[_ ])(id|year|zip|port|code|phone|ts|timestamp)$/i;
+
+/** Removes floating-point noise, and rounds a long fraction to 4 places or 4 significant digits. */
+export function rounded(value) {
+  if (typeof value !== "number" || Number.isInteger(value)) return value;
+  const short = Number(value.toPrecision(11));
+  if (Math.abs(short - value) <= Math.abs(value) * 1e-14) return short;
+  return Number(Math.abs(value) < 1 ? value.toPrecision(4) : value.toFixed(4));
+}
+
+/** Formats a number in a named column. IDs, and four digits as in a year, get no separators. */
+export function cellNumber(value, column) {
+  const isIdentifier = IDENTIFIER_COLUMN.test(column.replace(/([a-z])([A-Z])/g, "$1_$2"));
+  return (isIdentifier || Math.abs(value) < 10_000 ? String : number)(rounded(value));
+}
+
 /** Rounds to three digits, for rates and chart axes: 1.23M. */
 export function compact(value) {
   return isMissing(value) ? MISSING : compactFormat.format(Number(value));

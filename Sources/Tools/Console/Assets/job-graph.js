@@ -4,6 +4,7 @@ import { fill, h, svg } from "./dom.js";
 import { compact, number, shorten } from "./format.js";
 import { layOut } from "./graph-layout.js";
 import { operatorTable } from "./job-tables.js";
+import { operatorName } from "./operator-names.js";
 import { button, card, emptyState } from "./widgets.js";
 
 const NODE_WIDTH = 188;
@@ -39,7 +40,7 @@ function drawNode(node, { x, y }, holdsWatermark) {
     { transform: `translate(${x} ${y})`, "data-operator": node.id, "data-role": node.role },
     svg("title", shorten(tooltip.filter(Boolean).join("\n"), 1000)),
     svg("rect", { width: NODE_WIDTH, height: NODE_HEIGHT, rx: 8 }),
-    text("name", details ? 18 : 25, shorten(node.name, 26), 20),
+    text("name", details ? 18 : 25, shorten(operatorName(node), 26), 20),
     details && text("details", 33, shorten(details, 32), 27),
     text("counts", details ? 49 : 43, counts(node)),
     svg("text.stage", { x: NODE_WIDTH - 10, y: details ? 49 : 43 }, `stage ${node.stage}`),
@@ -53,7 +54,7 @@ function legend() {
     entry("source", "Source"),
     entry("sink", "Sink"),
     entry("shuffle", "Shuffle between lanes"),
-    h("span", "Counts are records in → out since the lanes started."),
+    h("span", "Counts are records in → out."),
   );
 }
 

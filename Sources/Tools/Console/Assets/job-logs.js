@@ -2,9 +2,39 @@
 
 import { fill, h } from "./dom.js";
 import { shorten } from "./format.js";
+import { parseJSON, stringifyJSON } from "./json.js";
 import { card, codeBlock, emptyState } from "./widgets.js";
 
 const LONGEST_LINE = 4000;
+const TONES = new Map([["warn", "warning"], ["warning", "warning"], ["error", "bad"]]);
+
+/** Returns the fields of a log line, or null for other output. The worker cuts long lines. */
+function parseEntry(line) {
+  if (!line.startsWith('{"ts":')) return null;
+  for (const ending of ["", '…"}', '…":""}', "}"]) {
+    try {
+      const entry = parseJSON(line + ending);
+      const isLog = [entry.ts, entry.level, entry.msg].every((part) => typeof part === "string");
+      return isLog ? entry : null;
+    } catch {
+      // The next ending may complete it.
+    }
+  }
+  return null;
+}
+
+function formatted(line) {
+  const entry = parseEntry(line);
+  if (!entry) return shorten(line, LONGEST_LINE);
+  const { ts, level, msg, module: _, ...fields } = entry;
+  const text = (value) => (typeof value === "string" ? value : stringifyJSON(value));
+  return [
+    h("span.muted", `${ts.replace("T", " ").slice(0, 19)} `),
+    h("span.log-level", { class: TONES.get(level) ?? "info" }, level.toUpperCase().padEnd(6)),
+    msg,
+    Object.entries(fields).map(([name, value]) => [h("span.muted", ` ${name}=`), text(value)]),
+  ];
+}
 
 export class JobLogs {
   #workers = [];
@@ -37,7 +67,7 @@ export class JobLogs {
     const text = this.#text;
     const follows = text.scrollTop + text.clientHeight >= text.scrollHeight - 4;
     const line = ([worker, content]) =>
-      h("span", h("span.muted", worker), `${shorten(content, LONGEST_LINE)}\n`);
+      h("span", h("span.muted", worker), formatted(content), "\n");
     fill(text, shown.map(line)).hidden = shown.length === 0;
     const reason = all.length > 0 ? "Nothing matches the filter" : "The job has logged nothing";
     fill(this.#empty, shown.length === 0 && emptyState(reason));

@@ -5,8 +5,10 @@ import { compact, duration, MISSING, number, plural, shorten } from "./format.js
 import { jobActions } from "./job-actions.js";
 import { JobCharts } from "./job-charts.js";
 import { JobGraph } from "./job-graph.js";
+import { jobBadge } from "./job-health.js";
 import { JobLogs } from "./job-logs.js";
-import { connectorTable, jobBadge, laneTable, queryTable, workerTable } from "./job-tables.js";
+import { JobScript } from "./job-script.js";
+import { connectorTable, laneTable, queryTable, workerTable } from "./job-tables.js";
 import { shellCommand } from "./shell.js";
 import { shortTimestamp } from "./time-axis.js";
 import { badge, card, facts, link, notice, tile } from "./widgets.js";
@@ -14,13 +16,13 @@ import { badge, card, facts, link, notice, tile } from "./widgets.js";
 const MOST_MESSAGES = 10;
 const DASHBOARD_POLL_MS = 10_000;
 const WATERMARK_STATES = new Map([
-  ["set", ["set", "good"]],
+  ["set", ["set", "info"]],
   ["waiting", ["none yet", "warning"]],
   ["unused", ["not used", "neutral"]],
   ["ended", ["end of input", "info"]],
 ]);
 
-function problems({ errors, trouble, warnings }) {
+function problems({ errors, trouble, concerns: warnings }) {
   const list = (lines) => [
     lines.slice(0, MOST_MESSAGES).map((line) => h("p", line)),
     lines.length > MOST_MESSAGES && h("p", `And ${number(lines.length - MOST_MESSAGES)} more.`),
@@ -58,7 +60,7 @@ function summary(job) {
       note: note(() => `${duration(progress.commit_ms)} to commit`),
     }),
     tile("Bad records", number(bad), {
-      tone: bad > 0 || lost > 0 ? "warning" : null,
+      tone: bad > 0 || late > 0 || lost > 0 ? "warning" : null,
       note: note(() => `${number(late)} late, ${number(lost)} lost`),
     }),
     tile("Processes", `${job.running} of ${job.processes}`, {
@@ -90,8 +92,9 @@ function overview(job, dashboards) {
     const names = new Set(nodes.map((node) => node.topic));
     return links([...names].map((name) => link("/topic", { name })));
   };
-  const { executable } = job;
+  const executable = !job.script && job.executable;
   const pairs = [
+    ["Cancelled", job.cancelled_at && `${shortTimestamp(job.cancelled_at).slice(0, 19)} UTC`],
     ["Dashboards", links(dashboards.map(dashboardLink))],
     ["Reads", topics("source")],
     ["Writes", topics("sink")],
@@ -108,7 +111,7 @@ export default function render(page) {
   const [notices, tiles] = [h("div.stack"), h("div.tiles")];
   const about = h("div.card-body");
   const [watermark, watermarkState] = [h("div.card-body.stack"), h("span")];
-  const [charts, graph, logs] = [new JobCharts(page), new JobGraph(), new JobLogs(page)];
+  const [charts, graph, logs] = [new JobCharts(page, name), new JobGraph(), new JobLogs(page)];
   const [lanes, connectors, workers] = [laneTable(), connectorTable(), workerTable()];
   const connectorCard = card("Connectors", connectors.element);
   const laneCard = card(
@@ -118,6 +121,8 @@ export default function render(page) {
   const queries = queryTable();
   const queryCard = card("Queries", queries.element);
   queryCard.hidden = true;
+  const script = new JobScript();
+  const actions = page.allowWrites && jobActions(page, () => job);
   let job = null;
   let dashboards = [];
 
@@ -126,6 +131,7 @@ export default function render(page) {
     notices,
     tiles,
     h("div.columns", card("Overview", about), card(["Watermark", watermarkState], watermark)),
+    script.element,
     charts.element,
     graph.element,
     laneCard,
@@ -134,11 +140,12 @@ export default function render(page) {
     card("Workers", workers.element),
     logs.element,
   );
-  if (page.allowWrites) fill(page.actions, jobActions(page, () => job)).hidden = true;
 
-  page.watch("job/describe", { name }, (latest) => {
+  page.watch("job/describe", { name, all: true }, (latest) => {
     job = latest;
-    fill(page.badges, jobBadge(job.state));
+    fill(page.badges, jobBadge(job));
+    fill(page.actions, job.state !== "cancelled" && actions);
+    script.update(job);
     fill(notices, problems(job)).hidden = !notices.firstChild;
     fill(tiles, summary(job));
     fill(about, overview(job, dashboards));

@@ -2,18 +2,10 @@
 
 import { h } from "./dom.js";
 import { compact, duration, MISSING, number, shorten } from "./format.js";
+import { operatorName } from "./operator-names.js";
 import { Table } from "./table.js";
 import { shortTimestamp } from "./time-axis.js";
 import { badge, stateBadge } from "./widgets.js";
-
-const TONES = new Map([
-  ["crash-looping", "bad"], ["refused", "bad"], ["unreadable", "bad"],
-  ["halting", "warning"], ["paused", "warning"],
-]);
-
-export function jobBadge(state) {
-  return TONES.has(state) ? badge(state, TONES.get(state)) : stateBadge(state);
-}
 
 /** A sortable column of numbers. */
 export function numeric(title, read, format = number) {
@@ -64,6 +56,11 @@ export function laneTable() {
   });
 }
 
+function queryState({ query, warnings, late_records: late }) {
+  const hasWarnings = query.state === "running" && (warnings.length > 0 || late > 0);
+  return hasWarnings ? badge(query.state, "warning") : stateBadge(query.state);
+}
+
 /** The streaming queries of a PySpark job, each of which reports in the place of a lane. */
 export function queryTable() {
   return new Table({
@@ -71,7 +68,7 @@ export function queryTable() {
     key: (lane) => lane.lane,
     columns: [
       { title: "Query", wrap: true, cell: ({ query }) => shorten(query.name, 100) },
-      { title: "State", cell: ({ query }) => stateBadge(query.state) },
+      { title: "State", cell: queryState },
       numeric("Batch", ({ query }) => query.batch),
       numeric("In/s", (lane) => lane.input_rate, compact),
       numeric("Out/s", (lane) => lane.output_rate, compact),
@@ -90,7 +87,7 @@ export function operatorTable() {
     key: (node) => node.id,
     columns: [
       { title: "ID", cell: (node) => node.id, sort: (node) => node.id },
-      message("Operator", (node) => node.name),
+      message("Operator", operatorName),
       message("Details", (node) => node.details || node.topic),
       message("State", (node) => node.state),
       numeric("Stage", (node) => node.stage),
@@ -113,7 +110,7 @@ export function connectorTable() {
         cell: (row) => [shorten(row.name, 200), h("p.muted", shorten(row.summary, 300))],
       },
       { title: "Type", cell: (row) => [row.direction, h("p.muted", row.guarantee)] },
-      { title: "State", cell: (row) => jobBadge(row.state) },
+      { title: "State", cell: (row) => stateBadge(row.state) },
       numeric("Records", (row) => row.records),
       numeric("Backlog", (row) => row.backlog),
       numeric("Bad", (row) => row.bad_records),

@@ -1,13 +1,16 @@
 // /jobs: the jobs that were submitted to workers.
 
 import { h } from "./dom.js";
-import { jobBadge, message, numeric } from "./job-tables.js";
+import { jobBadge, jobProblem, severity } from "./job-health.js";
+import { message, numeric } from "./job-tables.js";
 import { Table } from "./table.js";
 import { card, emptyState, link } from "./widgets.js";
 
 function workerNames(job) {
   return job.workers.filter((worker) => worker.running > 0).map(({ name }) => name).join(", ");
 }
+
+const cancelledLast = (a, b) => (a.state === "cancelled") - (b.state === "cancelled");
 
 export default function render(page) {
   const table = new Table({
@@ -23,7 +26,7 @@ export default function render(page) {
         cell: ({ name }) => link("/job", { name }),
         sort: (job) => job.name,
       },
-      { title: "State", cell: (job) => jobBadge(job.state), sort: (job) => job.state },
+      { title: "State", cell: jobBadge, sort: (job) => -severity(job) },
       {
         title: "Processes",
         numeric: true,
@@ -32,9 +35,9 @@ export default function render(page) {
       },
       numeric("Restarts", (job) => job.restarts),
       message("Workers", workerNames),
-      message("Error", (job) => job.trouble),
+      message("Problem", (job) => jobProblem(job) ?? job.trouble),
     ],
   });
   page.body.append(card(null, table.element));
-  page.watch("job/list", {}, (jobs) => table.update(jobs));
+  page.watch("job/list", { all: true }, (jobs) => table.update(jobs.sort(cancelledLast)));
 }

@@ -11,7 +11,10 @@ const main = document.getElementById("main");
 let loading = null;
 
 function showSession(session) {
-  const signOut = () => post("logout").then(loadSession, loadSession);
+  const signOut = () => {
+    sessionStorage.clear();
+    post("logout").then(loadSession, loadSession);
+  };
   fill(
     document.getElementById("session"),
     session.allow_writes ? badge("Writes allowed", "warning") : badge("Read-only"),

@@ -1,10 +1,13 @@
 // The page `/`: health problems, nodes, the controller quorum, jobs and the largest lags.
 
+import { NODE_COLUMNS } from "./brokers-page.js";
 import { fill, h } from "./dom.js";
 import { duration, MISSING, number, plural } from "./format.js";
+import { jobBadge, jobProblem, needsAttention, severity } from "./job-health.js";
 import { LagLoader, lagTime } from "./lags.js";
-import { Table } from "./table.js";
-import { badge, card, emptyState, link, notice, stateBadge, tile } from "./widgets.js";
+import { tableCard } from "./table-card.js";
+import { followUsage, usageTiles } from "./usage.js";
+import { badge, emptyState, link, notice, tile } from "./widgets.js";
 
 const SEVERE_PROBLEMS = [
   "partitions_offline",
@@ -19,7 +22,6 @@ const SEVERE_PROBLEMS = [
 ];
 const SHOWN_PARTITIONS = 5;
 const SHOWN_ROWS = 5;
-const HEALTHY_JOB_STATES = ["running", "finished", "halted"];
 
 const isSevere = (problem) => SEVERE_PROBLEMS.includes(problem.kind);
 
@@ -38,36 +40,8 @@ function problemNotice(problem) {
   );
 }
 
-/** A card with a table that loads by itself. Its failure leaves the rest of the page intact. */
-function tableCard(page, route, title, tableOptions, onDocument) {
-  const table = new Table({ label: [title].flat()[0], pageSize: 10, ...tableOptions });
-  const content = h("div", table.element);
-  const element = card(title, content);
-  const show = (node) => {
-    fill(content, node);
-    element.setAttribute("aria-busy", "false");
-  };
-  element.setAttribute("aria-busy", "true");
-  const onSuccess = (data) => {
-    show(table.element);
-    onDocument(data, table);
-  };
-  const onError = (error) => show(emptyState("Not available", error.message));
-  page.poll(route, {}, onSuccess, { interval: 3000, banner: false, onError });
-  return { element, table };
-}
-
 function nodesCard(page, summary) {
-  const address = ({ host, port }) => (host === null ? null : h("code", `${host}:${port}`));
-  const controller = (role) => role && badge(role, role === "active" ? "info" : "neutral");
-  const columns = [
-    { title: "Node", cell: (node) => node.id },
-    { title: "Broker", cell: (node) => stateBadge(node.broker) },
-    { title: "Controller", cell: (node) => controller(node.controller) },
-    { title: "Address", cell: address },
-    { title: "Rack", cell: (node) => node.rack },
-  ];
-  const options = { columns, key: (node) => node.id };
+  const options = { columns: NODE_COLUMNS, key: (node) => node.id };
   return tableCard(page, "cluster/describe", "Nodes", options, (cluster, table) => {
     table.update(cluster.nodes);
     summary({ cluster });
@@ -94,16 +68,16 @@ function quorumCard(page) {
 function jobsCard(page, summary) {
   const columns = [
     { title: "Job", wrap: true, cell: ({ name }) => link("/job", { name }) },
-    { title: "State", cell: (job) => stateBadge(job.state) },
+    { title: "State", cell: jobBadge },
     { title: "Processes", numeric: true, cell: (job) => `${job.running} of ${job.processes}` },
     { title: "Restarts", numeric: true, cell: (job) => number(job.restarts) },
   ];
   const empty = emptyState("No jobs", "Start one with ", h("code", "millrace job submit"), ".");
-  const options = { columns, empty, key: (job) => job.name, pageSize: SHOWN_ROWS };
+  const onError = () => summary({ jobs: null });
+  const options = { columns, empty, key: (job) => job.name, pageSize: SHOWN_ROWS, onError };
   const title = ["Jobs", h("a", { href: "/jobs" }, "All jobs")];
-  const rank = (job) => HEALTHY_JOB_STATES.indexOf(job.state);
   return tableCard(page, "job/list", title, options, (jobs, table) => {
-    table.update([...jobs].sort((a, b) => rank(a) - rank(b)));
+    table.update([...jobs].sort((a, b) => severity(b) - severity(a)));
     summary({ jobs });
   }).element;
 }
@@ -137,7 +111,7 @@ function lagsCard(page, summary) {
   return element;
 }
 
-function summaryTiles({ health, cluster, jobs, groups }) {
+function summaryTiles({ health, cluster, jobs, groups, usage }) {
   const brokers = cluster?.nodes.filter((node) => node.broker !== null);
   const serving = brokers?.filter((node) => node.broker === "serving").length;
   const running = jobs?.filter((job) => job.state === "running").length;
@@ -145,11 +119,38 @@ function summaryTiles({ health, cluster, jobs, groups }) {
   return [
     tile("Brokers serving", brokers ? `${serving} of ${brokers.length}` : MISSING, {
       tone: serving < brokers?.length && "warning",
+      note: cluster && `Controller: ${controller === null ? "none" : `node ${controller}`}`,
     }),
-    tile("Active controller", controller === null ? MISSING : `Node ${controller}`),
-    tile("Partitions", number(health?.partition_count)),
+    usageTiles(usage),
+    tile("Partitions", number(health?.partition_count), { note: "With internal topics" }),
     tile("Consumer groups", number(groups?.length)),
-    tile("Jobs running", jobs ? `${running} of ${jobs.length}` : MISSING),
+    tile("Jobs running", jobs ? `${running} of ${jobs.length}` : MISSING, {
+      tone: jobs?.some(needsAttention) && "warning",
+    }),
+  ];
+}
+
+function jobsNotice(jobs) {
+  const worst = [...jobs].sort((a, b) => severity(b) - severity(a)).slice(0, SHOWN_ROWS);
+  return notice(
+    worst[0].health,
+    `${plural(jobs.length, "job")} ${jobs.length === 1 ? "needs" : "need"} attention`,
+    worst.map((job) => h("p", link("/job", { name: job.name }), ": ", jobProblem(job, 200))),
+  );
+}
+
+/** The banner is green only if the jobs are known to be well too. */
+function healthNotices({ health, jobs }) {
+  if (!health) return notice("neutral", "The cluster's health is unknown");
+  const troubled = jobs?.filter(needsAttention) ?? [];
+  const healthy = jobs
+    ? notice("good", "The cluster is healthy")
+    : notice("neutral", "The brokers are healthy; the state of the jobs is unknown");
+  return [
+    health.problems.length + troubled.length === 0 && healthy,
+    health.problems.map(problemNotice),
+    troubled.length > 0 && jobsNotice(troubled),
+    health.warnings.map(problemNotice),
   ];
 }
 
@@ -157,7 +158,11 @@ export default function render(page) {
   const problems = h("div.stack", { "aria-live": "polite" });
   const tiles = h("div.tiles");
   const documents = {};
-  const summary = (changes) => fill(tiles, summaryTiles(Object.assign(documents, changes)));
+  const summary = (changes) => {
+    fill(tiles, summaryTiles(Object.assign(documents, changes)));
+    fill(problems, healthNotices(documents));
+  };
+  followUsage(page, (usage) => summary({ usage }));
 
   page.watch(
     "cluster/health",
@@ -167,13 +172,10 @@ export default function render(page) {
         const count = health.problems.length;
         const tone = health.problems.some(isSevere) ? "bad" : "warning";
         fill(page.badges, count > 0 && badge(plural(count, "problem"), tone));
-        const healthy = count === 0 && notice("good", "The cluster is healthy");
-        fill(problems, healthy, [...health.problems, ...health.warnings].map(problemNotice));
         summary({ health });
       },
       stale() {
         fill(page.badges);
-        fill(problems, notice("neutral", "The cluster's health is unknown"));
         summary({ health: null, cluster: null, jobs: null, groups: null });
       },
     },

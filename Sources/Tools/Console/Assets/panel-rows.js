@@ -1,6 +1,6 @@
 // The rows of a dashboard panel, and their text.
 
-import { number, shorten } from "./format.js";
+import { cellNumber, number, rounded, shorten } from "./format.js";
 import { ExactNumber, parseJSON, stringifyJSON } from "./json.js";
 import { shortTimestamp } from "./time-axis.js";
 
@@ -15,9 +15,10 @@ export function fieldOf(value, name) {
   return isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
 }
 
-/** Formats any JSON value. Numbers keep every digit. */
-export function valueText(value) {
-  if (value === undefined || isNumber(value)) return number(value);
+/** Formats any JSON value. Integers keep every digit. `column` is the name of its field. */
+export function valueText(value, column) {
+  if (isNumber(value) && column !== undefined) return cellNumber(value, column);
+  if (value === undefined || isNumber(value)) return number(rounded(value));
   return shorten(typeof value === "string" ? value : stringifyJSON(value), LONGEST_TEXT);
 }
 
@@ -53,9 +54,33 @@ export function compareValues(left, right) {
 /** Orders rows by key. Integer keys are in numeric order. */
 export const byKey = (left, right) => compareValues(left.order, right.order);
 
+/** Whether the key only numbers the rows of an append-only table. */
+const isSerial = (key) => /^00\d{10}$/.test(key);
+const TIME_TEXT = /(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d:\d\d)[.\d]*Z?)?/g;
+
+/** A value that grows with the time of a row, if its key has a serial number or a time. */
+function recency(key) {
+  const digits = isSerial(key) ? key : key.match(/"start":(-?\d+)/)?.[1];
+  return digits ? Number(digits) : key.match(TIME_TEXT)?.[0];
+}
+
+export const newestFirst = (left, right) =>
+  compareValues(right.recency, left.recency) || byKey(left, right);
+
+/** Whether a row's key shows anything that its fields do not. */
+export function needsKey({ key, value }) {
+  if (key === "" || isSerial(key)) return false;
+  if (!isObject(value)) return true;
+  const parts = (text) =>
+    text.replace(TIME_TEXT, "$1 $2").split(", ").map((part) => part.replace(/\.0+$/, ""));
+  const text = (field) => (typeof field === "string" ? field : stringifyJSON(field));
+  const fields = Object.values(value).flatMap((field) => parts(text(field)));
+  return !parts(key).every((part) => fields.includes(part));
+}
+
 /** Collects the changes to a panel's rows between two frames. */
 export class PanelRows {
-  /** Maps each key to its row, `{key, order, value}`. A row object lasts until it is deleted. */
+  /** Maps each key to its row, `{key, order, recency, value}`. A row lasts until it is deleted. */
   all = new Map();
   #changed = new Set();
   #keysChanged = true;
@@ -71,6 +96,7 @@ export class PanelRows {
       }
       if (!row) {
         row = { key, order: /^(0|-?[1-9]\d{0,14})$/.test(key) ? Number(key) : key, value };
+        row.recency = recency(key);
         this.all.set(key, row);
         this.#keysChanged = true;
       }

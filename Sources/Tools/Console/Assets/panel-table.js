@@ -4,12 +4,14 @@
 import { arrange, fill, h, visible } from "./dom.js";
 import { number, plural, shorten } from "./format.js";
 import {
-  byKey, compareValues, fieldOf, isNumber, isObject, keyText, valueText,
+  byKey, compareValues, fieldOf, isNumber, isObject, keyText, needsKey, newestFirst, valueText,
 } from "./panel-rows.js";
 
 const GROUP_SIZE = 50;
 const LONG_TABLE = 500;
 const MOST_FIELDS = 16;
+/** In characters. Longer text wraps between words. */
+const WIDEST_COLUMN = 32;
 
 /** Returns a column for each field of object values, and one for values that are not objects. */
 function valueColumns(rows) {
@@ -27,6 +29,7 @@ function valueColumns(rows) {
   const fields = [...names].map((name) => ({
     id: `field.${name}`,
     title: shorten(name, 60),
+    name,
     read: (value) => fieldOf(value, name),
   }));
   return hasPlainValue ? [plain, ...fields] : fields;
@@ -43,6 +46,8 @@ export class PanelTable {
   #views = new WeakMap();
   #ordered = [];
   #groups = [];
+  #showsKey = false;
+  #keyWidth = 3;
   #filter = "";
   #sort = "";
   #header = h("tr");
@@ -74,6 +79,17 @@ export class PanelTable {
     const dependsOnValues = !["", "key", "-key"].includes(this.#sort);
     if (keysChanged || matchesChanged || dependsOnValues || stale !== changed) this.#arrange();
     this.#drawHeader();
+    this.#sizeColumns();
+  }
+
+  /** Each column is as wide as its longest text so far, so that words and numbers stay whole. */
+  #sizeColumns() {
+    const lengths = this.#columns.map(({ title, width = 0 }) => Math.max(title.length, width));
+    if (this.#showsKey) lengths.unshift(this.#keyWidth);
+    const widths = lengths.map((length) => Math.min(length, WIDEST_COLUMN) + 4);
+    this.#table.classList.toggle("keyless", !this.#showsKey);
+    this.#table.style.setProperty("--columns", widths.map((w) => `minmax(0, ${w}fr)`).join(" "));
+    this.#table.style.setProperty("min-width", `${widths.reduce((sum, w) => sum + w, 0)}ch`);
   }
 
   #updateColumns() {
@@ -82,7 +98,6 @@ export class PanelTable {
     if (columns.length === known.size && columns.every(({ id }) => known.has(id))) return false;
     this.#columns = columns;
     this.#views = new WeakMap();
-    this.#table.style.setProperty("--value-columns", columns.length);
     return true;
   }
 
@@ -94,18 +109,22 @@ export class PanelTable {
       const cells = this.#columns.map(() => h("td", ""));
       view = { key, cells, element: h("tr", { "data-key": row.key }, h("td", key), cells) };
       this.#views.set(row, view);
+      this.#keyWidth = Math.max(this.#keyWidth, key.length);
     }
+    this.#showsKey ||= needsKey(row);
     const matched = this.#matches(view);
     const texts = this.#columns.map((column, index) => {
       const value = column.read(row.value);
       const cell = view.cells[index];
-      const text = value === undefined ? "" : visible(valueText(value));
+      const text = value === undefined ? "" : visible(valueText(value, column.name));
+      column.width = Math.max(column.width ?? 0, text.length);
+      if (isNumber(value) && (cell.title || !Number.isInteger(value))) cell.title = value;
       if (cell.firstChild.data !== text) cell.firstChild.data = text;
       column.isNumeric ||= isNumber(value);
       cell.classList.toggle("number", isNumber(value));
       return isNumber(value) ? `${text}\n${value}` : text;
     });
-    view.text = [view.key, ...texts].join("\n").toLowerCase();
+    view.text = [this.#showsKey ? view.key : "", ...texts].join("\n").toLowerCase();
     return matched !== this.#matches(view);
   }
 
@@ -114,6 +133,7 @@ export class PanelTable {
   }
 
   #comparator() {
+    if (this.#sort === "" && this.#options.onSort) return newestFirst;
     const direction = this.#sort.startsWith("-") ? -1 : 1;
     const column = this.#columns.find(({ id }) => id === this.#sort.replace(/^-/, ""));
     if (!column) return (left, right) => direction * byKey(left, right);
@@ -149,7 +169,7 @@ export class PanelTable {
     const headers = [{ id: "key", title: keyTitle }, ...this.#columns].map((column) => {
       const { id, title, isNumeric } = column;
       const [first, second] = isNumeric ? [`-${id}`, id] : [id, `-${id}`];
-      const sort = () => this.#sort || "key";
+      const sort = () => this.#sort || (this.#ordered[0]?.recency === undefined ? "key" : "");
       const onclick = () => onSort(sort() === first ? second : first);
       const order = sort() === id ? "ascending" : sort() === `-${id}` && "descending";
       return h(

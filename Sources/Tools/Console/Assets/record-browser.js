@@ -104,7 +104,7 @@ export class RecordBrowser {
     this.stop();
     const parameters = { topic: this.#topic, ...this.#query.parameters, ...changes };
     this.element.setAttribute("aria-busy", "true");
-    fill(this.#status, parameters.contains ? "Searching…" : "Loading…");
+    fill(this.#status, parameters.contains || parameters.field ? "Searching…" : "Loading…");
     return parameters;
   }
 
@@ -136,7 +136,8 @@ export class RecordBrowser {
     this.#feed = this.#page.poll("consume", parameters, onPage, { onError, banner: false });
   }
 
-  #showPage({ records, scanned, next, unavailable = [] }, { offset, contains }, trail) {
+  #showPage({ records, scanned, next, unavailable = [] }, { offset, contains, field }, trail) {
+    const isSearch = Boolean(contains || field);
     const isBackward = offset === "newest";
     const total = trail.at(-1).scanned + scanned;
     const step = (label, target) => {
@@ -144,21 +145,21 @@ export class RecordBrowser {
       control.value = target.at(-1).cursor ?? "";
       return control;
     };
-    const forward = contains ? "Continue search" : isBackward ? "Older" : "Newer";
-    const back = contains ? "Back" : isBackward ? "Newer" : "Older";
+    const forward = isSearch ? "Continue search" : isBackward ? "Older" : "Newer";
+    const back = isSearch ? "Back" : isBackward ? "Newer" : "Older";
     fill(
       this.#paging,
       trail.length > 1 && step(back, trail.slice(0, -1)),
       next !== null && step(forward, [...trail, { cursor: next, scanned: total }]),
     );
-    const status = contains
+    const status = isSearch
       ? `${number(records.length)} found, ${plural(total, "record")} scanned` +
         (next === null ? ", search complete" : " so far")
       : `${plural(records.length, "record")}, ${isBackward ? "newest" : "oldest"} first`;
     const empty =
       next !== null
         ? emptyState("Nothing found yet", `Select ${forward} to scan more records.`)
-        : emptyState(contains ? "No matches" : "No records", "Only committed records are shown.");
+        : emptyState(isSearch ? "No matches" : "No records", "Only committed records are shown.");
     const causes = unavailable.map(({ partition, error }) => `Partition ${partition}: ${error}`);
     const title = `${plural(causes.length, "partition")} could not be read`;
     const warning = causes.length > 0 && notice("warning", title, h("p", causes[0]));

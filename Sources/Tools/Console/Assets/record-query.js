@@ -16,6 +16,7 @@ export class RecordQuery {
   #partition = h("select");
   #count = h("select");
   #contains = h("input", { type: "search", placeholder: "Key, value or header" });
+  #field = h("input", { type: "search", placeholder: "user.age >= 18" });
   #offsetField = field("Offset", this.#offset);
   #timeField = field("Time", this.#time);
 
@@ -45,6 +46,7 @@ export class RecordQuery {
       field("Partition", this.#partition),
       field("Page size", this.#count),
       search,
+      field("Field filter (JSON)", this.#field),
       h("button.button", "Search"),
     );
     this.showParameters();
@@ -56,6 +58,7 @@ export class RecordQuery {
       partition: this.#page.param("partition"),
       count: this.#page.param("count"),
       contains: this.#page.param("contains"),
+      field: this.#page.param("field"),
     };
   }
 
@@ -78,6 +81,7 @@ export class RecordQuery {
     fill(this.#count, [...sizes].map((size) => option(size)));
     this.#count.value = count ?? PAGE_SIZES[0];
     this.#contains.value = contains ?? "";
+    this.#field.value = this.parameters.field ?? "";
     this.#showStartField();
   }
 
@@ -102,6 +106,7 @@ export class RecordQuery {
       partition: this.#partition.value,
       count: this.#count.value === PAGE_SIZES[0] ? null : this.#count.value,
       contains: this.#contains.value,
+      field: this.#field.value.trim(),
       tail: this.#start.value === "newest" ? this.#page.param("tail") : null,
     };
   }

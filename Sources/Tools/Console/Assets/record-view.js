@@ -3,7 +3,9 @@
 import { fill, h } from "./dom.js";
 import { bytes, number, shorten, timestamp } from "./format.js";
 import { indentJSON } from "./json.js";
-import { badge, button, codeBlock, facts, notice, openDialog } from "./widgets.js";
+import {
+  badge, button, checkbox, codeBlock, copyButton, facts, notice, openDialog,
+} from "./widgets.js";
 
 const PREVIEW_LENGTH = 160;
 const PREVIEW_HEADERS = 3;
@@ -46,20 +48,42 @@ function chunkedText(text) {
   return [block, footer];
 }
 
+/** Sixteen bytes a line, as `hexdump -C` prints them. */
+function hexDump(text, encoding) {
+  const content =
+    encoding === "base64"
+      ? Uint8Array.from(atob(text), (character) => character.charCodeAt(0))
+      : new TextEncoder().encode(text);
+  const hex = (value, digits) => value.toString(16).padStart(digits, "0");
+  const lines = [];
+  for (let start = 0; start < content.length; start += 16) {
+    const row = [...content.subarray(start, start + 16)];
+    const codes = row.map((byte) => hex(byte, 2)).join(" ");
+    const letters = String.fromCharCode(...row).replace(/[^ -~]/g, ".");
+    lines.push(`${hex(start, 8)}  ${codes.padEnd(47)}  ${letters}`);
+  }
+  return lines.join("\n");
+}
+
 function contentSection(title, text, encoding) {
   if (!text) return h("section.record-part", h("h3", title), preview(text));
-  const indented = encoding ? null : indentJSON(text);
+  const indented = (encoding ? null : indentJSON(text)) ?? text;
   const content = h("div.record-part");
-  const show = (shown) => content.replaceChildren(...chunkedText(shown));
-  const onchange = ({ target }) => show(target.checked ? indented : text);
-  const toggle = h("input", { type: "checkbox", checked: true, onchange });
-  const canIndent = indented !== null && indented !== text;
-  show(indented ?? text);
+  const view = { isIndented: true, isHex: false };
+  const unformatted = () => (view.isHex ? hexDump(text, encoding) : text);
+  const show = (changes) => {
+    const { isIndented, isHex } = Object.assign(view, changes);
+    content.classList.toggle("hex", isHex);
+    content.replaceChildren(...chunkedText(isIndented && !isHex ? indented : unformatted()));
+  };
+  show({});
   const heading = h(
     "div.row",
     h("h3", title),
     encoding && badge(encoding),
-    canIndent && h("label.row.muted", toggle, "Format JSON"),
+    indented !== text && checkbox("Format JSON", true, (isIndented) => show({ isIndented })),
+    checkbox("Hex", false, (isHex) => show({ isHex })),
+    copyButton(title.toLowerCase(), unformatted),
   );
   return h("section.record-part", heading, content);
 }

@@ -9,10 +9,14 @@ import { Page } from "./page.js";
 const SECTIONS = [
   { label: "Overview", path: "/" },
   { label: "Topics", path: "/topics", detail: "/topic", required: ["name"] },
+  { label: "SQL", path: "/sql" },
   { label: "Groups", path: "/groups", detail: "/group", required: ["name"] },
   { label: "Transactions", path: "/transactions" },
   { label: "Jobs", path: "/jobs", detail: "/job", required: ["name"] },
   { label: "Dashboards", path: "/dashboards", detail: "/dashboard", required: ["job", "name"] },
+  { label: "Brokers", path: "/brokers" },
+  { label: "Workers", path: "/workers" },
+  { label: "Security", path: "/security" },
 ];
 
 let session = null;

@@ -26,6 +26,7 @@ export function numberColumn(title, property, format = number) {
  * - `filter(row)`: returns the text to search, and adds a filter box.
  * - `controls`: nodes to show beside the filter box.
  * - `page`: keeps the filter, order and page number in that page's URL.
+ * - `prefix`: starts the names of those parameters, on a page with several tables.
  * - `pageSize`: default 100.
  * - `onRender(rows)`: receives the rows on the current page.
  */
@@ -41,12 +42,12 @@ export class Table {
   #footer = h("div.table-footer", { hidden: true });
 
   constructor(options) {
-    const { label, columns, page, filter, controls } = options;
-    this.#options = { pageSize: 100, empty: "No rows", ...options };
+    const { label, columns, page, filter, controls, prefix = "" } = options;
+    this.#options = { pageSize: 100, empty: "No rows", prefix, ...options };
     this.#state = {
-      filter: page?.param("filter") ?? "",
-      sort: page?.param("sort") ?? "",
-      page: Math.max(1, Number.parseInt(page?.param("page"), 10) || 1),
+      filter: page?.param(`${prefix}filter`) ?? "",
+      sort: page?.param(`${prefix}sort`) ?? "",
+      page: Math.max(1, Number.parseInt(page?.param(`${prefix}page`), 10) || 1),
     };
     this.#headers = columns.map((column) => this.#header(column));
     this.#scroller = h(
@@ -77,12 +78,14 @@ export class Table {
 
   #change(changes) {
     const state = Object.assign(this.#state, { page: 1 }, changes);
-    this.#options.page?.setParams({ ...state, page: state.page > 1 ? state.page : null });
+    const { page, prefix } = this.#options;
+    const entries = Object.entries({ ...state, page: state.page > 1 ? state.page : null });
+    page?.setParams(Object.fromEntries(entries.map(([name, value]) => [prefix + name, value])));
     this.update();
   }
 
   #filterBox() {
-    const label = `Filter ${this.#options.label.toLowerCase()}`;
+    const label = `Filter ${this.#options.label.replace(/^.[a-z]/, (s) => s.toLowerCase())}`;
     return h("input", {
       type: "search",
       placeholder: label,

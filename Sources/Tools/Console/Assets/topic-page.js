@@ -1,11 +1,14 @@
-// The page `/topic`: records, partitions and settings.
+// The page `/topic`: records, partitions, consumers and settings.
 
-import { fill, h } from "./dom.js";
-import { bytes, duration, number } from "./format.js";
+import { fill, h, url } from "./dom.js";
+import { bytes, number } from "./format.js";
+import { lagTime } from "./lags.js";
 import { RecordBrowser } from "./record-browser.js";
+import { settingsCard } from "./settings-card.js";
 import { numberColumn, Table } from "./table.js";
+import { tableCard } from "./table-card.js";
 import { changeSettings, deleteTopic, produceRecord } from "./topic-writes.js";
-import { badge, button, card, emptyState, notice, tabs, tile } from "./widgets.js";
+import { badge, button, card, emptyState, link, notice, tabs, tile } from "./widgets.js";
 
 // The brokers do not mark the workers' topics as internal.
 const isInternal = (topic) => topic.internal || topic.name.startsWith("__");
@@ -40,55 +43,31 @@ function summaryTiles({ partitions, size_bytes: size }) {
   ];
 }
 
-function settingValue({ name, value, sensitive }) {
-  if (sensitive) return h("span.muted", "hidden");
-  const format = /\.ms$/.test(name) ? duration : /\.bytes$/.test(name) && bytes;
-  const readable = format && Number(value) >= 1024 && h("span.muted", ` (${format(value)})`);
-  return [h("code", value), readable];
+function consumersTab(page, name) {
+  const columns = [
+    { title: "Group", wrap: true, cell: ({ group }) => link("/group", { name: group }) },
+    { title: "State", cell: ({ state }) => badge(state) },
+    numberColumn("Members", "members"),
+    numberColumn("Lag in this topic", "lag"),
+    numberColumn("Time behind", "seconds", lagTime),
+  ];
+  const summary = ({ group, state, members, partitions }) => {
+    const own = partitions.filter(({ topic, lag }) => topic === name && lag !== null);
+    const lag = own[0] && own.reduce((sum, row) => sum + row.lag, 0);
+    const seconds = own[0] && Math.max(...own.map((row) => row.lag_seconds));
+    return { group, state, members: members.length, lag, seconds };
+  };
+  const empty = emptyState("No consumers", "No group has an offset or a member on this topic.");
+  const options = { label: "Consumers", columns, empty, parameters: { name }, isLazy: true };
+  const show = (groups, table) => table.update(groups.map(summary));
+  const list = tableCard(page, "topic/consumers", null, options, show);
+  return { id: "consumers", label: "Consumers", panel: list.element, ...list };
 }
 
 function settingsTab(page, name) {
-  let feed = null;
-  const edit = (text) => changeSettings(page, name, text, () => feed.refresh());
-  const editButton = (setting) => {
-    const text = `${setting.name}=${setting.value ?? ""}`;
-    const control = button("Edit", () => edit(control.value), "small");
-    control.value = text;
-    control.setAttribute("aria-label", `Edit ${setting.name}`);
-    return control;
-  };
-  const columns = [
-    { title: "Setting", cell: (setting) => h("code", setting.name) },
-    { title: "Value", wrap: true, cell: settingValue },
-    { title: "Source", cell: (setting) => badge(setting.source) },
-  ];
-  if (page.allowWrites) {
-    const cell = (setting) => (setting.read_only ? null : editButton(setting));
-    columns.push({ title: "Action", numeric: true, cell });
-  }
-  const table = new Table({
-    label: "Settings",
-    columns,
-    key: (setting) => setting.name,
-    empty: emptyState("No overrides", "This topic uses the default of every setting."),
-  });
-  const content = h("div", table.element);
-  const change = page.allowWrites && button("Change settings", () => edit(""), "small");
-  const panel = card(["Settings that override a default", change], content);
-  const show = (node) => {
-    fill(content, node);
-    panel.setAttribute("aria-busy", "false");
-  };
-  const onShow = () => {
-    panel.setAttribute("aria-busy", "true");
-    const onSettings = (settings) => {
-      table.update(settings);
-      show(table.element);
-    };
-    const onError = (error) => show(emptyState("Not available", error.message));
-    feed = page.poll("config/describe", { kind: "topic", name }, onSettings, { onError });
-  };
-  return { id: "settings", label: "Settings", panel, onShow, onHide: () => feed.stop() };
+  const edit = (text) => changeSettings(page, name, text, settings.refresh);
+  const settings = settingsCard(page, "topic", name, page.allowWrites && edit);
+  return { id: "settings", label: "Settings", panel: settings.element, ...settings };
 }
 
 export default function render(page) {
@@ -112,13 +91,14 @@ export default function render(page) {
       onHide: () => browser.stop(),
     },
     { id: "partitions", label: "Partitions", panel: card(null, partitions.element) },
+    consumersTab(page, name),
     settingsTab(page, name),
   ];
 
   // The description is polled because the live tail needs the page's only stream.
   const onTopic = ([topic]) => {
     fill(page.badges, status(topic.partitions), isInternal(topic) && badge("internal"));
-    if (page.allowWrites && !isInternal(topic)) showActions();
+    showActions(page.allowWrites && !isInternal(topic));
     fill(tiles, summaryTiles(topic));
     partitions.update(topic.partitions);
     browser.setPartitionCount(topic.partitions.length);
@@ -136,15 +116,19 @@ export default function render(page) {
     onError: () => onBlocked([]),
   });
 
-  function showActions() {
+  function showActions(isWritable) {
+    const query = url("/sql", { q: `SELECT *\nFROM \`${name}\`\nLIMIT 100` });
     const onProduced = () => {
       feed.refresh();
       if (browser.element.isConnected) browser.load();
     };
     fill(
       page.actions,
-      button("Produce record", () => produceRecord(page, name, onProduced), "primary"),
-      button("Delete topic", () => deleteTopic(page, name), "danger"),
+      h("a.button", { href: query }, "Query with SQL"),
+      isWritable && [
+        button("Produce record", () => produceRecord(page, name, onProduced), "primary"),
+        button("Delete topic", () => deleteTopic(page, name), "danger"),
+      ],
     );
   }
 }

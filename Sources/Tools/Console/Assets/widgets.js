@@ -9,7 +9,7 @@ const STATE_TONES = {
   info: ["ongoing", "finished", "preparecommit"],
   warning: [
     "starting", "waiting", "halting", "preparingrebalance", "completingrebalance",
-    "reconciling", "assigning", "prepareabort", "prepareepochfence",
+    "reconciling", "assigning", "prepareabort", "prepareepochfence", "paused", "stale",
   ],
   bad: ["failed", "failing", "crashlooping", "refused", "unreadable", "dead", "fenced"],
 };
@@ -71,6 +71,23 @@ export function facts(pairs) {
 
 export function codeBlock(...content) {
   return h("pre.code", { tabindex: 0 }, content);
+}
+
+/** Copies `text()` to the clipboard, and confirms that in its label. */
+export function copyButton(name, text) {
+  const control = button("Copy", copy, "small");
+  control.setAttribute("aria-label", `Copy ${name}`);
+  async function copy() {
+    const isCopied = await navigator.clipboard?.writeText(text()).then(() => true, () => false);
+    fill(control, isCopied ? "Copied" : "Not allowed");
+    setTimeout(() => fill(control, "Copy"), 1500);
+  }
+  return control;
+}
+
+export function checkbox(label, checked, onChange) {
+  const onchange = ({ target }) => onChange(target.checked);
+  return h("label.row.muted", h("input", { type: "checkbox", checked, onchange }), label);
 }
 
 /** Shows a modal dialog, and removes it when it is closed or the user leaves the page. */

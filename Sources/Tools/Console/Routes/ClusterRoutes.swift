@@ -17,6 +17,12 @@ enum ClusterRoutes {
         .read("cluster/health") { _, cluster in
             try await cluster.clusterHealth(within: probeTimeout).json
         },
+        .read("cluster/usage") { _, cluster in
+            try await cluster.limited(to: leaderTimeout).clusterUsage()
+        },
+        .read("partition/reassignments") { _, cluster in
+            try await cluster.limited(to: leaderTimeout).reassignments()
+        },
         .read("quorum/describe") { _, cluster in
             try await cluster.describeQuorum(within: probeTimeout).json
         },
@@ -24,6 +30,10 @@ enum ClusterRoutes {
 
     private static let topics: [Route] = [
         .read("topic/list") { _, cluster in try await cluster.listTopics().json },
+        .read("topic/catalog") { _, cluster in try await cluster.topicCatalog() },
+        .read("topic/consumers", parameters: ["name"]) { parameters, cluster in
+            try await cluster.consumers(ofTopic: parameters.required("name"))
+        },
         .read("topic/describe", parameters: ["name"]) { parameters, cluster in
             let name = try parameters.required("name")
             return try await cluster.limited(to: leaderTimeout).describeTopics([name]).json
@@ -44,15 +54,20 @@ enum ClusterRoutes {
             ).checked().json
         },
         .write("topic/delete", parameters: ["name", "dry_run"]) { parameters, cluster in
-            try await cluster.deleteTopics(
-                [parameters.writableTopic("name")], dryRun: parameters.flag("dry_run")
-            ).checked().json
+            let name = try parameters.writableTopic("name")
+            if let risk = try await cluster.deletionRisk(of: name) {
+                throw OperationError(risk, .rejected)
+            }
+            return try await cluster.deleteTopics([name], dryRun: parameters.flag("dry_run"))
+                .checked().json
         },
     ]
 
     private static let settings: [Route] = [
-        .read("config/describe", parameters: ["kind", "name"]) { parameters, cluster in
-            try await cluster.describeConfig(of: target(parameters)).json
+        .read("config/describe", parameters: ["kind", "name", "all"]) { parameters, cluster in
+            try await cluster.describeConfig(
+                of: target(parameters), includingDefaults: parameters.flag("all")
+            ).json
         },
         .write("config/set", parameters: ["kind", "name", "setting", "dry_run"]) {
             parameters, cluster in

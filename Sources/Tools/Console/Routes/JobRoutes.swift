@@ -9,9 +9,17 @@ enum JobRoutes {
     private static let names = DashboardNameCache()
 
     private static let jobs: [Route] = [
-        .read("job/list") { _, cluster in try await cluster.listJobs().json },
-        .read("job/describe", parameters: ["name"]) { parameters, cluster in
-            try await cluster.describeJob(parameters.required("name")).json
+        .read("worker/list") { _, cluster in try await cluster.listWorkers() },
+        .read("job/list", parameters: ["all"]) { parameters, cluster in
+            try await cluster.listJobs(includingCancelled: parameters.flag("all")).json
+        },
+        .read("job/history", parameters: ["name"]) { parameters, cluster in
+            try await cluster.jobHistory(parameters.required("name"))
+        },
+        .read("job/describe", parameters: ["name", "all"]) { parameters, cluster in
+            try await cluster.describeJob(
+                parameters.required("name"), includingCancelled: parameters.flag("all")
+            ).json
         },
         .read("job/logs", parameters: ["name"]) { parameters, cluster in
             try await cluster.jobLogs(parameters.required("name")).json
@@ -32,6 +40,9 @@ enum JobRoutes {
     private static let dashboards: [Route] = [
         .read("dashboard/list") { _, cluster in
             try await cluster.listDashboards(cache: names).json
+        },
+        .read("dashboard/status", parameters: ["job"]) { parameters, cluster in
+            try await cluster.dashboardStatus(ofJob: parameters.required("job"))
         },
         .streamed(
             "dashboard/describe", parameters: ["job", "name"],

@@ -16,7 +16,9 @@ enum RecordRoutes {
             document: { try await resetOffsets($0, $1) }),
         .streamed(
             "consume",
-            parameters: ["topic", "partition", "offset", "count", "contains", "cursor", "format"],
+            parameters: [
+                "topic", "partition", "offset", "count", "contains", "field", "cursor", "format",
+            ],
             respond: { try await browse($0, $1) }, events: { try await tail($0, $1, $2) }),
         .write(
             "produce", parameters: ["topic", "key", "value", "partition", "header", "dry_run"],
@@ -102,7 +104,8 @@ enum RecordRoutes {
             topic: parameters.required("topic"), partition: partition(parameters),
             offset: parameters.text("offset"),
             count: parameters.integer("count", in: RecordQuery.countRange),
-            contains: parameters.text("contains"), cursor: cursor ?? requested)
+            contains: parameters.text("contains"), field: parameters.text("field"),
+            cursor: cursor ?? requested)
     }
 
     private static func partition(_ parameters: Parameters) throws(OperationError) -> Int32? {

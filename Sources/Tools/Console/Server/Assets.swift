@@ -6,7 +6,7 @@ package struct Assets: Sendable {
     /// The URLs that serve `index.html`.
     private static let pages: Set = [
         "/", "/topics", "/groups", "/transactions", "/jobs", "/dashboards", "/topic", "/group",
-        "/job", "/dashboard", "/login",
+        "/job", "/dashboard", "/login", "/sql", "/brokers", "/workers", "/security",
     ]
     private static let contentTypes: [Substring: String] = [
         "html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml",
@@ -45,7 +45,7 @@ package struct Assets: Sendable {
     }
 
     private func contents(of name: String) -> [UInt8]? {
-        if let directory, !["chart.min.js", "chart.LICENSE.txt"].contains(name) {
+        if let directory, !name.hasPrefix("chart."), !name.hasPrefix("codemirror.") {
             return try? readFile("\(directory)/\(name)", bytesMax: 4 << 20)
         }
         return embeddedAssets.first { $0.path == name }?.text.withUTF8Buffer { Array($0) }

@@ -55,7 +55,7 @@ final class Dispatcher: Sendable {
             let hint = NearestName.hint(String(request.path.prefix(64)), in: routes.keys.sorted())
             throw APIError(404, "unknown API route\(hint)")
         }
-        try request.require(isPost: route.isWrite)
+        try request.require(isPost: route.isPost)
         let call = RouteCall(
             route: route, parameters: try parameters(of: request, for: route),
             cluster: caller.cluster, isAuthorized: caller.isAuthorized)
@@ -77,7 +77,13 @@ final class Dispatcher: Sendable {
             return
         }
         let task: Task<Void, Never>
-        if request.method == "GET", request.header("accept")?.contains("text/event-stream") == true
+        if route.isQuery {
+            // The text is not logged, because it may contain personal data.
+            log.info("query", ["user": .text(caller.user ?? ""), "peer": .text(request.peer)])
+            let stream = BrowserStream(exchange, lastEventID: nil)
+            task = try streams.start { await call.query(into: stream) }
+        } else if request.method == "GET",
+            request.header("accept")?.contains("text/event-stream") == true
         {
             let stream = BrowserStream(exchange, lastEventID: request.header("last-event-id"))
             task = try streams.start { await call.stream(into: stream) }
@@ -90,10 +96,10 @@ final class Dispatcher: Sendable {
     private func parameters(
         of request: HTTPRequest, for route: Route
     ) throws(APIError) -> Parameters {
-        guard route.isWrite else {
+        guard route.isPost else {
             return try Parameters(query: request.query, allowed: route.parameters)
         }
-        guard allowsWrites else {
+        guard allowsWrites || route.isQuery else {
             throw APIError(403, "the console is read-only; restart it with --allow-writes")
         }
         try RequestGuard.checkContentType(of: request)
@@ -112,7 +118,7 @@ final class Dispatcher: Sendable {
 }
 
 /// Bounds the number of running tasks of one kind.
-private final class TaskLimit: Sendable {
+final class TaskLimit: Sendable {
     private let limit: Int
     private let refusal: APIError
     private let running = Mutex(0)
@@ -124,14 +130,20 @@ private final class TaskLimit: Sendable {
             headers: [("Retry-After", "1")])
     }
 
-    func start(_ body: @escaping @Sendable () async -> Void) throws(APIError) -> Task<Void, Never> {
+    func enter() throws(APIError) {
         try running.withLock { count throws(APIError) in
             guard count < limit else { throw refusal }
             count += 1
         }
+    }
+
+    func leave() { running.withLock { $0 -= 1 } }
+
+    func start(_ body: @escaping @Sendable () async -> Void) throws(APIError) -> Task<Void, Never> {
+        try enter()
         return Task.detached {
             await body()
-            self.running.withLock { $0 -= 1 }
+            self.leave()
         }
     }
 }

@@ -45,6 +45,21 @@ struct RouteCall: Sendable {
         }
     }
 
+    /// Runs a query until it ends, the task is cancelled or the session ends. It is never repeated.
+    func query(into stream: BrowserStream) async {
+        if let outage = await cluster.outage() { return stream.fail(outage) }
+        await race {
+            do {
+                try await route.events?(parameters, cluster.operations, stream)
+                stream.end()
+            } catch {
+                if !Task.isCancelled { stream.fail(APIError(error)) }
+            }
+        } against: {
+            while await tick(stream) {}
+        }
+    }
+
     private func response() async -> HTTPResponse {
         do {
             return HTTPResponse(try await route.respond(parameters, cluster.operations))

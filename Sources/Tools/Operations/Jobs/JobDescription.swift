@@ -8,6 +8,7 @@ package struct JobDescription: Sendable {
     package enum State: String, Sendable {
         case unreadable, finished, refused, halted, halting, waiting, starting, failing, running
         case crashLooping = "crash-looping"
+        case cancelled
     }
 
     package let job: JobPool.Job
@@ -15,6 +16,8 @@ package struct JobDescription: Sendable {
     package let lanes: [LaneStatus]
     /// Why the lanes' reports could not be read.
     private let lanesError: String?
+    /// Nil for a Swift job, and if the bundle cannot be read.
+    package var source: JobSource?
 
     package init(_ job: JobPool.Job, lanes: [LaneStatus], lanesError: String? = nil) {
         (self.job, self.lanes, self.lanesError) = (job, lanes, lanesError)
@@ -25,6 +28,7 @@ package struct JobDescription: Sendable {
 
     package var state: State {
         guard let record else { return .unreadable }
+        if job.cancelledAt != nil { return .cancelled }
         if record.isFinished == true { return .finished }
         if job.reports.contains(where: \.state.isRefused) { return .refused }
         if record.processes == 0 { return job.running == 0 ? .halted : .halting }
@@ -72,6 +76,12 @@ package struct JobDescription: Sendable {
         }
     }
 
+    package var health: JobHealth { JobHealth(state, lanes: lanes, lanesError: lanesError) }
+
+    private var kind: String? {
+        record.map { $0.isProgram ? "pyspark" : $0.isBundle ? "sql" : "swift" }
+    }
+
     /// The fields that `job list` shows too.
     var summary: [(String, JSONValue)] {
         [
@@ -81,7 +91,8 @@ package struct JobDescription: Sendable {
             ("arguments", .list((record?.arguments ?? []).map { .text($0) })),
             ("trouble", JSONValue(trouble)), ("workers", JobLogs(reports: job.reports).json),
             ("on", JSONValue(record?.worker)), ("connectors", .list(connectors.map(\.statusJSON))),
-        ]
+            ("kind", JSONValue(kind)), ("cancelled_at", JSONValue(job.cancelledAt)),
+        ] + health.members
     }
 
     package var json: JSONValue {
@@ -91,6 +102,7 @@ package struct JobDescription: Sendable {
             ("watermark", JobWatermark(lanes).json), ("graph", progress.graph),
             ("errors", .list(errors)), ("queries", .list(lanes.compactMap(\.queryJSON))),
             ("warnings", .list(LaneStatus.warnings(of: lanes).map { .text($0) })),
+            ("script", source?.json ?? .null),
         ]
         return .object(summary + details)
     }

@@ -39,9 +39,10 @@ package struct JobChange: Sendable {
 extension ClusterOperations {
     /// Lists the submitted jobs. Lanes are read only for running jobs. If a job's lanes cannot be
     /// read at once, its `trouble` gives the cause.
-    package func listJobs() async throws(OperationError) -> JobList {
+    package func listJobs(includingCancelled: Bool = false) async throws(OperationError) -> JobList
+    {
         let pool = try await jobPool()
-        let jobs = try await request { () async throws(ClientError) in try await pool.jobs() }
+        let jobs = try await Self.jobs(in: pool, includingCancelled: includingCancelled)
         let running = jobs.filter { $0.running > 0 }.map(\.name)
         var lanes: [String: Result<[LaneStatus], OperationError>] = [:]
         if !running.isEmpty {
@@ -64,18 +65,23 @@ extension ClusterOperations {
     }
 
     /// Returns a submitted job with the status of its workers and lanes.
-    package func describeJob(_ name: String) async throws(OperationError) -> JobDescription {
+    package func describeJob(_ name: String, includingCancelled: Bool = false)
+        async throws(OperationError) -> JobDescription
+    {
         let pool = try await jobPool()
-        let job = try await Self.job(name, in: pool)
+        let job = try await Self.job(name, in: pool, includingCancelled: includingCancelled)
         if case .failure(let error) = job.record {
             throw OperationError("cannot read the definition of job \(job.name): \(error)")
         }
+        var described: JobDescription
         do throws(OperationError) {
-            return JobDescription(job, lanes: try await Self.lanes(of: name, in: pool))
+            described = JobDescription(job, lanes: try await Self.lanes(of: name, in: pool))
         } catch {
             guard error.kind == .denied else { throw error }
-            return JobDescription(job, lanes: [], lanesError: error.message)
+            described = JobDescription(job, lanes: [], lanesError: error.message)
         }
+        if let record = described.record { described.source = await source(of: record, in: pool) }
+        return described
     }
 
     /// Returns a submitted job without its lanes.
@@ -119,12 +125,16 @@ extension ClusterOperations {
         let pool = try await jobPool()
         _ = try await Self.record(of: name, in: pool)
         if !dryRun {
+            // The entry is hidden while the job exists. Its failure must not keep the job running.
+            if let job = try? await Self.job(name, in: pool) {
+                try? await pool.noteCancelled(job, at: TimeBudget.wallClock())
+            }
             try await Self.changeJob { () async throws(ClientError) in try await pool.cancel(name) }
         }
         return JobChange(name: name, processes: nil, isDryRun: dryRun)
     }
 
-    private func jobPool() async throws(OperationError) -> JobPool {
+    func jobPool() async throws(OperationError) -> JobPool {
         JobPool(
             try await request { () async throws(ClientError) in try await readerSettings() }, admin)
     }
@@ -140,10 +150,22 @@ extension ClusterOperations {
             "topic \(name) has no leader; run millrace cluster health for details", .unreachable)
     }
 
+    static func jobs(
+        in pool: JobPool, includingCancelled: Bool = false
+    ) async throws(OperationError) -> [JobPool.Job] {
+        try await request { () async throws(ClientError) in
+            let jobs = try await pool.jobs()
+            guard includingCancelled else { return jobs }
+            let names = Set(jobs.map(\.name))
+            let cancelled = try await pool.cancelledJobs().filter { !names.contains($0.name) }
+            return (jobs + cancelled).sorted { $0.name < $1.name }
+        }
+    }
+
     private static func job(
-        _ name: String, in pool: JobPool
+        _ name: String, in pool: JobPool, includingCancelled: Bool = false
     ) async throws(OperationError) -> JobPool.Job {
-        let jobs = try await request { () async throws(ClientError) in try await pool.jobs() }
+        let jobs = try await jobs(in: pool, includingCancelled: includingCancelled)
         guard let job = jobs.first(where: { $0.name == name }) else {
             throw OperationError(
                 "job \"\(name)\" not found" + NearestName.hint(name, in: jobs.map(\.name)),
@@ -152,7 +174,7 @@ extension ClusterOperations {
         return job
     }
 
-    private static func lanes(
+    static func lanes(
         of job: String, in pool: JobPool
     ) async throws(OperationError) -> [LaneStatus] {
         try await request { () async throws(ClientError) in try await pool.lanes(of: job) } ?? []
@@ -169,7 +191,7 @@ extension ClusterOperations {
         }
     }
 
-    private static func changeJob(
+    static func changeJob(
         _ body: @escaping () async throws(ClientError) -> PoolError?
     ) async throws(OperationError) {
         if let refusal = try await request(nil, body) {

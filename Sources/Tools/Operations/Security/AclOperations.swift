@@ -3,8 +3,6 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceStreamCore
-internal import MillraceStreams
 
 extension Acl {
     package var json: JSONValue {
@@ -92,15 +90,20 @@ extension ClusterOperations {
         return deleted
     }
 
-    /// Decides as a broker would, from that broker's settings and the cluster's ACLs.
-    package func explainAccess(_ caller: Caller, _ operation: AclOperation, on resource: Resource)
-        async throws(OperationError) -> AccessExplanation
-    {
+    /// The authorizer settings of one broker.
+    package func authorizationPolicy() async throws(OperationError) -> AuthorizationPolicy {
         let settings = try await request("broker settings") { () async throws(ClientError) in
             let broker = Admin.serving(try await admin.describeCluster()).first
             return try await admin.describeConfigs(of: .broker(broker))
         }
-        let policy = AuthorizationPolicy { name in settings.first { $0.name == name }?.value }
+        return AuthorizationPolicy { name in settings.first { $0.name == name }?.value }
+    }
+
+    /// Decides as a broker would, from that broker's settings and the cluster's ACLs.
+    package func explainAccess(_ caller: Caller, _ operation: AclOperation, on resource: Resource)
+        async throws(OperationError) -> AccessExplanation
+    {
+        let policy = try await authorizationPolicy()
         var acls = AclSet()
         if policy.isEnabled {
             var filter = AclFilter()
@@ -149,14 +152,5 @@ extension ClusterOperations {
         throw OperationError(
             "job \(job) would own every topic that starts with '\(job).', including \(topic); "
                 + "rename the job, or pass --output \(topic) if that topic is the job's", .rejected)
-    }
-
-    private static func isInternal(_ topic: String, ofJob job: String) -> Bool {
-        let own = JobTopics(job)
-        let fixed = [
-            own.status, own.errors, "\(job).connectors", job + DashboardRecord.topicSuffix,
-        ]
-        return own.owns(topic) || fixed.contains(topic) || QueryTopics(owning: topic)?.name == job
-            || ["in", "out", "savepoint"].contains { topic.hasPrefix("\(job).\($0).") }
     }
 }

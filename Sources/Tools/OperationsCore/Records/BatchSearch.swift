@@ -4,7 +4,7 @@ internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceRecords
 
-/// Walks the records of fetched batches in place, and copies only those that match a search text.
+/// Walks the records of fetched batches in place, and copies only those that match a filter.
 struct BatchSearch {
     /// What one walk covered.
     struct Outcome {
@@ -17,11 +17,10 @@ struct BatchSearch {
 
     /// The limit for one decompressed batch, as in a `Consumer`.
     private static let batchBytesMax = 256 << 20
-    private let text: [UInt8]
+    private let filter: RecordFilter
     private let contexts = CodecContexts()
 
-    /// - Parameter text: The bytes to find in keys, values and headers; empty matches everything.
-    init(_ text: [UInt8]) { self.text = text }
+    init(_ filter: RecordFilter) { self.filter = filter }
 
     /// Calls `visit` with the timestamp of each record in `range`, and with the record itself if
     /// it matches. Stops after a record for which `visit` returns false, or between two batches
@@ -94,7 +93,14 @@ struct BatchSearch {
     }
 
     private func matches(_ view: RecordView) throws(RecordsError) -> Bool {
-        if text.isEmpty || occurs(in: view.key) || occurs(in: view.value) { return true }
+        guard try containsText(view) else { return false }
+        return filter.field?.matches(view.value.map { Array($0) } ?? []) ?? true
+    }
+
+    private func containsText(_ view: RecordView) throws(RecordsError) -> Bool {
+        if filter.spellings.isEmpty || occurs(in: view.key) || occurs(in: view.value) {
+            return true
+        }
         // The encoded headers include length prefixes, so a hit must be confirmed per field.
         guard occurs(in: view.headerBytes) else { return false }
         return try view.headers().contains { header in
@@ -105,6 +111,10 @@ struct BatchSearch {
     }
 
     private func occurs(in bytes: UnsafeRawBufferPointer?) -> Bool {
+        filter.spellings.contains { Self.occurs($0, in: bytes) }
+    }
+
+    private static func occurs(_ text: [UInt8], in bytes: UnsafeRawBufferPointer?) -> Bool {
         guard let bytes, bytes.count >= text.count, var start = bytes.baseAddress else {
             return false
         }

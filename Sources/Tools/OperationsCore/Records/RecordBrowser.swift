@@ -59,7 +59,7 @@ extension ClusterOperations {
         let plan = await BrowsePlan(query.range, from: cursor, partitions, reader)
         // The other partitions get a second even if a silent leader has used up the time.
         var scanner = RecordScanner(
-            plan.scans, reader: reader, isolation: .readCommitted, containing: query.text,
+            plan.scans, reader: reader, isolation: .readCommitted, filter: query.filter,
             bytes: Self.scanBytes, deadline: max(deadline, .now + .seconds(1)))
         let isBackward = cursor.mode == .backward
         let records = await scanner.merge(count: query.count, isBackward: isBackward)

@@ -8,22 +8,24 @@ package struct RecordQuery: Sendable {
     let range: OffsetRange
     /// Whether the first page holds the newest records, and later pages older ones.
     let isNewest: Bool
-    let text: [UInt8]
+    private(set) var filter: RecordFilter
     var count: Int
     var cursor: String?
 
     /// Validates the parameters. `offset` is `newest` or a value of `millrace consume --offset`.
     package init(
         topic: String, partition: Int32? = nil, offset: String? = nil, count: Int? = nil,
-        contains: String? = nil, cursor: String? = nil
+        contains: String? = nil, field: String? = nil, cursor: String? = nil
     ) throws(OperationError) {
         (self.topic, self.partition, self.cursor) = (topic, partition, cursor)
         self.count = min(max(count ?? 50, Self.countRange.lowerBound), Self.countRange.upperBound)
-        text = Array((contains ?? "").utf8)
+        let text = (contains ?? "").utf8
         guard text.count <= Self.searchBytesMax else {
             throw OperationError(
                 "contains has \(text.count) bytes; use at most \(Self.searchBytesMax)", .invalid)
         }
+        filter = RecordFilter(containing: contains ?? "")
+        if let field, !field.isEmpty { filter.field = try FieldCondition(field) }
         isNewest = offset == "newest"
         range = isNewest ? OffsetRange(from: .latest) : try OffsetRange(offset ?? "earliest")
         switch range.start {

@@ -12,16 +12,16 @@ struct RecordScanner {
     var scans: [PartitionScan]
     private let reader: PartitionReader
     private let isolation: IsolationLevel
-    private let text: [UInt8]
+    private let filter: RecordFilter
     private let deadline: ContinuousClock.Instant
     private var bytesLeft: Int
 
     init(
         _ scans: [PartitionScan], reader: PartitionReader, isolation: IsolationLevel,
-        containing text: [UInt8] = [], bytes: Int, deadline: ContinuousClock.Instant
+        filter: RecordFilter = RecordFilter(), bytes: Int, deadline: ContinuousClock.Instant
     ) {
         (self.scans, self.reader, self.isolation) = (scans, reader, isolation)
-        (self.text, bytesLeft, self.deadline) = (text, bytes, deadline)
+        (self.filter, bytesLeft, self.deadline) = (filter, bytes, deadline)
     }
 
     var isAtLimit: Bool { bytesLeft <= 0 || ContinuousClock.now >= deadline }
@@ -46,7 +46,7 @@ struct RecordScanner {
         _ results: PartitionReader.Results<PartitionReader.Fetched>, to indices: ArraySlice<Int>,
         limit: Int
     ) {
-        let search = BatchSearch(text)
+        let search = BatchSearch(filter)
         for index in indices {
             guard let result = results[scans[index].partition] else { continue }
             if case .success = result, bytesLeft <= 0, hasAdvanced { continue }

@@ -1,0 +1,102 @@
+internal import MillraceBase
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+
+extension ClusterOperations {
+    private typealias Directories = [DescribeLogDirsResponse.Result]
+
+    /// The size, offsets and retention of each topic, and the replicas and disk of each broker.
+    /// A figure is null if its broker does not respond or the caller lacks the permission.
+    package func clusterUsage() async throws(OperationError) -> JSONValue {
+        let (topics, brokers) = try await request { () async throws(ClientError) in
+            (try await admin.listTopics(), try await admin.describeCluster().brokers)
+        }
+        async let pendingDirectories = logDirectories(
+            of: brokers.filter { !$0.isFenced }.map(\.brokerId))
+        async let pendingSettings = retention(of: topics.compactMap(\.name))
+        let offsets = try await offsetRanges(topics.namedPartitions)
+        let time = TimeBudget.wallClock()
+        let (directories, settings) = await (pendingDirectories, pendingSettings)
+        var sizes: [NamedPartition: Int64] = [:]
+        for topic in directories.values.joined().flatMap(\.topics) {
+            for log in topic.partitions {
+                let name = NamedPartition(topic.name, log.partitionIndex)
+                sizes[name] = max(sizes[name] ?? 0, log.partitionSize)
+            }
+        }
+        let topicRows = topics.map { topic -> JSONValue in
+            let (name, partitions) = (topic.name ?? "", [topic].namedPartitions)
+            let ranges = partitions.map { offsets[$0] }
+            let members: [(String, JSONValue)] = [
+                ("name", .text(name)), ("size_bytes", Self.total(partitions.map { sizes[$0] })),
+                ("records", Self.total(ranges.map { $0.map { $0.end &- $0.start } })),
+                ("end_offsets", Self.total(ranges.map { $0?.end })),
+            ]
+            return .object(members + (settings[name] ?? []))
+        }
+        let partitions = topics.flatMap(\.partitions)
+        let brokerRows = brokers.map(\.brokerId).sorted().map {
+            Self.usage(ofBroker: $0, partitions, directories[$0])
+        }
+        return .object([
+            ("sampled_at", .integer(time)), ("topics", .list(topicRows)),
+            ("brokers", .list(brokerRows)),
+        ])
+    }
+
+    private static func usage(
+        ofBroker id: Int32, _ partitions: [MetadataResponse.Topic.Partition], _ found: Directories?
+    ) -> JSONValue {
+        let hosted = partitions.filter { $0.replicaNodes.contains(id) }
+        let logs = found?.flatMap(\.topics).flatMap(\.partitions)
+        return .object([
+            ("id", JSONValue(id)), ("replicas", JSONValue(hosted.count)),
+            ("leaders", JSONValue(hosted.count { $0.leaderId == id })),
+            ("out_of_sync", JSONValue(hosted.count { !$0.isrNodes.contains(id) })),
+            ("size_bytes", total(logs?.map { $0.partitionSize })),
+            ("disk_bytes", total(found?.map { $0.totalBytes })),
+            ("disk_free_bytes", total(found?.map { $0.usableBytes })),
+        ])
+    }
+
+    /// Null unless every number is known.
+    private static func total(_ numbers: [Int64?]?) -> JSONValue {
+        guard let numbers, numbers.allSatisfy({ $0 ?? -1 >= 0 }) else { return .null }
+        return .integer(numbers.reduce(0) { $0 &+ ($1 ?? 0) })
+    }
+
+    private func logDirectories(of brokers: [Int32]) async -> [Int32: Directories] {
+        await withTaskGroup(of: (Int32, Directories?).self) { group in
+            for id in brokers {
+                group.addTask { (id, try? await admin.describeLogDirs(of: NodeID(id))) }
+            }
+            var found: [Int32: Directories] = [:]
+            for await (id, directories) in group { found[id] = directories }
+            return found
+        }
+    }
+
+    private func retention(of topics: [String]) async -> [String: [(String, JSONValue)]] {
+        var request = DescribeConfigsRequest()
+        request.resources = topics.map { name in
+            var resource = DescribeConfigsRequest.Resource()
+            (resource.resourceType, resource.resourceName) = (2, name)
+            resource.configurationKeys = ["cleanup.policy", "retention.ms", "retention.bytes"]
+            return resource
+        }
+        let response = try? await admin.ask(
+            request, .describeConfigs, as: DescribeConfigsResponse.self)
+        var found: [String: [(String, JSONValue)]] = [:]
+        for result in response?.results ?? [] {
+            found[result.resourceName] = result.configs.map { config in
+                let number = config.value.flatMap { Int64($0) }
+                return (
+                    config.name.replacing(".", with: "_"),
+                    number.map { .integer($0) } ?? JSONValue(config.value)
+                )
+            }
+        }
+        return found
+    }
+}
