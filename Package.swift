@@ -153,7 +153,7 @@ let targets: [Target] = [
     tests("SQLTests", "MillraceClientCore MillraceStreams MillraceStreamCore MillraceML MillraceGraph @sql SQLConnectors SQLRuntime", exclude: ["Cases"]),
     tests("SparkTests", "MillraceClientCore MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime @spark"),
     tests("WorkersTests", "MillraceAuth MillraceConfig MillraceNet Settings Server Workers Deployment"),
-    tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore @operations Console"),
+    tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Workers @operations Console"),
     tests("ExecutableTests", "@client BrokerProtocol"),
 ]
 

@@ -8,7 +8,7 @@ socket      Short lines from a TCP server, in lines per CPU-second of the job.
 large-file  Peak memory while one large CSV file is converted to Parquet.
 many-files  Peak memory while a directory with many small CSV files is converted to Parquet.
 
-A job is one process of millrace-sql or ConnectorBench, with one node. docs/performance.md describes the method.
+A job is one process of millrace-sql or ConnectorBench, with one node. Benchmarks/README.md describes the method.
 """
 import argparse
 import shutil

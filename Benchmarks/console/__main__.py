@@ -2,10 +2,11 @@
 
 latency  Time from a commit until the dashboard shows it, compared with a read_committed consumer.
 topics   Time until the topic list appears, compared with `millrace topic list`.
+sql      Time until the SQL page shows a first row, compared with `millrace sql`, and until a closed tab's query ends.
 idle     Resident memory and CPU of the console, without a page and with an open dashboard.
 heap     JavaScript heap and DOM nodes of a dashboard tab during --minutes of updates.
 
-Each section uses a new one-node cluster and a new console. docs/performance.md describes the method.
+Each section uses a new one-node cluster and a new console. Benchmarks/README.md describes the method.
 """
 import argparse
 import shutil
@@ -15,7 +16,7 @@ from pathlib import Path
 from Benchmarks.common.arguments import names, positive, suite_parser
 from Benchmarks.console import sections
 
-SECTIONS = ["latency", "topics", "idle", "heap"]
+SECTIONS = ["latency", "topics", "sql", "idle", "heap"]
 
 
 def duration(text: str) -> float:
@@ -36,7 +37,7 @@ def parse_options() -> argparse.Namespace:
     add("--rows", type=positive, default=10_000, help="latency, idle, heap: put this many rows in the table (default: 10000)")
     add("--topics", type=positive, default=1000, help="topics: create this many topics (default: 1000)")
     add("--partitions", type=positive, default=20, help="topics: give each topic this many partitions (default: 20)")
-    add("--reps", type=positive, default=5, help="topics: report the median of this many loads (default: 5)")
+    add("--reps", type=positive, default=5, help="topics, sql: report the median of this many runs (default: 5)")
     add("--minutes", type=duration, default=5, help="heap: send updates for this long (default: 5)")
     options = parser.parse_args()
     if options.rows > 10_000:
@@ -54,6 +55,8 @@ def main() -> None:
         sections.latency(options.rate, options.rows, options.seconds, work)
     if "topics" in options.only:
         sections.topic_list(options.topics, options.partitions, options.reps, work)
+    if "sql" in options.only:
+        sections.sql(options.reps, work)
     if "idle" in options.only:
         sections.idle(options.rows, options.seconds, work)
     if "heap" in options.only:

@@ -34,6 +34,14 @@ OBSERVE_TOPICS = """new MutationObserver((_, observer) => {
     observer.disconnect();
     requestAnimationFrame(() => setTimeout(() => { window.topicsShownAt = performance.now(); }));
 }).observe(document, {subtree: true, childList: true, attributes: true});"""
+# Runs the editor's query and returns the milliseconds until its first row is in the page.
+TIME_FIRST_ROW = """() => new Promise((resolve, reject) => {
+    const start = performance.now();
+    new MutationObserver(() => document.querySelector(".sql-result td") && resolve(performance.now() - start))
+        .observe(document.querySelector("main"), {subtree: true, childList: true});
+    setTimeout(() => reject(new Error(document.querySelector(".sql-result").textContent)), 60000);
+    document.querySelector(".toolbar .primary").click();
+})"""
 
 
 @dataclass(frozen=True)
@@ -138,6 +146,32 @@ def topic_list(topics: int, partitions: int, reps: int, work: Path) -> None:
         print(f"topics: {topics:,} topics with {topics * partitions:,} partitions, {reps} runs")
         print(f"  page                 median {statistics.median(loads):.0f} ms, max {max(loads):.0f} ms (target: 1,000 ms)")
         print(f"  millrace topic list  median {statistics.median(commands):.0f} ms, max {max(commands):.0f} ms", flush=True)
+
+
+def sql(reps: int, work: Path) -> None:
+    times: dict[str, list[float]] = {"first row in the page": [], "millrace sql, LIMIT 1": [], "closed tab to exit": []}
+    rows, commands, exits = times.values()
+    with running_node(work) as node, running_console(node) as console:
+        records = "".join(json.dumps({"id": number, "city": f"c{number % 50}"}) + "\n" for number in range(5000))
+        subprocess.run(node.command("produce", "orders"), input=records, text=True, capture_output=True, check=True, timeout=TIMEOUT_SECONDS)
+        for _ in range(reps):
+            start = time.monotonic()
+            run(*node.command("sql", "SELECT * FROM orders LIMIT 1"))
+            commands.append((time.monotonic() - start) * 1000)
+            with browser_tab() as page:
+                page.goto(f"{console.url}/sql?q=SELECT * FROM orders")
+                page.wait_for_selector(".CodeMirror")
+                rows.append(page.evaluate(TIME_FIRST_ROW))
+                start = time.monotonic()
+                page.close()
+                while subprocess.run(["ps", "--ppid", str(console.pid)], capture_output=True, check=False).returncode == 0:
+                    if time.monotonic() - start > TIMEOUT_SECONDS:
+                        sys.exit("console: the query of a closed tab did not end")
+                    time.sleep(0.01)
+                exits.append((time.monotonic() - start) * 1000)
+        print(f"sql: a topic of 5,000 JSON records, {reps} runs; the console then has {console.resident_mib():.1f} MiB")
+        for label, values in times.items():
+            print(f"  {label:22} median {statistics.median(values):.0f} ms, max {max(values):.0f} ms", flush=True)
 
 
 def idle(rows: int, seconds: int, work: Path) -> None:

@@ -14,7 +14,7 @@ words     Examples/WordCount. The baselines in words.c read the file and count i
 scaling   WordCount on two processes and on one, each bound to a core, with the broker's share of the CPU time.
 
 Unless stated otherwise, a workload uses one node and one job process, exactly-once with the default `--interval`.
-docs/performance.md describes the method.
+Benchmarks/README.md describes the method.
 `words` prints a machine-readable line: "wordcount lines/s L cpu-s C rss-mb R".
 The output ends with a table of the results that have a target.
 """

@@ -1,5 +1,6 @@
 """Starts `millrace console` and drives its pages in headless Chromium."""
 import json
+import os
 import select
 import subprocess
 from urllib.parse import urlsplit
@@ -10,6 +11,14 @@ from playwright.sync_api import expect, sync_playwright
 TIMEOUT_MS = 60_000
 DESKTOP, PHONE = 1360, 360
 expect.set_options(timeout=TIMEOUT_MS)
+
+
+def button(scope, name):
+    return scope.get_by_role("button", name=name, exact=True)
+
+
+def tile(page, label):
+    return page.locator(".tile", has=page.get_by_text(label, exact=True)).locator(".tile-value")
 
 
 class Console:
@@ -88,6 +97,18 @@ class Browser:
         """Waits until the page is no wider than the window. Charts follow a resize some frames later."""
         overflow = "() => document.documentElement.scrollWidth - document.documentElement.clientWidth"
         wait_for_value(f"{self.page.url} to fit the window", lambda: self.page.evaluate(overflow), lambda pixels: pixels == 0)
+
+    def review(self, name):
+        """Checks the page's layout and markup. MILLRACE_SCREENSHOTS names a directory for screenshots of it."""
+        assert self.page.locator("main :is(img, b), dialog :is(img, b)").count() == 0, f"{name} interprets markup"
+        for scheme, width in (("dark", PHONE), ("dark", DESKTOP), ("light", DESKTOP)):
+            self.page.emulate_media(color_scheme=scheme)
+            self.resize(width)
+            self.expect_no_overflow()
+            if directory := os.environ.get("MILLRACE_SCREENSHOTS"):
+                self.page.wait_for_timeout(300)
+                self.page.screenshot(path=f"{directory}/{name}-{scheme}-{width}.png", full_page=True)
+        self.check()
 
     def check(self, allow_failed_requests=False):
         """Fails if an error or a foreign request was recorded since the last check.

@@ -8,7 +8,7 @@ import re
 import subprocess
 import time
 
-from browser import DESKTOP, PHONE, Browser, Console
+from browser import DESKTOP, PHONE, Browser, Console, button, tile
 from harness.cluster import Cluster
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
@@ -80,14 +80,6 @@ class Fixture:
         while "Routes" not in self.run("dashboard", "list"):
             assert time.monotonic() < deadline, self.run("job", "logs", "RoutesByWeek")
             time.sleep(0.1)
-
-
-def button(scope, name):
-    return scope.get_by_role("button", name=name, exact=True)
-
-
-def tile(page, label):
-    return page.locator(".tile", has=page.get_by_text(label, exact=True)).locator(".tile-value")
 
 
 def csv_rows(data):

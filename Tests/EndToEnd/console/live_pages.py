@@ -180,7 +180,7 @@ def check_logs_and_actions(browser):
     expect(page.locator(".page-title .badge")).to_contain_text("halt")
     page.get_by_role("button", name="Cancel job…").click()
     page.get_by_role("button", name="Cancel job", exact=True).click()
-    expect(page.locator("main tbody a")).to_have_text(["RoutesByWeek"])
+    expect(page.locator("main tbody a")).to_have_text(["RoutesByWeek", "printer"])
     browser.check(allow_failed_requests=True)
 
 

@@ -21,6 +21,14 @@ def test_pages_show_and_change_the_cluster(script):
     script("console_pages.py", environment="browser", timeout=300)
 
 
+def test_sql_page_and_job_pages_through_a_worker_kill(script):
+    script("workbench.py", environment="browser", timeout=400)
+
+
+def test_security_page_and_sql_with_the_rights_of_each_user(script):
+    script("secure_pages.py", environment="browser", timeout=300)
+
+
 def test_dashboard_page_matches_results_through_broker_kill_and_console_restart(script):
     script("live_pages.py", environment="browser", timeout=300)
 

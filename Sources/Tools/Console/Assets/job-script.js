@@ -13,9 +13,10 @@ export class JobScript {
     if (!script || script.text === this.#text) return;
     const text = (this.#text = script.text);
     const [block, isSQL] = [codeBlock(text), kind === "sql"];
+    const file = shorten(script.file.split("/").pop(), 30);
     const controls = h(
       "div.row",
-      h("span.muted", shorten(script.file.split("/").pop(), 30), script.truncated && " (truncated)"),
+      h("span.muted", file, script.truncated && " (truncated)"),
       copyButton("script", () => text),
       isSQL && h("a.button.small", { href: url("/sql", { q: text }) }, "Open in SQL"),
     );

@@ -97,7 +97,7 @@ export default function render(page) {
   );
   const show = ({ enabled }) => {
     feed.stop();
-    const remedy = h("p", "Enable logins and ACLs with ", h("code", "millrace cluster secure"), ".");
+    const remedy = h("p", "Enable ACLs with ", h("code", "millrace cluster secure"), ".");
     const title = "The cluster has no authorizer, so every client may do everything";
     if (enabled) acls.onShow();
     else acls.element.replaceWith(notice("warning", title, remedy));

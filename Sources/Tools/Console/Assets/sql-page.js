@@ -63,8 +63,8 @@ export default function render(page) {
   // A page in the back-forward cache would keep its connection.
   addEventListener("pagehide", () => current?.cancel(), { signal: page.signal });
   const onTopics = ({ topics, jobs }) => {
-    const names = topics.map(({ name }) => name);
-    completion.topics = names.filter((name) => !name.startsWith("__") && !Object.hasOwn(jobs, name));
+    const names = topics.map(({ name }) => name).filter((name) => !name.startsWith("__"));
+    completion.topics = names.filter((name) => !Object.hasOwn(jobs, name));
   };
   page.poll("topic/catalog", {}, onTopics, { interval: 10_000, onError: () => {} });
 }

@@ -23,7 +23,8 @@ export class Run {
   #content = h("div");
   #note = h("p.table-footer", { hidden: true });
   #toggle = button("", () => this.#switchView(), "small");
-  #controls = h("div.row", this.#toggle, button("Export CSV", () => this.#result.export(), "small"));
+  #export = button("Export CSV", () => this.#result.export(), "small");
+  #controls = h("div.row", this.#toggle, this.#export);
 
   constructor(page) {
     this.#page = page;
@@ -67,7 +68,7 @@ export class Run {
     else if (event === "replace") this.#result.replace();
     else if (event === "note") fill(this.#note, data.message).hidden = false;
     else if (event === "warning") this.#report("warning", "Warning", data);
-    else if (event === "limit") this.#report("warning", "The result is incomplete", data, "stopped");
+    else if (event === "limit") this.#report("warning", "Incomplete result", data, "stopped");
     else if (event === "error") this.#report("bad", "Error", data, "failed");
     else if (event === "end" && this.state === "running") this.state = "finished";
     // A note explains why there are no new rows.

@@ -10,10 +10,10 @@ import { openWriteDialog } from "./write-dialog.js";
 
 /** The index at which the script's last statement starts. */
 function lastStatement(script) {
-  let [start, position, isBetween] = [0, 0, true];
+  let [start, position, isAtEnd] = [0, 0, true];
   for (const { text, style } of tokenize(script)) {
-    if (style === "punctuation" && text.endsWith(";")) isBetween = true;
-    else if (isBetween && style !== "comment" && text.trim()) [start, isBetween] = [position, false];
+    if (style === "punctuation" && text.endsWith(";")) isAtEnd = true;
+    else if (isAtEnd && style !== "comment" && text.trim()) [start, isAtEnd] = [position, false];
     position += text.length;
   }
   return start;
@@ -30,7 +30,7 @@ export function submitJob(page, script) {
     confirm: "Submit job",
     route: "sql/submit",
     fields: [
-      field("Job name", input("name", { value: named }), "An earlier job's name resumes its state."),
+      field("Job name", input("name", { value: named }), "A reused name resumes that job."),
       needsSink && field("Output topic", input("sink"), "A topic, or a table of the script."),
       field("Processes", input("processes", { type: "number", min: 1, value: 1 })),
     ],
