@@ -94,10 +94,10 @@ let targets: [Target] = [
     // Workers and tools
     library("Streams/Workers", "CMillrace @client @lanes MillraceConfig MillraceHTTP Settings", .unoptimized),
     library("Tools/Deployment", "CMillrace MillraceProtocol MillraceAuth MillraceNet Storage Metadata Settings Server", .unoptimized),
-    library("Tools/OperationsCore", "@client MillraceConfig MillraceStreams"),
+    library("Tools/OperationsCore", "@client MillraceConfig MillraceSchemaClient MillraceStreams"),
     library("Tools/Operations", "@client @lanes MillraceSchemaClient Workers OperationsCore", .unoptimized),
-    library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceStreams Settings Workers @operations", .assets, .unoptimized),
     library("Tools/CommandIO", "@client MillraceSchemaClient Storage Metadata Settings OperationsCore"),
+    library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceSchemaClient MillraceStreams Settings Workers @operations", .assets, .unoptimized),
     program(
         "Tools/CLI", named: "millrace",
         "@client @lanes MillraceSchemaClient Storage Raft Metadata Settings Broker Simulator Server Workers Deployment @operations Console CommandIO",

@@ -153,7 +153,8 @@ def sql(reps: int, work: Path) -> None:
     rows, commands, exits = times.values()
     with running_node(work) as node, running_console(node) as console:
         records = "".join(json.dumps({"id": number, "city": f"c{number % 50}"}) + "\n" for number in range(5000))
-        subprocess.run(node.command("produce", "orders"), input=records, text=True, capture_output=True, check=True, timeout=TIMEOUT_SECONDS)
+        subprocess.run(node.command("produce", "orders"), input=records, text=True, capture_output=True, check=True,
+                       timeout=TIMEOUT_SECONDS)
         for _ in range(reps):
             start = time.monotonic()
             run(*node.command("sql", "SELECT * FROM orders LIMIT 1"))

@@ -10,6 +10,9 @@ package struct ConsoleOptions: Sendable {
     /// The version that `/api/session` reports.
     package var version = ""
     package var sql = SQLOptions()
+    /// The instances of the schema registry; empty without one.
+    package var registryURLs: [String] = []
+    package var registryCA: String?
 
     let listen: Authority
     let tls: MillraceNet.TLSSettings?

@@ -18,7 +18,7 @@ package final class ConsoleServer: Sendable {
 
     /// Starts serving. The cluster is not contacted until a request needs it.
     package init(
-        _ options: ConsoleOptions, cluster: ClusterOperations, routes: [Route] = Route.all,
+        _ options: ConsoleOptions, cluster: ClusterOperations,
         log: Log = .disabled
     ) throws(OperationError) {
         self.log = log
@@ -30,7 +30,7 @@ package final class ConsoleServer: Sendable {
             throw OperationError(
                 "cannot use --http-cert and --http-key: \(error.description)", .invalid)
         }
-        let routes = routes + SQLRoutes(options).all
+        let routes = Route.all(options)
         let dispatcher = Dispatcher(options, cluster: cluster, routes: routes, log: log)
         do throws(NetError) {
             server = try HTTPServer(

@@ -62,8 +62,9 @@ package struct Route: Sendable {
     }
 
     /// Every endpoint that works on the cluster.
-    package static var all: [Route] {
-        ClusterRoutes.all + RecordRoutes.all + JobRoutes.all + SecurityRoutes.all
+    static func all(_ options: ConsoleOptions) -> [Route] {
+        ClusterRoutes.all + RecordRoutes(options: options).all + JobRoutes.all + SecurityRoutes.all
+            + SQLRoutes(options).all + SchemaRoutes.all(options)
     }
 }
 

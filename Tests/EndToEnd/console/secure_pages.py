@@ -16,7 +16,8 @@ directory = options.dir / "cluster"
 
 
 def millrace(*words, text=""):
-    return subprocess.run([options.millrace, *words], input=text, stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout
+    return subprocess.run([options.millrace, *words], input=text, stdout=subprocess.PIPE, text=True,
+                          timeout=120, check=True).stdout
 
 
 def sign_in(browser, path, user):
@@ -54,7 +55,8 @@ def check_rights_and_guards(browser):
     page = sign_in(browser, "/sql", "app")
     expect(query(page, "SELECT * FROM shared LIMIT 1", "finished").locator("td")).to_have_text(["shared"])
     expect(query(page, "SELECT * FROM private", "failed")).to_contain_text("AUTHORIZATION_FAILED")
-    assert [status(), status("submit"), status(Origin="http://other.invalid"), status(Host="other.invalid")] == [200, 403, 403, 403]
+    assert [status(), status("submit")] == [200, 403]
+    assert [status(Origin="http://other.invalid"), status(Host="other.invalid")] == [403, 403]
     assert [status(**{"Content-Type": "text/plain"}), status(sql="SELECT '\0'"), status(sql="x" * 40_000)] == [415, 400, 400]
     assert page.request.get(f"{browser.url}/api/sql/query?sql=SELECT+1").status == 405
     expect(browser.open("/security").get_by_text("Not available")).to_have_count(3)
@@ -63,7 +65,8 @@ def check_rights_and_guards(browser):
 
 cluster = json.loads(millrace("local", "up", "--dir", directory, "--secure", "-o", "json"))
 try:
-    admin = ["-b", cluster["bootstrap"]["sasl_plaintext"], "--sasl-user", "admin", "--sasl-password-file", directory / "users/admin.password"]
+    admin = ["-b", cluster["bootstrap"]["sasl_plaintext"], "--sasl-user", "admin",
+             "--sasl-password-file", directory / "users/admin.password"]
     for name in ("shared", "private"):
         millrace("topic", "create", name, *admin)
         millrace("produce", name, *admin, text=json.dumps({"name": name}))

@@ -29,6 +29,10 @@ def test_security_page_and_sql_with_the_rights_of_each_user(script):
     script("secure_pages.py", environment="browser", timeout=300)
 
 
+def test_schema_pages_and_framed_records(script):
+    script("schema_pages.py", environment="browser", timeout=300)
+
+
 def test_dashboard_page_matches_results_through_broker_kill_and_console_restart(script):
     script("live_pages.py", environment="browser", timeout=300)
 

@@ -37,7 +37,8 @@ class Shop:
         self.send(200)
 
     def run(self, *words):
-        done = subprocess.run([self.millrace, *words, "-b", self.cluster.bootstrap], capture_output=True, text=True, timeout=120, check=False)
+        done = subprocess.run([self.millrace, *words, "-b", self.cluster.bootstrap],
+                              capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == 0, f"{words}: {done.stderr}"
         return done
 
@@ -57,8 +58,8 @@ class Shop:
 
 
 def children(console):
-    listing = subprocess.run(["ps", "-o", "pid=", "--ppid", str(console.process.pid)], capture_output=True, timeout=60, check=False)
-    return listing.stdout.split()
+    done = subprocess.run(["ps", "-o", "pid=", "--ppid", str(console.process.pid)], capture_output=True, timeout=60, check=False)
+    return done.stdout.split()
 
 
 def enter(page, script):
@@ -222,14 +223,15 @@ def check_dashboard_and_health(browser, shop):
     page = browser.open(dashboard)
     title = page.locator(".page-title")
     expect(title).to_contain_text(re.compile("running Live.*Last update"))
-    expect(page.locator("[data-panel]", has_text="price").locator("[data-key]").first.locator("td:visible")).to_have_text(["10214", "2013", "0.3"])
+    newest = page.locator("[data-panel]", has_text="price").locator("[data-key]").first
+    expect(newest.locator("td:visible")).to_have_text(["10214", "2013", "0.3"])
     expect(page.locator("[data-panel]", has_text="city").locator("td:visible")).to_have_text(shop.totals())
     shop.produce([MARKUP])
     expect(title.locator(".badge:visible")).to_have_text(["running with warnings"])
     browser.review("dashboard")
 
-    script = f"CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 'ordres', 'format' = 'json'); -- {MARKUP};\nSELECT a FROM t"
-    submit(browser, "typo", script, sink="never-written")
+    table = "CREATE TABLE t (a INT) WITH ('connector' = 'kafka', 'topic' = 'ordres', 'format' = 'json');"
+    submit(browser, "typo", f"{table} -- {MARKUP};\nSELECT a FROM t", sink="never-written")
     expect(title.locator(".warning")).to_have_text("waiting")
     expect(page.locator(".job-script")).to_contain_text(f"{MARKUP}; INSERT INTO `never-written` SELECT")
     for path in ("/jobs", "/workers", "/dashboards", "/job?name=sales", "/"):
@@ -269,7 +271,8 @@ def main():
     parser.add_argument("--dir", required=True, type=Path)
     options = parser.parse_args()
     shop = Shop(options.millrace, options.dir)
-    with Console(options.millrace, shop.cluster.bootstrap, "--allow-writes", "--sql-memory-mb", "400") as console, Browser(console.url) as browser:
+    flags = ["--allow-writes", "--sql-memory-mb", "400"]
+    with Console(options.millrace, shop.cluster.bootstrap, *flags) as console, Browser(console.url) as browser:
         check_editor(browser)
         check_live_query(browser, shop, console)
         check_limits(browser, shop, options.dir)
@@ -278,6 +281,7 @@ def main():
         check_dashboard_and_health(browser, shop)
         check_brokers(browser, shop)
         expect(browser.open("/security").locator("main")).to_contain_text("no authorizer")
+        expect(browser.open("/schemas").locator("main")).to_contain_text("No schema registry")
         browser.check()
     print("workbench: ok")
 

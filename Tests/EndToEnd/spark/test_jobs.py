@@ -126,6 +126,8 @@ def test_program_stays_exact_through_kills_an_upgrade_and_a_rescale(pool, direct
     send()
     pool.local("kill", next(report["name"] for report in described["workers"] if report["running"]))
     check()
+    pool.wait_for_job("app", "counts from before the kill", lambda job: job["progress"]["records_in"] == 2 * len(sent))
+    assert described["script"]["text"] == PROGRAM.read_text()
     triggers = pool.admin("topic", "describe", described["queries"][1]["checkpoint"] + ".triggers", "-o", "json", status=None)
     pool.local("kill", re.search(r'"leader": ?(\d+)', triggers.stdout)[1])
     check()

@@ -81,7 +81,9 @@ final class QueryReport: Sendable {
         let previous = progress?["batchId"]?.integer.flatMap { $0 > 0 ? $0 - 1 : nil }
         status.query?.batch = run.batch ?? previous
         status.query?.lanes = run.lanes
-        (status.recordsIn, status.recordsOut) = (run.totals.input, run.totals.output)
+        let rows = run.query?.rows ?? RowTotals()
+        (status.recordsIn, status.recordsOut) = (rows.input, rows.output)
+        status.warnings = run.query?.warnings
         (status.batches, status.lateRecords) = (run.totals.batches, run.totals.late)
         if !run.hasEnded {
             let start =

@@ -128,6 +128,7 @@ final class QueryRun {
                 queryID: identity.id, hasCheckpoint: checkpoint != nil, nextBatchID: log.batchID,
                 checkpointID: location.map { client.topicID(of: $0.topics.triggers) ?? $0.id }))
         try checkpoint?.claim(with: log)
+        state.update { $0.rows = log.rows }
     }
 
     /// Closes the sources and the sink other than Kafka.
@@ -256,11 +257,17 @@ final class QueryRun {
             nextWatermark: report.nextWatermark,
             needsTrigger: continues && report.needsAnotherTrigger)
         log.nextTimeout = settings.runsWithoutData ? report.nextTimeout : nil
+        var rows = log.rows ?? RowTotals()
+        rows.input &+=
+            sources.all.sum { Int($0.rowCount) } + sources.others.sum { Int($0.rowCount) }
+        rows.output &+= Int(output.rowCount)
+        log.rows = rows
         try measure("commitOffsets", in: &progress) {
             try withCommitGrace {
                 if let checkpoint { try checkpoint.save(log) } else { try output.kafka?.flush() }
             }
         }
+        state.update { ($0.rows, $0.warnings) = (rows, execution.lanes.operatorWarnings) }
         for (index, source) in sources.all.enumerated() {
             progress.sources[index].rows = source.rowCount
         }

@@ -83,6 +83,8 @@ package final class StreamingQuery: Sendable {
         var thread: pthread_t?
         /// Whether a source may have new records.
         var isAwoken = false
+        var rows: RowTotals?
+        var warnings: [String] = []
         /// The number of calls of `processAllAvailable`.
         var drainsRequested = 0
         /// The number of those calls after which the query has found nothing to do.
@@ -195,6 +197,10 @@ package final class StreamingQuery: Sendable {
     package var isActive: Bool { state.read(\.isActive) }
     package var isStopping: Bool { state.read { $0.stopRequestedAt != nil } }
     package var status: Status { state.read(\.status) }
+    /// The committed rows, including those of earlier runs from the same checkpoint.
+    var rows: RowTotals? { state.read(\.rows) }
+    /// What the operators have warned of.
+    var warnings: [String] { state.read(\.warnings) }
     /// The JSON of the latest `StreamingQueryProgress` reports, oldest first.
     package var recentProgress: [String] { state.read(\.progress) }
     package var lastProgress: String? { state.read(\.progress.last) }

@@ -98,6 +98,12 @@ struct PositionLog: Codable, Equatable, Sendable {
     var end: String { planned ?? committed }
 }
 
+/// The rows of all committed triggers of a query.
+struct RowTotals: Codable, Equatable, Sendable {
+    var input = 0
+    var output = 0
+}
+
 /// The last committed trigger of a query, and the planned one. This is a stored format. Times are
 /// Unix milliseconds.
 struct TriggerLog: Codable, Equatable, Sendable {
@@ -116,6 +122,7 @@ struct TriggerLog: Codable, Equatable, Sendable {
     private(set) var needsTrigger = false
     /// A trigger runs even without data after this time, because a group then times out.
     var nextTimeout: Int64?
+    var rows: RowTotals?
 
     /// Plans the next trigger if there is a reason for one. A planned trigger never changes.
     /// - Parameters:

@@ -3,6 +3,7 @@ internal import Console
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
+internal import MillraceSchemaClient
 internal import Operations
 internal import Server
 
@@ -36,6 +37,7 @@ enum ConsoleCommand {
             Flag("public-url", .text("URL"), "Accept requests for this https:// address"),
             Flag("password-file", .file, "Require a login with the password in this file"),
             Flag("sasl-login", "Require a login with a cluster user, and connect as that user"),
+            SharedFlags.schemaRegistry,
             Flag("sql-timeout", .duration, "Stop a SQL query after this time (default: 10m)"),
             Flag(
                 "sql-memory-mb", .integer(256...1_048_576),
@@ -55,6 +57,8 @@ enum ConsoleCommand {
         let signals = ServiceSignals()
         let log = LogSink().logger("console")
         let cluster = try Self.cluster(invocation)
+        options.registryURLs = try invocation.registryIfConfigured()?.urls ?? []
+        options.registryCA = invocation.text("ca") ?? RegistryClient.variable("MILLRACE_CA")
         options.sql = try sqlOptions(invocation)
         let console = try checked { () throws(OperationError) in
             try ConsoleServer(options, cluster: cluster, log: log)

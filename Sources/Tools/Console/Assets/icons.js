@@ -10,6 +10,7 @@ const PATHS = {
   transactions: "M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4",
   jobs: "M3 9h6v6H3zM15 3h6v6h-6zM15 15h6v6h-6zM9 12h3M15 6h-3v12h3",
   dashboards: "M4 4v16h16M9 16v-4M14 16V7M19 16v-6",
+  schemas: "M9 4Q6 4 6 8T3 12q3 0 3 4t3 4M15 4q3 0 3 4t3 4q-3 0-3 4t-3 4",
   sql: "M3 5h18v14H3zM7 10l3 2.5L7 15M13 15h4",
   brokers: "M4 6a8 3 0 1 0 16 0a8 3 0 1 0-16 0v12a8 3 0 0 0 16 0V6M4 12a8 3 0 0 0 16 0",
   workers: "M6 6h12v12H6zM10 3v3M14 3v3M10 18v3M14 18v3M3 10h3M3 14h3M18 10h3M18 14h3",

@@ -18,6 +18,7 @@ export class Page {
     this.signal = signal;
     this.allowWrites = session.allow_writes;
     this.bootstrap = session.bootstrap;
+    this.registry = session.schema_registry.join(",");
     this.badges = h("div.row");
     this.actions = h("div.row");
     this.body = h("div.stack", { hidden: true });

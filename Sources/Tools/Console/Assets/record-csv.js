@@ -8,13 +8,14 @@ const HEADER =
 
 function line(record) {
   const headers = record.headers.length > 0 ? JSON.stringify(record.headers) : null;
+  const [key, value] = [record.key_decoded ?? record.key, record.value_decoded ?? record.value];
   return [
     quoted(record.topic),
     record.partition,
     record.offset,
-    ...[record.timestamp, record.key, record.value, headers].map(quoted),
-    record.key_encoding,
-    record.value_encoding,
+    ...[record.timestamp, key, value, headers].map(quoted),
+    record.key_decoded ? null : record.key_encoding,
+    record.value_decoded ? null : record.value_encoding,
     record.truncated === true,
   ].join(",");
 }

@@ -65,12 +65,20 @@ function hexDump(text, encoding) {
   return lines.join("\n");
 }
 
-function contentSection(title, text, encoding) {
+/** A key or value as `[text, encoding]`. One with a schema is its JSON. */
+function readable(record, part) {
+  const decoded = record[`${part}_decoded`];
+  return decoded === undefined ? [record[part], record[`${part}_encoding`]] : [decoded, null];
+}
+
+function contentSection(title, record, part) {
+  const [text, encoding] = readable(record, part);
+  const [schema, error] = [record[`${part}_schema`], record[`${part}_error`]];
   if (!text) return h("section.record-part", h("h3", title), preview(text));
   const indented = (encoding ? null : indentJSON(text)) ?? text;
   const content = h("div.record-part");
   const view = { isIndented: true, isHex: false };
-  const unformatted = () => (view.isHex ? hexDump(text, encoding) : text);
+  const unformatted = () => (view.isHex ? hexDump(record[part], record[`${part}_encoding`]) : text);
   const show = (changes) => {
     const { isIndented, isHex } = Object.assign(view, changes);
     content.classList.toggle("hex", isHex);
@@ -81,11 +89,13 @@ function contentSection(title, text, encoding) {
     "div.row",
     h("h3", title),
     encoding && badge(encoding),
+    schema && badge(`Schema ${schema}`, "info"),
     indented !== text && checkbox("Format JSON", true, (isIndented) => show({ isIndented })),
     checkbox("Hex", false, (isHex) => show({ isHex })),
-    copyButton(title.toLowerCase(), unformatted),
+    copyButton(part, unformatted),
   );
-  return h("section.record-part", heading, content);
+  const problem = error && notice("warning", "Not decoded", h("p", shorten(error, 1000)));
+  return h("section.record-part", heading, problem, content);
 }
 
 function headersSection(headers) {
@@ -108,8 +118,8 @@ function openRecord(page, record) {
     h("div.row.spread", h("h2", title), button("Close", () => dialog.close(), "small")),
     record.truncated && notice("warning", "This record is truncated", remedy),
     facts([["Timestamp", `${timestamp(record.timestamp_ms)} UTC`]]),
-    contentSection("Key", record.key, record.key_encoding),
-    contentSection("Value", record.value, record.value_encoding),
+    contentSection("Key", record, "key"),
+    contentSection("Value", record, "value"),
     headersSection(record.headers),
   );
   const dialog = openDialog(page, title, content);
@@ -125,8 +135,9 @@ export function recordColumns(page, search) {
   };
   const text = (part) => (record) => {
     const onclick = () => getSelection().isCollapsed && openRecord(page, record);
-    const content = preview(record[part], record[`${part}_encoding`], search());
-    return h(`div.record-text.${part}`, { onclick }, content);
+    const content = preview(...readable(record, part), search());
+    const problem = record[`${part}_error`] && [badge("not decoded", "warning"), " "];
+    return h(`div.record-text.${part}`, { onclick }, problem, content);
   };
   return [
     { title: "Offset", cell: offset },

@@ -9,6 +9,7 @@ import { Page } from "./page.js";
 const SECTIONS = [
   { label: "Overview", path: "/" },
   { label: "Topics", path: "/topics", detail: "/topic", required: ["name"] },
+  { label: "Schemas", path: "/schemas", detail: "/schema", required: ["name"] },
   { label: "SQL", path: "/sql" },
   { label: "Groups", path: "/groups", detail: "/group", required: ["name"] },
   { label: "Transactions", path: "/transactions" },

@@ -32,6 +32,13 @@ const PARTITION_COLUMNS = [
   numberColumn("Size", "size_bytes", bytes),
 ];
 
+/** Only the partitions of a topic with tiered storage have these. */
+const TIERED_COLUMNS = [
+  numberColumn("Local start offset", "local_start_offset"),
+  numberColumn("Remote size", "remote_bytes", bytes),
+  numberColumn("Upload backlog", "upload_backlog_bytes", bytes),
+];
+
 function summaryTiles({ partitions, size_bytes: size }) {
   const isKnown = partitions.every((row) => row.start_offset !== null && row.end_offset !== null);
   const offsets = partitions.reduce((sum, row) => sum + (row.end_offset - row.start_offset), 0);
@@ -76,12 +83,10 @@ export default function render(page) {
   const tiles = h("div.tiles");
   const blocked = h("div");
   const browser = new RecordBrowser(page, name);
-  const partitions = new Table({
-    label: "Partitions",
-    columns: PARTITION_COLUMNS,
-    key: (row) => row.partition,
-    page,
-  });
+  const [local, tiered] = [PARTITION_COLUMNS, [...PARTITION_COLUMNS, ...TIERED_COLUMNS]].map(
+    (columns) => new Table({ label: "Partitions", columns, key: (row) => row.partition, page }),
+  );
+  const partitionCard = card(null);
   const sections = [
     {
       id: "records",
@@ -90,7 +95,7 @@ export default function render(page) {
       onShow: () => browser.load(),
       onHide: () => browser.stop(),
     },
-    { id: "partitions", label: "Partitions", panel: card(null, partitions.element) },
+    { id: "partitions", label: "Partitions", panel: partitionCard },
     consumersTab(page, name),
     settingsTab(page, name),
   ];
@@ -100,6 +105,8 @@ export default function render(page) {
     fill(page.badges, status(topic.partitions), isInternal(topic) && badge("internal"));
     showActions(page.allowWrites && !isInternal(topic));
     fill(tiles, summaryTiles(topic));
+    const partitions = topic.partitions.some((row) => "local_start_offset" in row) ? tiered : local;
+    if (!partitions.element.parentNode) partitionCard.replaceChildren(partitions.element);
     partitions.update(topic.partitions);
     browser.setPartitionCount(topic.partitions.length);
     if (!tiles.isConnected) page.body.append(tiles, blocked, tabs(page, sections));

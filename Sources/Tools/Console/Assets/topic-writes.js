@@ -1,5 +1,6 @@
 // The dialogs that create, change and delete topics and produce records.
 
+import { get } from "./api.js";
 import { h, url } from "./dom.js";
 import { plural, shorten } from "./format.js";
 import { navigate } from "./router.js";
@@ -76,6 +77,19 @@ export function changeSettings(page, name, text, done) {
   });
 }
 
+/** Offers the registry's subjects, and selects the topic's own. */
+function schemaField(page, topic) {
+  const menu = h("select", { name: "schema" }, h("option", { value: "" }, "None"));
+  const hint = h("span", "With a schema, write the value as JSON.");
+  const option = ({ subject }) =>
+    h("option", { value: `${subject}:latest`, selected: subject === `${topic}-value` }, subject);
+  get("schema/list", {}, page.signal).then(
+    (subjects) => menu.append(...subjects.map(option)),
+    (error) => hint.replaceChildren(h("span", error.message)),
+  );
+  return field("Schema", menu, hint);
+}
+
 export function produceRecord(page, topic, done) {
   const tombstone = h("input", { name: "tombstone", type: "checkbox" });
   openWriteDialog(page, {
@@ -85,6 +99,7 @@ export function produceRecord(page, topic, done) {
     fields: [
       field("Key", h("input", { name: "key", placeholder: "No key", autocomplete: "off" })),
       field("Value", h("textarea", { name: "value", rows: 6, spellcheck: "false" })),
+      page.registry && schemaField(page, topic),
       h("label.row", tombstone, "Send a null value (tombstone)"),
       pairsField("Headers", "header", "source=console"),
       field("Partition", numberInput("partition", 0, "Automatic")),
@@ -93,21 +108,25 @@ export function produceRecord(page, topic, done) {
       topic,
       key: values.key || undefined,
       value: values.tombstone ? null : values.value,
+      schema: values.schema || undefined,
       header: lines(values.header),
       partition: optionalNumber(values.partition),
     }),
     input: ({ value }) => ["printf", "%s", value ?? ""],
-    command: ({ key, value, header, partition }) =>
+    command: ({ key, value, header, partition, schema }) =>
       commandWords("produce", [topic], {
         "whole-files": true,
         null: value === null || undefined,
         "message-key": key,
+        schema,
+        "schema-registry": schema && page.registry,
         header,
         partition,
       }),
-    preview: (result, { key, value }) =>
+    preview: (result, { key, value, schema }) =>
       facts([
         ["Topic", `${result.topic} (${plural(result.records, "record")})`],
+        page.registry && ["Schema", schema ?? "None"],
         ["Key", key],
         ["Value", value === null ? "null (tombstone)" : shorten(value, 300)],
       ]),

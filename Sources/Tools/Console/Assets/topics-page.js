@@ -85,6 +85,9 @@ export default function render(page) {
     );
     table.update(showsInternal() ? all : own);
   }
-  page.watch("topic/catalog", {}, show);
-  followUsage(page, (usage) => show({ usage }));
+  let usageFeed = null;
+  page.watch("topic/catalog", {}, (catalog) => {
+    show(catalog);
+    usageFeed ??= followUsage(page, (usage) => show({ usage }));
+  });
 }

@@ -8,14 +8,14 @@ const INTERVAL_MS = 3000;
 
 /** The growth per second of a field of the topics. Retention does not count as negative growth. */
 function growth(before, now, field) {
-  if (!before || now.sampled_at <= before.sampled_at) return null;
+  if (!before || now.clock_ms <= before.clock_ms) return null;
   const earlier = new Map(before.topics.map((topic) => [topic.name, topic[field]]));
   const changes = now.topics
     .filter((topic) => topic[field] !== null && (earlier.get(topic.name) ?? null) !== null)
     .map((topic) => Math.max(0, topic[field] - earlier.get(topic.name)));
   if (changes.length === 0 && now.topics.length > 0) return null;
   const total = changes.reduce((sum, change) => sum + change, 0);
-  return (total * 1000) / (now.sampled_at - before.sampled_at);
+  return (total * 1000) / (now.clock_ms - before.clock_ms);
 }
 
 /** Calls `onUsage` with `cluster/usage` and its rates, or with null after a failure. */
@@ -27,7 +27,7 @@ export function followUsage(page, onUsage) {
     previous = usage;
   };
   const polling = { interval: INTERVAL_MS, banner: false, onError: () => onUsage(null) };
-  page.poll("cluster/usage", {}, onDocument, polling);
+  return page.poll("cluster/usage", {}, onDocument, polling);
 }
 
 const percentFull = (broker) => Math.round(100 * (1 - broker.disk_free_bytes / broker.disk_bytes));
@@ -47,7 +47,7 @@ export function usageTiles(usage) {
   const size = known.reduce((sum, broker) => sum + broker.size_bytes, 0);
   const fullest = Math.max(...known.map(percentFull));
   return [
-    tile("Throughput", recordRate === null ? MISSING : `${compact(recordRate)}/s`, {
+    tile("Throughput", recordRate === null ? MISSING : `${compact(recordRate.toFixed(1))}/s`, {
       note: `Records in${byteRate === null ? "" : `, ${bytes(byteRate)}/s`}`,
     }),
     tile("Disk use", known.length > 0 ? bytes(size) : MISSING, {

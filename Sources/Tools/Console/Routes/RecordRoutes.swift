@@ -1,31 +1,38 @@
 internal import MillraceClient
 internal import MillraceClientCore
+internal import MillraceSchemaClient
 internal import Operations
 
 /// The API endpoints for consumer groups and records.
-enum RecordRoutes {
-    static let all: [Route] = [
-        .read("group/list") { _, cluster in
-            try await cluster.listGroups(within: .seconds(2)).json
-        },
-        .read("group/describe", parameters: ["name"]) { parameters, cluster in
-            .list([try await cluster.describeGroup(parameters.required("name")).json])
-        },
-        .write(
-            "group/reset-offsets", parameters: ["name", "topic", "to", "dry_run", "yes"],
-            document: { try await resetOffsets($0, $1) }),
-        .streamed(
-            "consume",
-            parameters: [
-                "topic", "partition", "offset", "count", "contains", "field", "cursor", "format",
-            ],
-            respond: { try await browse($0, $1) }, events: { try await tail($0, $1, $2) }),
-        .write(
-            "produce", parameters: ["topic", "key", "value", "partition", "header", "dry_run"],
-            document: { try await produce($0, $1) }),
-    ]
+struct RecordRoutes: Sendable {
+    let options: ConsoleOptions
 
-    private static func resetOffsets(
+    var all: [Route] {
+        [
+            .read("group/list") { _, cluster in
+                try await cluster.listGroups(within: .seconds(2)).json
+            },
+            .read("group/describe", parameters: ["name"]) { parameters, cluster in
+                .list([try await cluster.describeGroup(parameters.required("name")).json])
+            },
+            .write(
+                "group/reset-offsets", parameters: ["name", "topic", "to", "dry_run", "yes"],
+                document: { try await resetOffsets($0, $1) }),
+            .streamed(
+                "consume",
+                parameters: [
+                    "topic", "partition", "offset", "count", "contains", "field", "cursor",
+                    "format",
+                ],
+                respond: { try await browse($0, $1) }, events: { try await tail($0, $1, $2) }),
+            .write(
+                "produce",
+                parameters: ["topic", "key", "value", "partition", "header", "schema", "dry_run"],
+                document: { try await produce($0, $1) }),
+        ]
+    }
+
+    private func resetOffsets(
         _ parameters: Parameters, _ cluster: ClusterOperations
     ) async throws -> JSONValue {
         let isDryRun = try parameters.flag("dry_run")
@@ -38,12 +45,18 @@ enum RecordRoutes {
         return reset.json
     }
 
-    private static func browse(
+    private func browse(
         _ parameters: Parameters, _ cluster: ClusterOperations
     ) async throws -> RouteResponse {
         let isCSV = try isCSV(parameters)
-        let query = try query(parameters)
-        let page = try await cluster.browse(query)
+        let decoder = try decoder(for: cluster)
+        let query = try query(parameters, decoder)
+        let page = try await withBlockingThread { try await cluster.browse(query) }
+        if let cause = decoder?.failure,
+            parameters.json("field") ?? parameters.json("contains") != nil
+        {
+            throw OperationError("the search would miss records with a schema: \(cause)")
+        }
         guard isCSV else { return .json(page.json) }
         return .download(
             filename: RecordCSV.filename(topic: query.topic),
@@ -51,30 +64,43 @@ enum RecordRoutes {
             headers: page.next.map { [("X-Millrace-Next", $0)] } ?? [])
     }
 
-    private static func tail(
+    private func tail(
         _ parameters: Parameters, _ cluster: ClusterOperations, _ stream: any EventStream
     ) async throws {
         guard try !isCSV(parameters) else {
             throw OperationError("format=csv cannot be streamed; omit format", .invalid)
         }
-        let query = try query(parameters, from: stream.lastEventID)
-        try await cluster.tail(query) { records, cursor, skipped in
-            stream.open()
-            for record in records { try await stream.send("record", record.json) }
-            if skipped > 0 {
-                try await stream.send("skipped", .object([("offsets", JSONValue(skipped))]))
+        let query = try query(parameters, decoder(for: cluster), from: stream.lastEventID)
+        try await withBlockingThread {
+            try await cluster.tail(query) { records, cursor, skipped in
+                stream.open()
+                for record in records { try await stream.send("record", record.json) }
+                if skipped > 0 {
+                    try await stream.send("skipped", .object([("offsets", JSONValue(skipped))]))
+                }
+                // Also without records: a tail that restarts must not look up `latest` again.
+                stream.advance(to: cursor)
             }
-            // Also without records: a tail that restarts must not look up `latest` again.
-            stream.advance(to: cursor)
         }
     }
 
-    private static func produce(
+    private func decoder(for cluster: ClusterOperations) throws -> SchemaDecoder? {
+        options.registryURLs.isEmpty ? nil : SchemaDecoder(try options.registry(for: cluster))
+    }
+
+    private func produce(
         _ parameters: Parameters, _ cluster: ClusterOperations
     ) async throws -> JSONValue {
+        var value = try bytes("value", parameters)
+        if let json = value, let schema = try parameters.text("schema") {
+            let client = try options.registry(for: cluster)
+            value = try await withBlockingThread {
+                try JSONToFramed(client, schema: schema).encode(json)
+            }
+        }
         let record = try ProducerRecord(
             topic: parameters.writableTopic("topic"), partition: partition(parameters),
-            key: bytes("key", parameters), value: bytes("value", parameters),
+            key: bytes("key", parameters), value: value,
             headers: parameters.pairs("header").map {
                 .init(key: $0.key, value: Array($0.value.utf8))
             })
@@ -86,7 +112,7 @@ enum RecordRoutes {
     }
 
     /// Accepts only strings: a JSON number would not keep its digits.
-    private static func bytes(
+    private func bytes(
         _ name: String, _ parameters: Parameters
     ) throws(OperationError) -> [UInt8]? {
         guard let value = parameters.json(name) else { return nil }
@@ -96,8 +122,8 @@ enum RecordRoutes {
         return Array(text.utf8)
     }
 
-    private static func query(
-        _ parameters: Parameters, from cursor: String? = nil
+    private func query(
+        _ parameters: Parameters, _ decoder: SchemaDecoder?, from cursor: String? = nil
     ) throws(OperationError) -> RecordQuery {
         let requested = try parameters.text("cursor")
         return try RecordQuery(
@@ -105,14 +131,14 @@ enum RecordRoutes {
             offset: parameters.text("offset"),
             count: parameters.integer("count", in: RecordQuery.countRange),
             contains: parameters.text("contains"), field: parameters.text("field"),
-            cursor: cursor ?? requested)
+            cursor: cursor ?? requested, decoder: decoder)
     }
 
-    private static func partition(_ parameters: Parameters) throws(OperationError) -> Int32? {
+    private func partition(_ parameters: Parameters) throws(OperationError) -> Int32? {
         try parameters.integer("partition", in: 0...Int(Int32.max)).map { Int32($0) }
     }
 
-    private static func isCSV(_ parameters: Parameters) throws(OperationError) -> Bool {
+    private func isCSV(_ parameters: Parameters) throws(OperationError) -> Bool {
         switch try parameters.text("format") {
         case nil, "json": false
         case "csv": true

@@ -1,5 +1,6 @@
 internal import MillraceClientCore
 internal import MillraceHTTP
+internal import MillraceSchemaClient
 internal import Operations
 
 /// An error response: a status and `{"error": message}`.
@@ -19,6 +20,7 @@ package struct APIError: Error, Sendable {
         switch error {
         case let error as APIError: self = error
         case let error as ClientError: self.init(OperationError(error))
+        case let error as RegistryError: self.init(OperationError(registry: error))
         case let error as OperationError:
             let status =
                 switch error.kind {

@@ -6,7 +6,8 @@ package struct Assets: Sendable {
     /// The URLs that serve `index.html`.
     private static let pages: Set = [
         "/", "/topics", "/groups", "/transactions", "/jobs", "/dashboards", "/topic", "/group",
-        "/job", "/dashboard", "/login", "/sql", "/brokers", "/workers", "/security",
+        "/job", "/dashboard", "/login", "/sql", "/brokers", "/workers", "/security", "/schemas",
+        "/schema",
     ]
     private static let contentTypes: [Substring: String] = [
         "html": "text/html", "js": "text/javascript", "css": "text/css", "svg": "image/svg+xml",

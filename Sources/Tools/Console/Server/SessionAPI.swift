@@ -148,6 +148,7 @@ final class SessionAPI: Sendable {
                 ("allow_writes", .boolean(options.allowsWrites)),
                 ("login_required", .boolean(options.requiresLogin)), ("user", JSONValue(user)),
                 ("bootstrap", .text(bootstrap)), ("version", .text(options.version)),
+                ("schema_registry", .list(options.registryURLs.map { .text($0) })),
             ]))
     }
 

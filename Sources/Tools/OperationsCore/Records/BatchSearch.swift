@@ -3,6 +3,7 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceRecords
+internal import MillraceSchemaClient
 
 /// Walks the records of fetched batches in place, and copies only those that match a filter.
 struct BatchSearch {
@@ -17,7 +18,7 @@ struct BatchSearch {
 
     /// The limit for one decompressed batch, as in a `Consumer`.
     private static let batchBytesMax = 256 << 20
-    private let filter: RecordFilter
+    let filter: RecordFilter
     private let contexts = CodecContexts()
 
     init(_ filter: RecordFilter) { self.filter = filter }
@@ -93,8 +94,23 @@ struct BatchSearch {
     }
 
     private func matches(_ view: RecordView) throws(RecordsError) -> Bool {
-        guard try containsText(view) else { return false }
-        return filter.field?.matches(view.value.map { Array($0) } ?? []) ?? true
+        if filter.spellings.isEmpty, filter.field == nil { return true }
+        let value = try decoded(view, isKey: false)
+        func hasText(_ json: [UInt8]?) -> Bool { json?.withUnsafeBytes { occurs(in: $0) } ?? false }
+        var isFound = try containsText(view)
+        if !isFound { isFound = hasText(value) }
+        if !isFound { isFound = hasText(try decoded(view, isKey: true)) }
+        guard isFound, let field = filter.field else { return isFound }
+        return field.matches(value ?? view.value.map { Array($0) } ?? [])
+    }
+
+    private func decoded(_ view: RecordView, isKey: Bool) throws(RecordsError) -> [UInt8]? {
+        guard let decoder = filter.decoder, let bytes = isKey ? view.key : view.value else {
+            return nil
+        }
+        let outcome = decoder.decode(Array(bytes), isKey: isKey, headers: try view.headers())
+        if case .json(let json, _) = outcome { return json }
+        return nil
     }
 
     private func containsText(_ view: RecordView) throws(RecordsError) -> Bool {

@@ -17,11 +17,16 @@ package struct BrowsedRecord: Sendable {
     private(set) var originalSizes: (key: Int64?, value: Int64?)?
     /// An upper bound of the record's size in JSON.
     private(set) var jsonBytes: Int
+    private var decoded: [(String, String)] = []
 
-    package init(_ complete: ConsumerRecord) {
+    package init(_ complete: ConsumerRecord, decoder: SchemaDecoder? = nil) {
         record = complete
-        jsonBytes = Self.jsonBytes(of: complete)
+        decoded = decoder?.members(of: complete) ?? []
+        jsonBytes = decoded.reduce(Self.jsonBytes(of: complete)) {
+            $0 + 32 + Self.jsonBytes(of: Array($1.1.utf8))
+        }
         guard jsonBytes > Self.pageBytes else { return }
+        decoded = []
         originalSizes = (record.key.map { Int64($0.count) }, record.value.map { Int64($0.count) })
         record.key = complete.key.map { Self.prefix($0, Self.truncatedKeyBytes) }
         record.value = complete.value.map { Self.prefix($0, Self.truncatedValueBytes) }
@@ -36,7 +41,9 @@ package struct BrowsedRecord: Sendable {
 
     /// The CLI's form of the record, with the original sizes if it is truncated.
     package var json: JSONValue {
-        guard let originalSizes else { return record.json }
+        guard let originalSizes else {
+            return .object(record.jsonMembers + decoded.map { ($0, .text($1)) })
+        }
         return .object(
             record.jsonMembers + [
                 ("truncated", true), ("key_size", JSONValue(originalSizes.key)),

@@ -96,7 +96,7 @@ struct PartitionScan {
         var matches: [Match] = []
         var (count, bytes, last) = (examined, 0, frontier)
         let outcome = try search.walk(fetched, in: unread, bytesMax: bytesMax) { time, record in
-            if let record = record.map(BrowsedRecord.init) {
+            if let record = record.map({ BrowsedRecord($0, decoder: search.filter.decoder) }) {
                 matches.append(Match(record: record, ordinal: count))
                 bytes += record.jsonBytes
             }
@@ -136,7 +136,9 @@ struct PartitionScan {
         var matches: [Match] = []
         while let (record, index) = newest.popFirst() {
             matches.append(
-                Match(record: BrowsedRecord(record), ordinal: examined + count - 1 - index))
+                Match(
+                    record: BrowsedRecord(record, decoder: search.filter.decoder),
+                    ordinal: examined + count - 1 - index))
         }
         (queue, hasAdvanced) = (ArraySlice(matches.reversed()), true)
         if matchCount > limit, let last = matches.first {

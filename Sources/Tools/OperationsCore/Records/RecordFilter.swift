@@ -5,6 +5,8 @@ struct RecordFilter: Sendable {
     /// The search text, and its spelling with `\u` escapes, as Python's `json.dumps` writes it.
     private(set) var spellings: [[UInt8]] = []
     var field: FieldCondition?
+    /// With a decoder, the filter also applies to the JSON of framed records.
+    var decoder: SchemaDecoder?
 
     init(containing text: String = "") {
         guard !text.isEmpty else { return }

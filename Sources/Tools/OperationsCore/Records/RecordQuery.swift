@@ -15,7 +15,8 @@ package struct RecordQuery: Sendable {
     /// Validates the parameters. `offset` is `newest` or a value of `millrace consume --offset`.
     package init(
         topic: String, partition: Int32? = nil, offset: String? = nil, count: Int? = nil,
-        contains: String? = nil, field: String? = nil, cursor: String? = nil
+        contains: String? = nil, field: String? = nil, cursor: String? = nil,
+        decoder: SchemaDecoder? = nil
     ) throws(OperationError) {
         (self.topic, self.partition, self.cursor) = (topic, partition, cursor)
         self.count = min(max(count ?? 50, Self.countRange.lowerBound), Self.countRange.upperBound)
@@ -25,6 +26,7 @@ package struct RecordQuery: Sendable {
                 "contains has \(text.count) bytes; use at most \(Self.searchBytesMax)", .invalid)
         }
         filter = RecordFilter(containing: contains ?? "")
+        filter.decoder = decoder
         if let field, !field.isEmpty { filter.field = try FieldCondition(field) }
         isNewest = offset == "newest"
         range = isNewest ? OffsetRange(from: .latest) : try OffsetRange(offset ?? "earliest")

@@ -6,6 +6,9 @@ internal import MillraceProtocol
 extension ClusterOperations {
     private typealias Directories = [DescribeLogDirsResponse.Result]
 
+    /// The origin of `clock_ms`, from which a caller derives rates.
+    private static let clockStart = ContinuousClock.now
+
     /// The size, offsets and retention of each topic, and the replicas and disk of each broker.
     /// A figure is null if its broker does not respond or the caller lacks the permission.
     package func clusterUsage() async throws(OperationError) -> JSONValue {
@@ -16,7 +19,7 @@ extension ClusterOperations {
             of: brokers.filter { !$0.isFenced }.map(\.brokerId))
         async let pendingSettings = retention(of: topics.compactMap(\.name))
         let offsets = try await offsetRanges(topics.namedPartitions)
-        let time = TimeBudget.wallClock()
+        let time = ContinuousClock.now - Self.clockStart
         let (directories, settings) = await (pendingDirectories, pendingSettings)
         var sizes: [NamedPartition: Int64] = [:]
         for topic in directories.values.joined().flatMap(\.topics) {
@@ -40,7 +43,8 @@ extension ClusterOperations {
             Self.usage(ofBroker: $0, partitions, directories[$0])
         }
         return .object([
-            ("sampled_at", .integer(time)), ("topics", .list(topicRows)),
+            ("clock_ms", .number((time / .milliseconds(1)).rounded())),
+            ("topics", .list(topicRows)),
             ("brokers", .list(brokerRows)),
         ])
     }
