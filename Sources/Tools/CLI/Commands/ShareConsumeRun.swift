@@ -83,7 +83,7 @@ struct ShareConsumeRun {
             try await consumer.poll(max: limit, timeout: .milliseconds(200))
         }
         guard !records.isEmpty else { return false }
-        printer.print(records.map(\.record), before: [:])
+        try printer.print(records.map(\.record), before: [:])
         let choice = invocation.text("ack")
         let decision: ShareRecord.Decision =
             choice == "release" ? .release : choice == "reject" ? .reject : .accept
