@@ -35,9 +35,12 @@ package struct AWSSigner: Sendable {
     ) {
         let time = Self.currentTime()
         let bodyHash = signsBody ? try Self.hash(request.body) : "UNSIGNED-PAYLOAD"
-        var fields = ["host": host, "x-amz-date": time]
+        // Cloud Storage refuses a request that mixes its own headers with those of S3.
+        let isGoogle = request.headers.keys.contains { $0.hasPrefix("x-goog-") }
+        let (scheme, prefix) = isGoogle ? ("GOOG4", "x-goog") : ("AWS4", "x-amz")
+        var fields = ["host": host, "\(prefix)-date": time]
         fields["x-amz-security-token"] = sessionToken
-        if service == "s3" { fields["x-amz-content-sha256"] = bodyHash }
+        if service == "s3" { fields["\(prefix)-content-sha256"] = bodyHash }
         for (name, value) in request.headers {
             guard name.utf8.allSatisfy({ $0.isAlphanumeric || $0 == UInt8(ascii: "-") }),
                 !name.isEmpty, value.utf8.allSatisfy({ (0x20..<0x7F).contains($0) }),
@@ -56,14 +59,15 @@ package struct AWSSigner: Sendable {
         let signedPath = service == "s3" ? path : AWSText.percentEncoded(path, keepingSlashes: true)
         let lines = headers.map { "\($0.key):\($0.value)\n" }.joined()
         let canonical = [request.method, signedPath, query, lines, names, bodyHash]
-        let scopeParts = [String(time.prefix(8)), region, service, "aws4_request"]
+        let scopeEnd = isGoogle ? ["storage", "goog4_request"] : [service, "aws4_request"]
+        let scopeParts = [String(time.prefix(8)), region] + scopeEnd
         let scope = scopeParts.joined(separator: "/")
         let requestHash = try Self.hash(Array(canonical.joined(separator: "\n").utf8))
-        let message = "AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(requestHash)"
-        let key = Array("AWS4\(secretAccessKey)".utf8)
+        let message = "\(scheme)-HMAC-SHA256\n\(time)\n\(scope)\n\(requestHash)"
+        let key = Array("\(scheme)\(secretAccessKey)".utf8)
         let signature = AWSText.hex(try (scopeParts + [message]).reduce(key, Self.hmac))
         let authorization =
-            "authorization: AWS4-HMAC-SHA256 Credential=\(accessKeyID)/\(scope), "
+            "authorization: \(scheme)-HMAC-SHA256 Credential=\(accessKeyID)/\(scope), "
             + "SignedHeaders=\(names), Signature=\(signature)"
         return (
             query.isEmpty ? path : "\(path)?\(query)",
