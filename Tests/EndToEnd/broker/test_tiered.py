@@ -2,6 +2,7 @@
 import json
 import socket
 import struct
+import time
 from pathlib import Path
 
 import pytest
@@ -81,8 +82,9 @@ def test_reads_retention_and_turning_off(start, store):
 
 def test_store_faults_lose_and_skip_nothing(start, store, run, millrace):
     topic = Topic(start(), local_retention_ms=100)
-    topic.write(range(500))
+    topic.write(range(500), timestamp=lambda _: int(time.time() + 3000) * 1000)
     topic.wait_for("local_start_offset", 500)
+    assert "LOCAL-START" in topic.command("topic", "describe", topic.name)
     mounted = store.rename(store.with_name("unmounted"))
     store.mkdir()
     topic.write(range(500, 1000))

@@ -57,7 +57,11 @@ final class TieredPartition {
         return end < log.localStartOffset ? end : nil
     }
 
-    var problem: String? { failure ?? gap.map { RemoteFault(missing: $0).description } }
+    var problem: String? { failure ?? gap.map { fault(missing: $0).description } }
+
+    private func fault(missing offset: Offset) -> RemoteFault {
+        RemoteFault(missing: offset, in: coverage, before: log.localStartOffset, of: partition.id)
+    }
 
     func isOpen(_ shard: Shard) -> Bool {
         shard.replicas[slot] === partition && log.isOpen
@@ -129,7 +133,7 @@ final class TieredPartition {
     /// - Returns: nil if the reader must wait, or the reason if a recent listing did not help.
     func find(_ offset: Offset, _ shard: Shard) -> RemoteFault? {
         if let last = readersListing, shard.now.instant < last.at + .seconds(1) {
-            return last.fault ?? RemoteFault(missing: offset)
+            return last.fault ?? fault(missing: offset)
         }
         guard !isListingForReaders else { return nil }
         isListingForReaders = true

@@ -74,7 +74,10 @@ final class Tiering {
 
     private func add(_ tiered: TieredPartition, to report: inout TieringStatus.Report) {
         let (partition, log) = (tiered.partition, tiered.partition.log)
-        report.problem = report.problem ?? tiered.problem.map { "\(partition.name): \($0)" }
+        if let problem = tiered.problem {
+            report.problem = report.problem ?? "\(partition.name): \(problem)"
+            report.failing.append(partition.name)
+        }
         guard partition.isLeader, log.isTiered else { return }
         if let node = unsupportedBrokers.first, log.uploads, report.problem == nil {
             report.problem =

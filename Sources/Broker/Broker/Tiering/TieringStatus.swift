@@ -19,6 +19,8 @@ package final class TieringStatus: Sendable {
         var downloadedBytes: Int64
         var failures: Int64
         var problem: String?
+        /// The names of the partitions that have a problem.
+        var failing: [String] = []
         var partitions: [TopicPartition: Partition] = [:]
     }
 
@@ -31,7 +33,16 @@ package final class TieringStatus: Sendable {
     private var reports: [Report] {
         byShard.withLock { $0 }.sorted { $0.key < $1.key }.map(\.value)
     }
-    package var problem: String? { reports.compactMap(\.problem).first }
+
+    /// The first problem, and the partitions that have one.
+    package var problem: String? {
+        let reports = reports
+        let names = reports.flatMap(\.failing).sorted()
+        guard let first = reports.compactMap(\.problem).first else { return nil }
+        guard names.contains(where: { !first.hasPrefix("\($0):") }) else { return first }
+        let more = names.count > 10 ? " and \(names.count - 10) more" : ""
+        return "\(first) (failing partitions: \(names.prefix(10).joined(separator: ", "))\(more))"
+    }
 
     func publish(_ report: Report, of shard: Int) { byShard.withLock { $0[shard] = report } }
 

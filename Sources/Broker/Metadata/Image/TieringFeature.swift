@@ -19,6 +19,7 @@ package enum TieringFeature {
             !isTrue(values["remote.log.delete.on.disable"])
         else { return nil }
         return "Turning off remote.storage.enable deletes the topic's remote records. Also set "
-            + "remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true."
+            + "remote.log.delete.on.disable=true, or keep them with remote.log.copy.disable=true, "
+            + "local.retention.ms=-2 and local.retention.bytes=-2."
     }
 }

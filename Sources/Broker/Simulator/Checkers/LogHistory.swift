@@ -136,7 +136,7 @@ final class LogHistory {
                     let number = index.chunk(at: next),
                     let found = try remote.read(index.chunks[number], of: span.segment)
                         .read(from: next, upTo: min(end, span.offsets.upperBound), maxBytes: .max)
-                else { throw RemoteFault(missing: next) }
+                else { throw RemoteFault("offset \(next.rawValue) is missing") }
                 next = try found.slice.bytes().withUnsafeBytes {
                     try check($0, partition, node, from: next, to: end)
                 }

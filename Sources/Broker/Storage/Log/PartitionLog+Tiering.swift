@@ -51,7 +51,7 @@ extension PartitionLog {
     package func rollIfIdle(now: Moment) throws(StorageError) -> Bool {
         guard active.size > 0, !hasAppendsInFlight, holeAtOpening == nil else { return false }
         return try folder.guarded { () throws(FileFault) in
-            let written = max(try active.largest().timestamp, active.createdAt)
+            let written = max(try time(of: active, notAfter: now.timestamp), active.createdAt)
             let age = clock.trusted(now).rawValue &- written.rawValue
             let isIdle = uploads && config.localRetentionMs >= 0 && age > config.localRetentionMs
             guard isIdle || startOffset >= endOffset else { return false }
@@ -85,23 +85,38 @@ extension PartitionLog {
         let limit = RetentionLimit(
             ms: config.localRetentionMs, bytes: config.localRetentionBytes, now: clock.trusted(now),
             total: liveBytes)
-        return try end(under: limit, upTo: min(committed, activeBaseOffset)) ?? localStartOffset
+        return try end(under: limit, upTo: min(committed, activeBaseOffset), latest: now.timestamp)
+            ?? localStartOffset
+    }
+
+    /// The time from which a segment ages. Its last write stands in for a timestamp after `latest`.
+    private func time(of segment: Segment, notAfter latest: Timestamp) throws(FileFault)
+        -> Timestamp
+    {
+        let largest = try segment.largest().timestamp
+        guard largest > .none else { return segment.createdAt }
+        guard largest > latest else { return largest }
+        return try folder.fileSystem.attributes(segment.log.path).map { Timestamp($0.modifiedMs) }
+            ?? largest
     }
 
     private var liveBytes: Int64 { closedBytes(from: startOffset) + active.size }
 
     /// The end of the last local segment that a limit drops.
-    private func end(under limit: RetentionLimit, upTo bound: Offset) throws(StorageError)
+    private func end(
+        under limit: RetentionLimit, upTo bound: Offset, latest: Timestamp = Timestamp(.max)
+    ) throws(StorageError)
         -> Offset?
     {
         var (limit, found) = (limit, Offset?.none)
         for index in segmentIndex(for: startOffset)..<segments.count {
             let segment = segments[index]
             let end = segment === active ? stagedEndOffset : segments[index + 1].baseOffset
-            let time = try folder.guarded { () throws(FileFault) in try segment.largest().timestamp
+            let time = try folder.guarded { () throws(FileFault) in
+                try self.time(of: segment, notAfter: latest)
             }
             guard end <= bound, end > segment.baseOffset,
-                limit.drops(segment.size, time > .none ? time : segment.createdAt)
+                limit.drops(segment.size, time)
             else { break }
             found = end
         }

@@ -16,10 +16,11 @@ package struct RemoteListing: Sendable {
 /// Blocking operations on the objects of one partition.
 package struct RemotePartition {
     let store: any ObjectStore
+    private let id: TopicPartition
     private let directory: String
 
     package init(_ id: TopicPartition, in store: any ObjectStore) {
-        (self.store, directory) = (store, "\(id.topic.uuid)/\(id.index)/")
+        (self.store, self.id, directory) = (store, id, "\(id.topic.uuid)/\(id.index)/")
     }
 
     func key(_ segment: RemoteSegment, _ suffix: String) -> String {
@@ -62,26 +63,31 @@ package struct RemotePartition {
 
     package func index(of segment: RemoteSegment) throws -> RemoteIndex {
         let key = key(segment, "meta")
-        guard let bytes = try store.get(key, range: nil) else { throw Self.fault(key, "missing") }
+        guard let bytes = try store.get(key, range: nil) else {
+            throw Self.fault(key, of: segment, "missing")
+        }
         guard let index = RemoteIndex.decode(bytes), index.segmentName == segment.name,
             index.chunks.reduce(0, { $0 + Int64($1.byteCount) }) == segment.byteCount
-        else { throw Self.fault(key, "damaged") }
+        else { throw Self.fault(key, of: segment, "damaged") }
         return index
     }
 
     package func read(_ chunk: RemoteIndex.Chunk, of segment: RemoteSegment) throws -> RemoteChunk {
         let key = key(segment, "log")
         let range = chunk.position..<chunk.position + Int64(chunk.byteCount)
-        guard let bytes = try store.get(key, range: range) else { throw Self.fault(key, "missing") }
+        guard let bytes = try store.get(key, range: range) else {
+            throw Self.fault(key, of: segment, "missing")
+        }
         guard bytes.withUnsafeBytes({ crc32c($0) }) == chunk.checksum else {
-            throw Self.fault(key, "damaged")
+            throw Self.fault(key, of: segment, "damaged")
         }
         return try RemoteChunk(bytes)
     }
 
-    private static func fault(_ key: String, _ state: String) -> RemoteFault {
-        RemoteFault(
-            "the object \(key) is \(state); restore it, or delete the records up to its end")
+    private static func fault(_ key: String, of segment: RemoteSegment, _ state: String)
+        -> RemoteFault
+    {
+        RemoteFault("the object \(key) is \(state)", endingAt: segment.offsets.upperBound)
     }
 
     // MARK: Searches by time
@@ -98,7 +104,7 @@ package struct RemotePartition {
                 if let found { return found }
             }
         }
-        guard gap >= end else { throw RemoteFault(missing: gap) }
+        guard gap >= end else { throw RemoteFault(missing: gap, in: coverage, before: end, of: id) }
         return nil
     }
 
@@ -152,9 +158,20 @@ package struct RemotePartition {
 }
 
 extension RemoteFault {
-    package init(missing offset: Offset) {
+    /// Describes the gap at an offset, which ends at the next span or at `end`.
+    package init(
+        missing offset: Offset, in coverage: RemoteCoverage, before end: Offset,
+        of id: TopicPartition
+    ) {
+        let next = coverage.spans.first { $0.offsets.lowerBound > offset }?.offsets.lowerBound
         self.init(
-            "the segment with offset \(offset.rawValue) is missing from the store or incomplete; "
-                + "restore its objects, or delete the records up to its end")
+            "the segment with offset \(offset.rawValue) is missing or incomplete in "
+                + "\(id.topic.uuid)/\(id.index)/", endingAt: min(end, next ?? end))
+    }
+
+    fileprivate init(_ problem: String, endingAt end: Offset) {
+        self.init(
+            "\(problem); restore it, or give up all records before offset \(end.rawValue) with "
+                + "DeleteRecords")
     }
 }

@@ -115,6 +115,11 @@ enum TopicCommand {
         let found = try perform { () async throws(OperationError) in
             try await cluster.describeTopics(names)
         }
+        let isTiered = found.topics.contains { $0.partitions.contains { $0.tiers != nil } }
+        let tierColumns = isTiered ? ["LOCAL-START", "REMOTE", "BACKLOG"] : []
+        let rows = found.topics.flatMap { topic in
+            topic.partitions.map { row(topic, $0) + (isTiered ? cells(of: $0.tiers) : []) }
+        }
         invocation.show(
             Listing(
                 columns: [
@@ -123,9 +128,16 @@ enum TopicCommand {
                     Column("REPLICAS"), Column("ISR"), Column("START", right: true),
                     Column("END", right: true), Column("EPOCH", wide: true, right: true),
                     Column("OFFLINE", wide: true), Column("ID", wide: true),
-                ], rows: found.topics.flatMap { topic in topic.partitions.map { row(topic, $0) } },
-                json: found.json))
+                ] + tierColumns.map { Column($0, right: true) }, rows: rows, json: found.json))
         return .done
+    }
+
+    private static func cells(of tiers: PartitionTiers?) -> [String] {
+        guard let tiers else { return ["", "", ""] }
+        return [
+            "\(tiers.localStartOffset)", tiers.remoteBytes.map(formattedSize) ?? "",
+            formattedSize(tiers.backlogBytes),
+        ]
     }
 
     private static func row(

@@ -108,7 +108,7 @@ package struct Doctor: Sendable {
             guard case .success(let problem?) = result else { continue }
             log.add(
                 .remote, .warning, "tiered storage is failing on broker \(id): \(problem)",
-                fix: "check the store and the broker's millrace.remote settings")
+                fix: "see Failures in docs/operations/tiered-storage.md")
         }
     }
 
