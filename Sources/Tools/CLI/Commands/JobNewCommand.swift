@@ -24,8 +24,8 @@ enum JobNewCommand {
             --scratch-path share the compiled Millrace modules.
 
             The product Millrace has the socket, file and console connectors. Add MillracePostgres,
-            MillraceSQLite, MillraceAWS, MillraceIceberg, MillraceRocksDB, MillraceML or MillraceGraph
-            to Package.swift if the job needs them.
+            MillraceSQLite, MillraceAWS, MillraceIceberg, MillraceRocksDB, MillraceML,
+            MillraceGraph or MillraceSchemaFormats to Package.swift if the job needs them.
             """,
         arguments: [Argument("name", "Job name; top-routes creates the type TopRoutes")],
         flags: [
@@ -103,6 +103,7 @@ enum JobNewCommand {
                 //   MillraceRocksDB   state on disk    librocksdb-dev
                 //   MillraceML        machine learning none
                 //   MillraceGraph     graph algorithms none
+                //   MillraceSchemaFormats  Avro and Protobuf  libevent-dev
                 .executableTarget(
                     name: "\(type)",
                     dependencies: [.product(name: "Millrace", package: \(source.name))]),

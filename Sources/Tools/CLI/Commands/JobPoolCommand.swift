@@ -47,6 +47,7 @@ enum JobPoolCommand {
                     "Run N processes in total across all workers (default: 1)"),
                 Flag("on", .text("WORKER"), "Run the job only on this worker (default: any)"),
                 Flag("no-wait", "Return without waiting for the job to start"),
+                SharedFlags.schemaRegistry,
             ] + SparkCommand.jobFlags, isClient: true, run: submit),
         Command(
             path: ["job", "list"], summary: "List submitted jobs", flags: [cancelled],

@@ -28,6 +28,10 @@ package final class DatumReader {
         }
     }
 
+    private typealias FlatField = (
+        part: Int, place: Int, type: ScalarType, column: Unmanaged<Column>?
+    )
+
     /// The entries of a layout that are not the index of a field.
     private static var absent: Int { -1 }
     private static var whole: Int { -2 }
@@ -38,6 +42,8 @@ package final class DatumReader {
     private let root: Target
     private let scalars: DatumScalars
     private let scratch = Arena()
+    /// The root's parts for one record type, without counted references.
+    private var flat: (type: Int32, fields: [FlatField]) = (-1, [])
 
     /// - Parameter targets: an empty path takes the whole value.
     package init(_ decoder: WireDecoder, type: SQLType, targets: [FieldTarget]) {
@@ -69,7 +75,33 @@ package final class DatumReader {
 
     package func read(_ data: UnsafePointer<Datum>, into row: Int) throws(SchemaError) {
         if scratch.byteCount > 0 { scratch.reset() }
-        try read(data, 0, into: root, row: row)
+        guard data[0].type == flat.type, data[0].branch < 0, case .record = data[0].kind else {
+            try read(data, 0, into: root, row: row)
+            return flatten(after: data[0])
+        }
+        let (first, scalars) = (Int(data[0].word), scalars)
+        for field in flat.fields {
+            let index = first &+ field.place
+            let isSet = field.column?._withUnsafeGuaranteedRef {
+                scalars.setPlain($0, field.type, from: data[index], row: row)
+            }
+            if isSet == true { continue }
+            let target = root.parts[field.part]
+            do { try read(data, index, into: target, row: row) } catch {
+                throw error.inside(target.name)
+            }
+        }
+    }
+
+    /// Prepares the loop of `read` for a table whose columns are all fields of the schema's record.
+    private func flatten(after datum: Datum) {
+        guard root.column == nil, datum.branch < 0, case .record = datum.kind,
+            root.last.layout.allSatisfy({ $0 >= 0 })
+        else { return }
+        flat.type = datum.type
+        flat.fields = root.parts.enumerated().map {
+            ($0, root.last.layout[$0], $1.type, $1.column.map(Unmanaged.passUnretained))
+        }
     }
 
     @inline(__always)

@@ -12,14 +12,12 @@ final class DatumScalars {
         (self.decoder, types) = (decoder, decoder.schema.nodes.map(\.scalar))
     }
 
-    /// - Returns: false if the value does not fit the type.
+    /// Sets a value that needs no conversion, or a time.
+    /// - Returns: false for any other value, and for one that does not fit.
     @inline(__always)
-    func set(
-        _ column: Column, _ type: ScalarType, from data: UnsafePointer<Datum>, _ index: Int,
-        row: Int
-    ) throws(SchemaError) -> Bool {
-        let datum = data[index]
+    func setPlain(_ column: Column, _ type: ScalarType, from datum: Datum, row: Int) -> Bool {
         switch (type.kind, datum.kind) {
+        case (_, .null): column.nulls[row] = true
         case (.integer, .long), (.integer, .int), (.integer, .uint32):
             column.set(row, integer: datum.word)
             return datum.word <= type.highest && datum.word >= ~type.highest
@@ -29,28 +27,37 @@ final class DatumScalars {
         case (.double, .double), (.double, .float), (.float, .float):
             column.set(row, real: datum.real)
         case (.boolean, .boolean): column.set(row, integer: datum.word)
-        default: return try convert(column, type, from: data, index, row: row)
+        case (.timestamp, .long), (.timestampLTZ, .long), (.time, .int), (.time, .long):
+            guard let micros = micros(of: datum, isTimeOfDay: type.kind == .time) else {
+                return false
+            }
+            column.set(row, integer: Civil.truncate(micros, precision: type.precision))
+        default: return false
         }
         return true
     }
 
-    @inline(never)
-    private func convert(
+    private func micros(of datum: Datum, isTimeOfDay: Bool) -> Int64? {
+        let stored = types[Int(datum.type)]
+        let (product, overflows) = datum.word.multipliedReportingOverflow(
+            by: stored.scale == 3 ? 1000 : 1)
+        let micros = stored.scale == 9 ? Civil.floorDivide(product, 1000) : product
+        switch (stored.logical, isTimeOfDay, overflows) {
+        case (.time, true, false): return (0..<Civil.microsPerDay).contains(micros) ? micros : nil
+        case (.timestamp, false, false), (.localTimestamp, false, false):
+            return Civil.microsRange.contains(micros) ? micros : nil
+        default: return nil
+        }
+    }
+
+    /// - Returns: false if the value does not fit the type.
+    func set(
         _ column: Column, _ type: ScalarType, from data: UnsafePointer<Datum>, _ index: Int,
         row: Int
     ) throws(SchemaError) -> Bool {
         let datum = data[index]
-        let stored = types[Int(datum.type)]
-        switch (type.kind, datum.kind, stored.logical) {
-        case (.timestamp, _, .timestamp), (.timestamp, _, .localTimestamp),
-            (.timestampLTZ, _, .timestamp),
-            (.timestampLTZ, _, .localTimestamp), (.time, _, .time):
-            let (product, overflows) = datum.word.multipliedReportingOverflow(
-                by: stored.scale == 3 ? 1000 : 1)
-            let micros = stored.scale == 9 ? Civil.floorDivide(product, 1000) : product
-            let range = type.kind == .time ? 0...Civil.microsPerDay - 1 : Civil.microsRange
-            guard !overflows, range.contains(micros) else { return false }
-            column.set(row, integer: Civil.truncate(micros, precision: type.precision))
+        if setPlain(column, type, from: datum, row: row) { return true }
+        switch (type.kind, datum.kind, types[Int(datum.type)].logical) {
         case (.date, _, .date):
             column.set(row, integer: datum.word)
             return Civil.dayRange.contains(datum.word)
