@@ -1,6 +1,7 @@
 """Starts `millrace console` and drives its pages in headless Chromium."""
 import json
 import os
+import re
 import select
 import subprocess
 from urllib.parse import urlsplit
@@ -101,6 +102,7 @@ class Browser:
     def review(self, name):
         """Checks the page's layout and markup. MILLRACE_SCREENSHOTS names a directory for screenshots of it."""
         assert self.page.locator("main :is(img, b), dialog :is(img, b)").count() == 0, f"{name} interprets markup"
+        expect(self.page.locator("main")).not_to_contain_text(re.compile(r"NaN|undefined|\[object"))
         for scheme, width in (("dark", PHONE), ("dark", DESKTOP), ("light", DESKTOP)):
             self.page.emulate_media(color_scheme=scheme)
             self.resize(width)

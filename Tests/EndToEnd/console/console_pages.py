@@ -176,7 +176,7 @@ def check_share_group(browser, fixture):
     partitions = main.get_by_role("region", name="Partitions")
     expect(partitions.locator("th").nth(4)).to_contain_text("Start offset")
     expect(partitions.locator("td").nth(4)).to_have_text("1")
-    browser.open("/groups")
+    expect(browser.open("/topic?name=orders&tab=consumers").get_by_role("link", name="couriers")).to_be_visible()
     fixture.run("group", "delete", "couriers", "--yes")
 
 

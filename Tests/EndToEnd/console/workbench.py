@@ -31,7 +31,9 @@ class Shop:
 
     def __init__(self, millrace, directory):
         self.millrace, self.cities = millrace, collections.Counter()
-        self.cluster = Cluster(millrace, f"{directory}/cluster", 2, workers=2, settings=["millrace.reassignment.rate=1024"])
+        settings = ["millrace.reassignment.rate=1024", "remote.log.storage.system.enable=true",
+                    f"millrace.remote.url=file://{directory}/store"]
+        self.cluster = Cluster(millrace, f"{directory}/cluster", 2, workers=2, settings=settings)
         self.producer = Producer(self.cluster.librdkafka())
         self.run("topic", "create", "orders", "-p", "1", "-r", "1")
         self.send(200)
@@ -112,6 +114,8 @@ def check_live_query(browser, shop, console):
     button(page, "Show chart").click()
     wait_for_value("the bars", lambda: [str(point["y"]) for point in plotted(page)], lambda bars: bars == shop.totals()[1::2])
     browser.review("sql")
+    query(page, "SELECT TO_TIMESTAMP_LTZ(id * 1000, 3) AS t, id, city FROM orders", "running")
+    wait_for_value("a line over time", lambda: plotted(page)[:1], lambda first: first == [{"x": 10_000_000, "y": 10_000}])
     button(page, "Show table").click()
     assert children(console)
     button(page, "Cancel").click()
@@ -216,6 +220,9 @@ def check_topics(browser, shop):
     page.get_by_label("Hex").check()
     expect(page.locator("dialog pre")).to_contain_text(value.encode()[:16].hex(" "))
     browser.review("record")
+    shop.run("topic", "create", "tiered", "-p", "1", "--config", "remote.storage.enable=true")
+    browser.open("/topic?name=tiered&tab=partitions")
+    expect(page.locator("td:nth-child(n+9)")).to_have_text(["0", "0 B", "0 B"])
 
 
 def check_dashboard_and_health(browser, shop):
@@ -238,7 +245,7 @@ def check_dashboard_and_health(browser, shop):
         expect(browser.open(path).locator("main")).to_contain_text("running with warnings")
         expect(page.locator("main .good", has_not_text="serving")).to_have_count(0)
     expect(page.locator("main")).to_contain_text("2 jobs need attention")
-    expect(tile(page, "Throughput")).to_contain_text("/s")
+    expect(tile(page, "Throughput")).to_have_text(re.compile(r"^[\d.]+/s$"))
     expect(tile(page, "Disk use")).to_contain_text("iB")
     browser.review("overview")
 

@@ -6,7 +6,7 @@ import { jobBadge, jobProblem } from "./job-health.js";
 import { Panel } from "./panels.js";
 import { badge, card, emptyState, notice } from "./widgets.js";
 
-const STATUS_INTERVAL_MS = 2000;
+const STATUS_INTERVAL_MS = 4000;
 
 /** Shows the job's state and its last update. Only a job that is well is "Live". */
 function followJob(page, name, notices) {

@@ -61,7 +61,8 @@ function consumersTab(page, name) {
   const summary = ({ group, state, members, partitions }) => {
     const own = partitions.filter(({ topic, lag }) => topic === name && lag !== null);
     const lag = own[0] && own.reduce((sum, row) => sum + row.lag, 0);
-    const seconds = own[0] && Math.max(...own.map((row) => row.lag_seconds));
+    const ages = own.map((row) => row.lag_seconds);
+    const seconds = own[0] && (ages.includes(null) ? null : Math.max(...ages));
     return { group, state, members: members.length, lag, seconds };
   };
   const empty = emptyState("No consumers", "No group has an offset or a member on this topic.");

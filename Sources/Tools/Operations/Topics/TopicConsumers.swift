@@ -1,4 +1,3 @@
-internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 
@@ -8,19 +7,18 @@ extension ClusterOperations {
         _ = try await existingTopics([topic])
         let groups = try await listGroups(within: .seconds(2)).groups
         let results = await Self.readConcurrently(groups.map(\.groupId)) {
-            group async throws(OperationError) in
-            try await Self.unlessDenied { () async throws(ClientError) in
-                let committed = try await admin.committedOffsets(of: group).keys
-                if committed.contains(where: { $0.topic == topic }) { return true }
-                let members = try await admin.describeGroup(group)?.members ?? []
-                return members.flatMap(Admin.assignment).contains { $0.topic == topic }
-            }
+            group async throws(OperationError) -> JSONValue? in
+            let positions = try await describeGroup(group, lagSeconds: false).positions
+            guard positions.contains(where: { $0.partition.topic == topic }) else { return nil }
+            return try await describeGroup(group).json
         }
         var found: [JSONValue] = []
-        for (group, result) in zip(groups, results) {
+        for result in results {
             // A group may have been deleted since it was listed.
-            if case .failure(let error) = result, error.kind == .notFound { continue }
-            if try result.get() { found.append(try await describeGroup(group.groupId).json) }
+            if case .failure(let error) = result, [.notFound, .denied].contains(error.kind) {
+                continue
+            }
+            if let group = try result.get() { found.append(group) }
         }
         return .list(found)
     }

@@ -51,7 +51,7 @@ extension ClusterOperations {
         return nil
     }
 
-    static func unlessDenied(
+    private static func unlessDenied(
         _ check: @escaping () async throws(ClientError) -> Bool
     ) async throws(OperationError) -> Bool {
         do throws(OperationError) { return try await request(nil, check) } catch {
