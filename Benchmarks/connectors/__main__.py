@@ -4,6 +4,8 @@ bounded     CSV files to Parquet with a bounded SQL query, in CPU seconds.
 parquet     The same as an exactly-once job, in rows per CPU-second of the job.
 iceberg     The same to an Iceberg table, relative to Parquet files, and the memory of its key index.
 postgres    A CSV file appended to a PostgreSQL table, in rows per second: end to end, and from a filled outbox.
+cdc         A PostgreSQL table's snapshot and changes, in rows per second (default: 2 million rows).
+cdc-memory  Peak memory of a job that captures a table, at all rows and at a tenth of them.
 socket      Short lines from a TCP server, in lines per CPU-second of the job.
 large-file  Peak memory while one large CSV file is converted to Parquet.
 many-files  Peak memory while a directory with many small CSV files is converted to Parquet.
@@ -16,9 +18,9 @@ import tempfile
 from pathlib import Path
 
 from Benchmarks.common.arguments import interpreter, names, positive, suite_parser
-from Benchmarks.connectors import connector_runs, iceberg_runs, postgres_append
+from Benchmarks.connectors import connector_runs, iceberg_runs, postgres_append, postgres_capture
 
-SECTIONS = ["bounded", "parquet", "iceberg", "postgres", "socket", "large-file", "many-files"]
+SECTIONS = ["bounded", "parquet", "iceberg", "postgres", "cdc", "cdc-memory", "socket", "large-file", "many-files"]
 
 
 def parse_options() -> argparse.Namespace:
@@ -55,6 +57,10 @@ def main() -> None:
         iceberg_runs.compare(options.rows or 10_000_000, options.reps, work)
     if "postgres" in options.only:
         postgres_append.compare(options.rows or 3_000_000, options.reps, work)
+    if "cdc" in options.only:
+        postgres_capture.compare(options.rows or 2_000_000, options.reps, work)
+    if "cdc-memory" in options.only:
+        postgres_capture.memory(options.rows or 10_000_000, work)
     if "socket" in options.only:
         connector_runs.socket_lines(options.rows or 20_000_000, options.reps, work)
     if "large-file" in options.only:

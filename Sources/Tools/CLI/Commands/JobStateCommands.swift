@@ -275,7 +275,11 @@ enum JobStateCommands {
         if !invocation.has("discard-undelivered") {
             try requireDelivered(topics.filter { $0.hasPrefix("\(job).out.") }, of: job, invocation)
         }
-        return try delete(topics, of: job, invocation)
+        let result = try delete(topics, of: job, invocation)
+        for advice in ConnectorTotal.all(in: lanes ?? []).compactMap(\.cleanup) {
+            Terminal.warning(advice)
+        }
+        return result
     }
 
     /// The topics of one Spark query, or of all queries and savepoints of a program. Each state
