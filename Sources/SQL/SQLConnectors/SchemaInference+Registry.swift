@@ -47,6 +47,21 @@ extension SchemaInference {
         }
     }
 
+    /// The format of the subject `TOPIC-value`; nil without that subject or without a registry.
+    package static func registeredFormat(ofTopic topic: String, registry: RegistryAccess?)
+        throws(ScriptError) -> String?
+    {
+        do {
+            return try RegistryFormat(.avro).client(registry).schema(subject: "\(topic)-value")
+                .language.formatName
+        } catch {
+            if error == RegistryClient.notConfigured || error.code == 40401 { return nil }
+            throw ScriptError(
+                "cannot tell whether topic '\(topic)' has a schema (\(error)); declare it with CREATE TABLE"
+            )
+        }
+    }
+
     /// Whether most values seem to have a schema registry's prefix.
     package static func seemFramed(_ values: [[UInt8]]) -> Bool {
         2 * values.count { $0.count > 5 && $0.starts(with: [0, 0]) && $0[3] | $0[4] != 0 }

@@ -71,3 +71,9 @@ def test_logins_acls_and_https(shell, millrace, directory):
         assert "login" in shell(f"millrace schema list --schema-registry {registry.url}", 4)
     shell("millrace local up --dir cluster --registry")
     assert "orders-value" in shell("millrace schema list")
+
+
+def test_record_examples_of_the_manual(shell):
+    first, copy = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/schemas/records.md").read_text(), re.DOTALL)
+    assert re.search(r'\{"id":1,"note":"gift"\}.*next_id.*2\W+gift', shell(first), re.DOTALL)
+    assert shell(copy + "millrace consume notes --decode -e") == '{"id":1,"note":"GIFT"}\n'

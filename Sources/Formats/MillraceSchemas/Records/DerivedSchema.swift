@@ -15,6 +15,12 @@ package struct DerivedSchema {
         after latest: RecordSchema? = nil,
         nullsComeLast: Bool = false
     ) throws(SchemaError) -> String {
+        if let earlier = try latest?.column(), let name = dropped(from: earlier, by: value) {
+            throw SchemaError(
+                "no version fits the sink's columns (\(value.children.map(\.name).joined(separator: ", "))), "
+                    + "and a new one would drop the field '\(name)'; correct the names and types, or "
+                    + "register a fitting schema first")
+        }
         var derived = DerivedSchema(previous: try latest?.wireSchema())
         let root = derived.previous?.root
         switch language {
@@ -34,6 +40,20 @@ package struct DerivedSchema {
     }
 
     private init(previous: WireSchema?) { self.previous = previous }
+
+    /// A removal is backward compatible, so the registry would accept a misspelled column.
+    private static func dropped(from earlier: Column, by column: Column) -> String? {
+        guard let fields = earlier.fields else {
+            return zip(earlier.children, column.children).compactMap(dropped).first
+        }
+        for field in fields {
+            guard let kept = column.fields?.first(where: { $0.name == field.name }) else {
+                return field.name
+            }
+            if let inner = dropped(from: field, by: kept) { return "\(field.name).\(inner)" }
+        }
+        return nil
+    }
 
     /// The earlier record at this place, inside any unions and collections.
     private func record(_ old: Int?) -> WireSchema.Node? {

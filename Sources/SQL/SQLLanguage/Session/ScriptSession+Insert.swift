@@ -14,7 +14,7 @@ extension ScriptSession {
         return .init(try assign(relation, to: table, insert), into: table)
     }
 
-    /// Writes to the topic with the table's name, as JSON with the query's columns.
+    /// Writes the query's columns to the topic with the table's name: as JSON, unless it has a schema.
     private func topicOutput(
         _ insert: InsertSyntax, _ relation: Relation
     ) throws(ScriptError) -> QueryPlan.Output {
@@ -32,7 +32,13 @@ extension ScriptSession {
         try Catalog.checkDistinct(names)
         var table = TableDefinition(
             name: name, columns: zip(names, relation.types).map { SQLField($0.text, $1) })
-        table.options = [("connector", "kafka"), ("topic", name.text), ("format", "json")].map {
+        let isHinted = insert.options.contains {
+            ["format", "value.format", "topic"].contains($0.key)
+        }
+        let format = isHinted ? nil : try catalog.environment.registeredFormat(of: name.text)
+        table.options = [
+            ("connector", "kafka"), ("topic", name.text), ("format", format ?? "json"),
+        ].map {
             SQLOption($0, $1, at: name.position)
         }
         table.options += insert.options

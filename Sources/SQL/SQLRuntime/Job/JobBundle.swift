@@ -28,7 +28,7 @@ struct JobBundle {
     var interpreter = "python3"
     /// Replaces `python.files`, with paths inside the bundle.
     var listedFiles: [String] = []
-    /// The session settings of a PySpark program, or the `registryKey` of a script.
+    /// The session settings of a PySpark program, or what a script has from the schema registry.
     var settings: [String: String] = [:]
 
     init() {}

@@ -125,6 +125,12 @@ final class JobScript: ScriptEnvironment {
         return bundle.declarations[topic]
     }
 
+    func registeredFormat(of topic: String) throws(ScriptError) -> String? {
+        let key = "format.\(topic)"
+        if !isFrozen { bundle.settings[key] = try base.registeredFormat(of: topic) }
+        return bundle.settings[key]
+    }
+
     func topicNames() -> [String] { isFrozen ? [] : base.topicNames() }
 
     func check(_ table: TableDefinition) throws(ScriptError) -> [String] {

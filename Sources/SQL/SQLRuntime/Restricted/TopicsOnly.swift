@@ -21,6 +21,10 @@ struct TopicsOnly: ScriptEnvironment {
         try base.inferredDeclaration(of: topic)
     }
 
+    func registeredFormat(of topic: String) throws(ScriptError) -> String? {
+        try base.registeredFormat(of: topic)
+    }
+
     func topicNames() -> [String] { base.topicNames() }
 
     func check(_ table: TableDefinition) throws(ScriptError) -> [String] {

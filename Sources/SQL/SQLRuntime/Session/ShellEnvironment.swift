@@ -37,6 +37,10 @@ package final class ShellEnvironment: ScriptEnvironment {
             ofTopic: topic, values: values, isCompacted: isCompacted)
     }
 
+    package func registeredFormat(of topic: String) throws(ScriptError) -> String? {
+        try SchemaInference.registeredFormat(ofTopic: topic, registry: .ofShell)
+    }
+
     private func isCompacted(_ topic: String) -> Bool {
         do {
             let configs = try cluster.call { try await $0.describeConfigs(of: .topic(topic)) }
