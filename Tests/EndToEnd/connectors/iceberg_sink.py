@@ -80,7 +80,7 @@ def submit_changes(name, table):
     (root / f"{name}.sql").write_text(
         f"CREATE TABLE changes ({KEYED}) WITH ('connector' = 'upsert-kafka', 'topic' = '{name}', 'key.format' = 'json', "
         f"'value.format' = 'json'); {table} INSERT INTO t SELECT * FROM changes")
-    millrace("job submit", f"{name}.sql", "--", "--lanes", "1", "--interval", "20ms", "--secrets-dir", secrets)
+    millrace("job submit", f"{name}.sql", "--", "--lanes", "1", "--interval", "20", "--secrets-dir", secrets)
 
 
 def change(topic, model, notes):
