@@ -176,6 +176,9 @@ def rest_commits_with_unknown_outcomes_apply_once():
         expect(identifiers, [(i,) for i in range(n + 1)])
     assert len(rest.tables["log"].snapshots) == 4
     millrace("job cancel", "log")
+    rest.faults = [("never", 403)]
+    assert "its permissions" in insert(declare("denied", KEYED, settings), "VALUES (1, 'a')", status=1)
+    assert not list((warehouse / "denied").rglob("*.*"))
     assert "check the token or credential" in insert(declare("log", KEYED, {"uri": rest.uri}), "VALUES (1, 'a')", status=1)
 
 
@@ -188,7 +191,7 @@ def rows_of_another_writer_are_updated():
     for path in (warehouse / "foreign").iterdir():
         path.chmod(0o777)
     settings = {"uri": rest.uri, "credential": "${secret:catalog}", "sink.commit-interval": "10 ms"}
-    submit_changes("foreign", declare("foreign", KEYED, settings))
+    submit_changes("foreign", declare("foreign", KEYED, {**settings, "sink.stateless": "true"}))
     model = {3: "old"}
     expect(lambda: lake.rows(rest.files["foreign"]), change("foreign", model, [(1, "new"), (2, None)]))
     foreign.refresh().append(pa.table({"id": [4], "note": ["old"]}))

@@ -10,9 +10,13 @@ protocol TableCatalog: AnyObject {
     /// Does nothing if the table exists.
     func create(_ table: NewTable) throws
     /// - Parameter base: the last result of `load` or `commit`.
-    /// - Returns: nil if another commit came first. After an error, the outcome is unknown.
+    /// - Returns: nil if another commit came first.
+    /// - Throws: `CommitRefused`, or another error if the outcome is unknown.
     func commit(_ change: TableChange, on base: TableMetadata) throws -> TableMetadata?
 }
+
+/// A commit has certainly not taken effect.
+struct CommitRefused: Error { let cause: any Error }
 
 /// The `hadoop` catalog: whoever creates `metadata/vN.metadata.json` has committed version N.
 final class FileCatalog: TableCatalog {

@@ -58,8 +58,10 @@ final class RESTCatalog: TableCatalog {
         let identifier = object(["namespace": namespace, "name": name])
         let response = try send(
             tablePath, change.request(on: base).setting(["identifier": identifier]))
-        return response.status == 409
-            ? nil : try TableMetadata(check(response, "commit")["metadata"] ?? .null)
+        guard response.status != 409 else { return nil }
+        do { return try TableMetadata(check(response, "commit")["metadata"] ?? .null) } catch {
+            throw (400...404).contains(response.status) ? CommitRefused(cause: error) : error
+        }
     }
 
     private func logIn() throws {

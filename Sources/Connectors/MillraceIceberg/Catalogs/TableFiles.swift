@@ -9,6 +9,8 @@ final class TableFiles {
 
     let location: String
     let store: any ManagedFileStore
+    /// The written files that no commit can refer to.
+    var uncommitted: [String] = []
     private let open: Opener
 
     init(at location: String, open: @escaping Opener) throws {
@@ -25,6 +27,7 @@ final class TableFiles {
     /// - Parameter name: relative to the table.
     /// - Returns: the absolute path.
     func write(_ name: String, _ bytes: [UInt8]) throws -> String {
+        uncommitted.append("\(location)/\(name)")
         try store.write(name, contents: bytes)
         return "\(location)/\(name)"
     }
@@ -61,6 +64,12 @@ final class TableFiles {
 
     /// Files outside the table's location may belong to others, and are kept.
     func remove(_ paths: [String]) throws { try paths.compactMap(relative).forEach(store.remove) }
+
+    /// Removes the uncommitted files as far as the store allows, except for the first ones.
+    func discard(keeping count: Int = 0) {
+        try? remove(Array(uncommitted.dropFirst(count)))
+        uncommitted = Array(uncommitted.prefix(count))
+    }
 
     private func missing(_ path: String) -> ConnectorError { damage("\(path) does not exist") }
 

@@ -21,32 +21,27 @@ struct Compaction {
         // Equality deletes would not apply to a rewritten file.
         guard !live.contains(where: { $0.kind == .equalityDeletes }) else { return edit }
         let deleted = try contents.deletedRows(in: files)
-        do {
-            for (_, all) in Dictionary(grouping: live, by: \.partition) where budget > 0 {
-                let (data, deletes) = (
-                    all.filter { $0.kind == .data }, all.filter { $0.kind != .data }
-                )
-                var removed = data.filter { deleted[$0.path]?.count == $0.rows }
-                for group in Self.groups(of: data, deleted: deleted) where budget > 0 {
-                    edit.added += try merge(group, without: deleted)
-                    removed += group
-                    budget -= group.reduce(0) { $0 + $1.size }
-                }
-                edit.removed += removed
-                guard
-                    deletes.count >= Self.fanIn
-                        || removed.contains(where: { deleted[$0.path] != nil })
-                else { continue }
-                let gone = Set(removed.map(\.path))
-                let rest = data.filter { !gone.contains($0.path) }.compactMap { file in
-                    deleted[file.path].map { (file, $0.rows) }
-                }
-                edit.added += try PositionDeletes.write(rest, to: files)
-                edit.removed += deletes
+        for (_, all) in Dictionary(grouping: live, by: \.partition) where budget > 0 {
+            let (data, deletes) = (
+                all.filter { $0.kind == .data }, all.filter { $0.kind != .data }
+            )
+            var removed = data.filter { deleted[$0.path]?.count == $0.rows }
+            for group in Self.groups(of: data, deleted: deleted) where budget > 0 {
+                edit.added += try merge(group, without: deleted)
+                removed += group
+                budget -= group.reduce(0) { $0 + $1.size }
             }
-        } catch {
-            try? files.remove(edit.added.map(\.path))
-            throw error
+            edit.removed += removed
+            guard
+                deletes.count >= Self.fanIn
+                    || removed.contains(where: { deleted[$0.path] != nil })
+            else { continue }
+            let gone = Set(removed.map(\.path))
+            let rest = data.filter { !gone.contains($0.path) }.compactMap { file in
+                deleted[file.path].map { (file, $0.rows) }
+            }
+            edit.added += try PositionDeletes.write(rest, to: files)
+            edit.removed += deletes
         }
         return edit
     }

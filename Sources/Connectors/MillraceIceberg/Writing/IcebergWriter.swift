@@ -61,29 +61,24 @@ package final class IcebergWriter: SinkWriter {
         let layout = encoder.layout
         // No files are written while the catalog is unavailable.
         try reload(before: batch)
+        defer { files.discard() }
         let data = try encoder.finish().map { partition, file in
             try context.checkRunning()
             return try files.writeData(file, layout: layout, partition: partition)
         }
         for attempt in 1... {
-            var edit = FileEdit()
-            do {
-                if attempt > 1 { try prepareRetry(attempt, of: batch) }
-                if replacesRows { edit.removed = contents.live.map(\.file) }
-                if !key.isEmpty {
-                    var index = try contents.takeIndex(key: key.map(\.stored), in: files, context)
-                    edit.deletedRows = index.take(encoder.changes.keys)
-                    edit.index = index
-                }
-                edit.added = try data + PositionDeletes.write(edit.deletedRows, to: files)
-            } catch {
-                if attempt == 1 { try? files.remove(data.map(\.path)) }
-                throw error
+            if attempt > 1 { try prepareRetry(attempt, of: batch) }
+            var edit = FileEdit(removed: replacesRows ? contents.live.map(\.file) : [])
+            if !key.isEmpty {
+                var index = try contents.takeIndex(key: key.map(\.stored), in: files, context)
+                edit.deletedRows = index.take(encoder.changes.keys)
+                edit.index = index
             }
+            edit.added = try data + PositionDeletes.write(edit.deletedRows, to: files)
             if try commit(edit, properties: [property(of: batch.partition): "\(batch.to)"]) {
                 break
             }
-            try? files.remove(edit.added.dropFirst(data.count).map(\.path))
+            files.discard(keeping: data.count)
         }
         context.count("commits")
         if encoder.skippedTombstones > 0 {
@@ -135,9 +130,7 @@ package final class IcebergWriter: SinkWriter {
         try contents.follow(table, in: files)
         let compaction = Compaction(files: files, options: parquetOptions, context: context)
         let edit = try compaction.run(&contents)
-        guard !edit.removed.isEmpty else { return }
-        guard try commit(edit) else { return try files.remove(edit.added.map(\.path)) }
-        context.count("compactions")
+        if !edit.removed.isEmpty, try commit(edit) { context.count("compactions") }
     }
 
     /// - Returns: false if another commit came first. After an error the commit may still take
@@ -147,6 +140,7 @@ package final class IcebergWriter: SinkWriter {
         let expiry = SnapshotExpiry(table, now: unixMilliseconds())
         let change = TableChange(
             snapshot: snapshot.json, properties: properties, expired: expiry.ids)
+        let written = exchange(&files.uncommitted, with: [])
         let outcome = Result { try catalog.commit(change, on: table) }
         if case .success(let next?) = outcome {
             table = next
@@ -154,8 +148,11 @@ package final class IcebergWriter: SinkWriter {
             // Even a conflict can be the answer to a request that a proxy has repeated.
             try reload()
             guard table.snapshots.contains(where: { $0[int: "snapshot-id"] == snapshot.id }) else {
-                _ = try outcome.get()
-                try? files.remove(snapshot.writtenPaths)
+                do { _ = try outcome.get() } catch let refused as CommitRefused {
+                    files.uncommitted = written
+                    throw refused.cause
+                }
+                files.uncommitted = written
                 return false
             }
         }

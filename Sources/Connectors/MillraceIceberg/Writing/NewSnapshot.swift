@@ -25,7 +25,6 @@ struct NewSnapshot {
     let id = Int.random(in: 1 ... .max)
     private(set) var manifests: [Manifest] = []
     private(set) var json = JSONTree.null
-    private(set) var writtenPaths: [String] = []
 
     init(
         _ edit: FileEdit, after previous: [Manifest], of table: TableMetadata, in files: TableFiles
@@ -62,9 +61,7 @@ struct NewSnapshot {
         for (group, entries) in pending {
             for start in stride(from: 0, to: entries.count, by: 2 * Self.small.entries) {
                 let part = Array(entries[start...].prefix(2 * Self.small.entries))
-                let manifest = try Manifest(part, group, snapshotID: id, of: table, in: files)
-                manifests.append(manifest)
-                writtenPaths.append(manifest.path)
+                manifests.append(try Manifest(part, group, snapshotID: id, of: table, in: files))
             }
         }
         let list = try AvroContainer.encode(
@@ -72,10 +69,10 @@ struct NewSnapshot {
             metadata: [
                 "snapshot-id": "\(id)", "sequence-number": "\(sequence)", "format-version": "2",
             ])
-        writtenPaths.append(try files.write("metadata/snap-\(id)-1-\(randomUUID()).avro", list))
+        let path = try files.write("metadata/snap-\(id)-1-\(randomUUID()).avro", list)
         json = object([
             "snapshot-id": id, "parent-snapshot-id": table.snapshotID, "sequence-number": sequence,
-            "timestamp-ms": table.nextTime, "manifest-list": writtenPaths.last,
+            "timestamp-ms": table.nextTime, "manifest-list": path,
             "schema-id": table.schema["schema-id"], "summary": summary(edit),
         ])
     }

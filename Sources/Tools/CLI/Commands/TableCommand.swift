@@ -49,7 +49,7 @@ enum TableCommand {
         }
         let script = try SQLProgram.output(
             of: ["table-script", topic, bundle] + options + ["--"]
-                + invocation.sqlConnectionArguments(),
+                + invocation.prepareSQLProgram(),
             failure: "job \(name) was not submitted")
         guard !invocation.has("print") else {
             Terminal.write(String(decoding: script, as: UTF8.self))
