@@ -122,6 +122,13 @@ package struct JobPool: Sendable {
             .compactMap { try? LaneStatus.read($0) }.sorted { $0.lane < $1.lane }
     }
 
+    /// How to release what other systems retain for a job's sources, such as replication slots.
+    package func sourceCleanup(of job: String) async throws(ClientError) -> [String] {
+        let entries = try await TopicReading.newest(of: "\(job).connectors", client, admin) ?? [:]
+        return entries.filter { $0.key.drop { $0 != "/" } == "/\(SourceMachine.cleanupEntry)" }
+            .map { String(decoding: $0.value, as: UTF8.self) }.sorted()
+    }
+
     /// The stored history of a job's lanes, in no order.
     package func samples(of job: String) async throws(ClientError) -> [LaneSample] {
         let told = try await TopicReading.newest(of: JobTopics(job).status, client, admin) ?? [:]

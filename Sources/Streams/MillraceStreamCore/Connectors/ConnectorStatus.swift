@@ -34,8 +34,6 @@ package struct ConnectorStatus: Codable, Equatable, Sendable {
     package var warnings: [String]?
     /// The position that a transactional sink has stored; nil while its writer is not open.
     package var storedPosition: Int64?
-    /// What the user must do in the other system after deleting the job.
-    package var cleanup: String?
 
     /// The `guarantee` of a source that cannot replay.
     static let atMostOnce = "at-most-once"

@@ -13,10 +13,13 @@ package final class SourceMachine: ConnectorMachine {
     private enum Reader { case closed, opening, idle, polling, finished }
 
     private static let tokenEntry = "commit"
+    /// Holds the `cleanup` of a `RetainingSource`, for `job delete`.
+    package static let cleanupEntry = "cleanup"
     /// Precedes the reader's own checkpoint keys.
     private static let entryPrefix = "reader/"
 
     private let topic: String
+    private let cleanup: [UInt8]?
     private let partitions: Int32
     private let settings: ConnectorSettings
     private let backlogLimit: Int
@@ -52,10 +55,10 @@ package final class SourceMachine: ConnectorMachine {
         log = CheckpointLog(
             plan.connectors, owner: "in.\(source.name)", settings: settings.lane,
             seed: random.next())
-        var status = ConnectorStatus(
+        let status = ConnectorStatus(
             name: source.name, direction: .source, summary: source.connector.summary,
             guarantee: source.connector.isReplayable ? "exactly-once" : ConnectorStatus.atMostOnce)
-        status.cleanup = (source.connector as? any RetainingSource)?.cleanup
+        cleanup = (source.connector as? any RetainingSource).map { Array($0.cleanup.utf8) }
         health = ConnectorHealth(status, backoff: settings.backoff, seed: random.next())
     }
 
@@ -154,6 +157,9 @@ package final class SourceMachine: ConnectorMachine {
         attemptedToken = Array(String(random.next(), radix: 16).utf8)
         var changes = [Self.tokenEntry: attemptedToken]
         for (key, value) in batch.checkpoint { changes[Self.entryPrefix + key] = .some(value) }
+        if let cleanup, log.entries[Self.cleanupEntry] != cleanup {
+            changes[Self.cleanupEntry] = cleanup
+        }
         log.commit(changes, into: &out) { journal(batch, $0) }
         return true
     }

@@ -275,10 +275,13 @@ enum JobStateCommands {
         if !invocation.has("discard-undelivered") {
             try requireDelivered(topics.filter { $0.hasPrefix("\(job).out.") }, of: job, invocation)
         }
-        let result = try delete(topics, of: job, invocation)
-        for advice in ConnectorTotal.all(in: lanes ?? []).compactMap(\.cleanup) {
-            Terminal.warning(advice)
+        let pool = try JobPoolCommand.pool(invocation)
+        // Deleting a job does not require the right to read its checkpoints.
+        let advice = try? blocking { () async throws(ClientError) in
+            try await pool.sourceCleanup(of: job)
         }
+        let result = try delete(topics, of: job, invocation)
+        for text in advice ?? [] { Terminal.warning(text) }
         return result
     }
 
