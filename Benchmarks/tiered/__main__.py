@@ -27,8 +27,8 @@ RECORD_BYTES = 64 << 10
 
 
 @contextmanager
-def running(nodes: int, settings: list[str] | None = None) -> Iterator[Cluster]:
-    with tempfile.TemporaryDirectory() as work:
+def running(nodes: int, settings: list[str] | None = None, parent: str | None = None) -> Iterator[Cluster]:
+    with tempfile.TemporaryDirectory(dir=parent) as work:
         cluster = Cluster(str(MILLRACE), f"{work}/cluster", nodes, settings=settings or store_settings(f"file://{work}"))
         try:
             yield cluster
@@ -132,7 +132,8 @@ def memory(segments: int) -> None:
         status = Path(f"/proc/{cluster.description['nodes'][0]['pid']}/status").read_text()
         return f"{int(re.findall(r'RssAnon:.*?([0-9]+)', status)[0]) / 1024:.1f} MiB"
 
-    with running(1) as cluster:
+    # Each upload takes several syncs, which would dominate the run on a disk.
+    with running(1, parent="/dev/shm") as cluster:
         topic, step = Topic(cluster, internal_segment_bytes=1100), max(1, segments // 10)
         print(f"anonymous memory without remote segments: {resident(cluster)}")
         for number in range(1, 11):
