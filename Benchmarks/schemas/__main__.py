@@ -11,7 +11,8 @@ from Benchmarks.common.arguments import positive, suite_parser
 from Benchmarks.common.processes import MILLRACE, Node, run, running_node
 
 FORMATS = ("json", "avro-confluent", "proto-registry")
-COLUMNS = "id BIGINT, customer BIGINT, country STRING, product STRING, quantity INT, price DOUBLE, paid BOOLEAN, placed TIMESTAMP_LTZ(3)"
+COLUMNS = ("id BIGINT, customer BIGINT, country STRING, product STRING, quantity INT, price DOUBLE, paid BOOLEAN,"
+           " placed TIMESTAMP_LTZ(3)")
 QUERIES = {
     "all 8 columns": "SELECT country, MAX(id), MAX(customer), COUNT(product), SUM(quantity), MAX(price), COUNT(paid), MAX(placed)"
                      " FROM t GROUP BY country ORDER BY country",

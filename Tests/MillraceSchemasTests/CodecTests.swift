@@ -50,11 +50,13 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
     static let decimal =
         #"{"type":"fixed","name":"D","size":3,"logicalType":"decimal","precision":5,"scale":2}"#
     static let avro = """
-        {"type":"record","name":"R","fields":[{"name":"n","type":"long"},{"name":"s","type":"string"},
+        {"type":"record","name":"R","fields":[{"name":"n","type":"long"},
+        {"name":"s","type":"string"},
         {"name":"list","type":{"type":"array","items":"float"}},{"name":"d","type":\(decimal)},
         {"name":"t","type":{"type":"long","logicalType":"timestamp-millis"}},
         {"name":"day","type":{"type":"int","logicalType":"date"}},
-        {"name":"any","type":{"type":"map","values":["int",{"type":"enum","name":"E","symbols":["A"]}]}},
+        {"name":"any","type":{"type":"map","values":["int",
+        {"type":"enum","name":"E","symbols":["A"]}]}},
         {"name":"next","type":["null","R"],"default":null}]}
         """
     static let protobuf = descriptor(

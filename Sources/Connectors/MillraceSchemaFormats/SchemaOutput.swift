@@ -93,7 +93,7 @@ package final class SchemaOutput: Prerequisite {
 
     package func record(_ json: Bytes) throws(SchemaError) -> [UInt8] {
         if let writer { return try writer.record(json) }
-        // A lane that drains or leaves does not wait for the registry. It must not commit this batch.
+        // A lane that drains or leaves does not wait for the registry, and must not commit.
         let error = SchemaError("the sink's schema is not registered; check the schema registry")
         wiring.onFailure(node, error)
         throw error

@@ -6,7 +6,7 @@ internal import SQLEngine
 package import SQLLanguage
 
 extension SchemaInference {
-    /// The `CREATE TABLE` statement for a topic whose records have schema IDs; nil for other topics.
+    /// The `CREATE TABLE` statement for a topic whose records have schema IDs, or nil.
     /// - Parameter values: as for `declaration`. A header that names the schema precedes its value.
     package static func registeredDeclaration(
         ofTopic topic: String, values: [[UInt8]], isCompacted: Bool, registry: RegistryAccess?
@@ -57,7 +57,8 @@ extension SchemaInference {
         } catch {
             if error == RegistryClient.notConfigured || error.code == 40401 { return nil }
             throw ScriptError(
-                "cannot tell whether topic '\(topic)' has a schema (\(error)); declare it with CREATE TABLE"
+                "cannot tell whether topic '\(topic)' has a schema (\(error)); declare it "
+                    + "with CREATE TABLE"
             )
         }
     }

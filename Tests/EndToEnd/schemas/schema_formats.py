@@ -19,7 +19,8 @@ message Sale {
   enum State { NEW = 0; PAID = 5; }
   sint64 id = 1; int32 n = 2; uint64 big = 3; optional string note = 4; State state = 5; repeated Item items = 6;
   map<int32, string> names = 7; google.protobuf.Timestamp at = 8; google.protobuf.Int32Value wrapped = 9;
-  oneof way { string card = 10; fixed32 cash = 11; } repeated float scores = 12; Sale parent = 13; google.protobuf.Struct more = 14;
+  oneof way { string card = 10; fixed32 cash = 11; } repeated float scores = 12; Sale parent = 13;
+  google.protobuf.Struct more = 14;
 }"""
 
 
@@ -37,7 +38,8 @@ def copies(topic, values, deserializer=None, *flags):
 def avro():
     schema = record(
         "shop.Order", id="long", note=["null", "string"], ok="boolean", ratio="float", raw="bytes",
-        price={"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2}, day={"type": "int", "logicalType": "date"},
+        price={"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": 2},
+        day={"type": "int", "logicalType": "date"},
         at={"type": "long", "logicalType": "timestamp-micros"}, clock={"type": "int", "logicalType": "time-millis"},
         state={"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]}, either=["int", "null", "string"],
         items={"type": "array", "items": record("Item", sku="string", tags={"type": "map", "values": "double"})},
@@ -49,7 +51,8 @@ def avro():
     site.send("orders", site.avro(schema), orders)
     shown = order | {"raw": "/wA=", "day": "1969-01-02", "at": "1969-12-31T23:59:58.123456Z", "clock": "01:02:03"}
     equal(site.lines("consume", "orders", "-e", "--decode")[0], shown)
-    equal(site.sql("SELECT * FROM orders")[0], shown | {"either": {"int": None, "string": "7"}, "chain": {"next": '{"next":null}'}})
+    equal(site.sql("SELECT * FROM orders")[0],
+          shown | {"either": {"int": None, "string": "7"}, "chain": {"next": '{"next":null}'}})
     equal(site.sql("SELECT SUM(price) AS p, MAX(o.either.`int`) AS e FROM orders o"), [{"p": Decimal("-2.56"), "e": 7}])
     copies("orders", orders)
     site.fails(table("orders", "id INT") + "SELECT * FROM orders", "field 'id'", "does not fit INT")
@@ -117,7 +120,8 @@ def references_headers_and_versions():
 
 def bad_records():
     good = site.messages("orders")[0].value()
-    for name, value, cause in ("cut", good[:-3], "truncated"), ("plain", b"{}", "prefix"), ("lost", b"\0\0\0\1\0x", "no schema 256"):
+    cases = ("cut", good[:-3], "truncated"), ("plain", b"{}", "prefix"), ("lost", b"\0\0\0\1\0x", "no schema 256")
+    for name, value, cause in cases:
         site.send(name, None, [good, value, good])
         site.fails(table(name, "id BIGINT") + f"SELECT * FROM {name}", f"{name}-0@1", cause)
         lenient = table(name, "id BIGINT", **{"avro-confluent.ignore-parse-errors": "true"})

@@ -32,7 +32,8 @@ script = site.dir / "sqljob.sql"
 script.write_text("SET 'pipeline.bad-records' = 'dead-letter';" + table("sqljob", "id BIGINT, name STRING")
                   + "INSERT INTO sqljob SELECT id, name FROM events")
 site.run("job", "submit", script)
-site.run("job", "submit", Path(site.millrace).with_name("ConnectorTestJob"), "--name", "swiftjob", "--", "--param", "case=schemas")
+program = Path(site.millrace).with_name("ConnectorTestJob")
+site.run("job", "submit", program, "--name", "swiftjob", "--", "--param", "case=schemas")
 await_rows(10)
 
 changed = record("Event", extra=("int", {"default": 0}), label=("string", {"aliases": ["name"]}), id="long")

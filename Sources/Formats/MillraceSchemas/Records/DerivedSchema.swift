@@ -16,9 +16,10 @@ package struct DerivedSchema {
         nullsComeLast: Bool = false
     ) throws(SchemaError) -> String {
         if let earlier = try latest?.column(), let name = dropped(from: earlier, by: value) {
+            let names = value.children.map(\.name).joined(separator: ", ")
             throw SchemaError(
-                "no version fits the sink's columns (\(value.children.map(\.name).joined(separator: ", "))), "
-                    + "and a new one would drop the field '\(name)'; correct the names and types, or "
+                "no version fits the sink's columns (\(names)), and a new one would "
+                    + "drop the field '\(name)'; correct the names and types, or "
                     + "register a fitting schema first")
         }
         var derived = DerivedSchema(previous: try latest?.wireSchema())
@@ -166,7 +167,8 @@ package struct DerivedSchema {
                 lines += try message(part, named: type, old: known?.type)
             case .list, .map:
                 throw SchemaError(
-                    "Protobuf cannot nest the collections of '\(field.name)'; put the inner one in a row"
+                    "Protobuf cannot nest the collections of '\(field.name)'; put the "
+                        + "inner one in a row"
                 )
             case .date: type = imported("google.type.Date")
             case .time: type = imported("google.type.TimeOfDay")

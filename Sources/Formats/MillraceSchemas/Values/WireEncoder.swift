@@ -85,7 +85,7 @@ struct Encoding {
         }
     }
 
-    /// The value of each field of a record. A member that is no field would be lost, and is refused.
+    /// The value of each field of a record. Other members would be lost, and are refused.
     func members(of object: JSONView, _ type: Int) throws(SchemaError) -> [JSONView?] {
         guard object.isObject else { throw mismatch(object, type) }
         let (parts, fields) = (object.parts, names[type])

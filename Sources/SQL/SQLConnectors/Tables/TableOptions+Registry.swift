@@ -34,7 +34,8 @@ extension TableOptions {
         guard format.url?.contains("@") == true else { return format }
         throw error(
             prefix + "url",
-            "the registry's URL must not contain a login; use '\(prefix)basic-auth.user-info' = '${secret:NAME}'"
+            "the registry's URL must not contain a login; use "
+                + "'\(prefix)basic-auth.user-info' = '${secret:NAME}'"
         )
     }
 }

@@ -14,7 +14,7 @@ extension ScriptSession {
         return .init(try assign(relation, to: table, insert), into: table)
     }
 
-    /// Writes the query's columns to the topic with the table's name: as JSON, unless it has a schema.
+    /// Writes the query's columns to the topic of that name: as JSON, unless it has a schema.
     private func topicOutput(
         _ insert: InsertSyntax, _ relation: Relation
     ) throws(ScriptError) -> QueryPlan.Output {

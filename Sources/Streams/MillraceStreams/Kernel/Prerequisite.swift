@@ -1,4 +1,4 @@
-/// Something that an operator needs from outside its lane, such as a schema. Another thread gets it,
+/// What an operator needs from outside its lane, such as a schema. Another thread gets it,
 /// and the lane runs no batch meanwhile.
 package protocol Prerequisite: AnyObject {
     /// What is still missing. It never blocks.

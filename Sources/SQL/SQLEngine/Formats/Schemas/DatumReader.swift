@@ -53,7 +53,7 @@ package final class DatumReader {
             target.column = column
             target.parts = target.fields.map(Target.init)
             for part in target.parts {
-                // A part is appended to its parent at once, so parts of one type can share a column.
+                // A part is appended to its parent at once, so parts of one type share a column.
                 let cell = cells[part.declared] ?? Column(part.declared, arena: scratch)
                 cells[part.declared] = cell
                 fill(part, cell)

@@ -111,7 +111,8 @@ final class DatumScalars {
             : "declare a type that holds it, or STRING"
         let kind = stored.logical == .none ? "\(stored.kind)" : "\(stored.logical)"
         return SchemaError(
-            "the \(kind) \(String(decoding: printer.bytes.prefix(60), as: UTF8.self)) does not fit \(type); \(fix)"
+            "the \(kind) \(String(decoding: printer.bytes.prefix(60), as: UTF8.self)) does not "
+                + "fit \(type); \(fix)"
         )
     }
 }

@@ -33,7 +33,8 @@ extension FunctionCall {
         for index in 1..<operands.count {
             guard let value = constant(index) else {
                 throw ScriptError(
-                    "[NON_FOLDABLE_ARGUMENT] argument \(index + 1) of \(sparkName) must be a constant"
+                    "[NON_FOLDABLE_ARGUMENT] argument \(index + 1) of \(sparkName) must be "
+                        + "a constant"
                 )
             }
             result.append(.literal(value, operands[index].type))
@@ -94,7 +95,8 @@ private struct SchemaArguments {
             isAvro ? ["mode", "avroSchema", "recursiveFieldMaxDepth"] : Self.protobufOptions
         for key in options.keys.sorted() where !known.contains(where: { $0.lowercased() == key }) {
             throw SchemaError(
-                "the option '\(key)' is not supported; the options are \(known.joined(separator: ", "))"
+                "the option '\(key)' is not supported; the options are "
+                    + known.joined(separator: ", ")
             )
         }
         guard ["PERMISSIVE", "FAILFAST", nil].contains(options["mode"]?.uppercased()) else {
@@ -165,7 +167,8 @@ extension FunctionFactory {
                 guard arguments.isPermissive else {
                     let fix =
                         seemsFramed
-                        ? "remove a schema registry's prefix with substring(value, \(isProtobuf ? 7 : 6))"
+                        ? "remove a schema registry's prefix with "
+                            + "substring(value, \(isProtobuf ? 7 : 6))"
                         : "to get null instead, set the option mode to PERMISSIVE"
                     throw DataError("[MALFORMED_\(name.dropFirst(5))_MESSAGE] \(error); \(fix)")
                 }
