@@ -65,8 +65,8 @@ def measure(server: PostgresServer, node: Node, rows: int) -> dict[tuple[str, st
     server.execute("VACUUM sales")
     return {
         ("changes", "pg_recvlogical"): seconds(
-            program("pg_recvlogical"), "-d", server.url, "-S", "baseline", "--start", "--no-loop", "-E", end, "-F", "0", "-f", file,
-            "-o", "proto_version=1", "-o", "publication_names=millrace_public_sales"),
+            program("pg_recvlogical"), "-d", server.url, "-S", "baseline", "--start", "--no-loop", "-E", end, "-F", "0",
+            "-f", file, "-o", "proto_version=1", "-o", "publication_names=millrace_public_sales"),
         ("changes", "SQL job"): follow(changes, node)[0],
         ("snapshot", "psql \\copy"): seconds(program("psql"), "-X", "-c", f"\\copy sales TO '{file}'", server.url),
         ("snapshot", "SQL job"): follow(prepare(server, node, "snapshot", rows), node)[0],

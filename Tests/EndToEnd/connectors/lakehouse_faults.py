@@ -1,4 +1,4 @@
-"""A job copies a PostgreSQL table to Iceberg tables in S3, while writers run and the database, a worker and a broker are killed."""
+"""A job copies a PostgreSQL table to Iceberg in S3, while writers run and the database, a worker and a broker are killed."""
 import argparse
 import contextlib
 import json
@@ -29,9 +29,9 @@ STATEMENTS = [
     "DELETE FROM orders WHERE id = %(id)s"]
 
 
-def job(*words):
-    return subprocess.run([options.millrace, "job", *words, "-b", cluster.bootstrap], capture_output=True, text=True, timeout=120,
-                          check=False)
+def job(verb, *words):
+    return subprocess.run([options.millrace, "job", verb, "-b", cluster.bootstrap, *words], capture_output=True, text=True,
+                          timeout=120, check=False)
 
 
 def wait(what, condition):
@@ -57,7 +57,7 @@ def submit():
 
 
 def write(seed):
-    """Transactions overlap and some roll back. Conflicts and the crash make others fail. A long note is stored outside its row."""
+    """Transactions overlap and some roll back. Others fail by conflicts or the crash. A long note is stored outside its row."""
     chance = random.Random(seed)
     while not done.wait(0.05):
         with contextlib.suppress(psycopg.OperationalError, psycopg.IntegrityError), server.connect() as connection:

@@ -21,7 +21,7 @@ from harness.waiting import wait_for_value
 parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", type=Path, required=True)
 parser.add_argument("--dir", type=Path, required=True)
-parser.add_argument("scenario", choices=["shell", "job"])
+parser.add_argument("scenario", choices=["shell", "job", "upgrade"])
 options = parser.parse_args()
 
 # It cannot be compressed, so the server stores it outside the row.
@@ -202,6 +202,42 @@ def check_job(server):
     assert "pg_drop_replication_slot('items')" in deleted.stderr, deleted
 
 
+def check_upgrade(server):
+    """State on disk, a row of 3 MB, an added column, a rescale, and a TRUNCATE that takes several transactions."""
+    cluster, script = Cluster(str(options.millrace), str(options.dir / "cluster"), 1, workers=1), options.dir / "wide.sql"
+
+    def job(*words):
+        return execute([options.millrace, "job", *words, "-b", cluster.bootstrap]).stdout
+
+    def declare(column, value):
+        table = shell_command(server, "wide", f"id INT, body STRING{column}")[-1].split(";")[0]
+        script.write_text(f"""
+            SET 'state.backend.type' = 'rocksdb'; {table};
+            CREATE TABLE sizes (id INT, size INT, n INT, PRIMARY KEY (id) NOT ENFORCED) WITH (
+                'connector' = 'jdbc', 'url' = 'jdbc:{server.url}', 'table-name' = 'sizes');
+            INSERT INTO sizes SELECT id, CHAR_LENGTH(body), {value} FROM t""")
+        return script
+
+    def expect(value="n"):
+        rows = server.execute(f"SELECT id, length(body), {value} FROM wide ORDER BY id")
+        wait_for_value("the copy", lambda: server.execute("TABLE sizes ORDER BY id"), rows.__eq__, 180, interval=0.5,
+                       details=lambda: job("logs", "wide"))
+
+    server.execute("""
+        CREATE TABLE wide (id int PRIMARY KEY, body text); CREATE TABLE sizes (id int PRIMARY KEY, size int, n int);
+        INSERT INTO wide VALUES (0, 'small')""")
+    job("submit", declare("", "0"))
+    expect("0")
+    server.execute("ALTER TABLE wide ADD n int DEFAULT 7")
+    job("upgrade", "wide", declare(", n INT", "n"))
+    expect()
+    job("rescale", "wide", "--lanes", "3")
+    server.execute("INSERT INTO wide SELECT n, repeat('x', 3000000) FROM generate_series(1, 11) n")
+    expect()
+    server.execute("TRUNCATE wide; INSERT INTO wide VALUES (11, 'last')")
+    expect()
+
+
 if options.scenario == "shell":
     # None of these defaults may affect a value.
     with PostgresServer(settings={"fsync": "off", "DateStyle": "German", "TimeZone": "Asia/Kolkata", "bytea_output": "escape",
@@ -211,5 +247,5 @@ if options.scenario == "shell":
         check_statements(postgres)
 else:
     with PostgresServer(settings={"fsync": "off", "wal_level": "logical"}) as postgres:
-        check_job(postgres)
+        (check_job if options.scenario == "job" else check_upgrade)(postgres)
 print("postgres_changes: ok")
