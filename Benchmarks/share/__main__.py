@@ -29,7 +29,7 @@ def new_group(node: Node) -> str:
 
 
 def open_consumer(node: Node, topic: str, group: str, share: bool, records: int = 500) -> Any:
-    settings = {"bootstrap.servers": node.server, "group.id": group}
+    settings = {"bootstrap.servers": node.server, "group.id": group, "log_level": 3}
     if share:
         consumer = ShareConsumer({**settings, "max.poll.records": records})
     else:

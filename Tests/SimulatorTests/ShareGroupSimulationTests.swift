@@ -13,13 +13,13 @@ import Testing
 
     @Test func confirmingBeforeTheStateIsStoredIsDetected() throws {
         let rules = try #require(BrokenRules("groups.confirmUnsaved"))
-        let violation = try (1...30).first { seed in
+        let detectingSeed = try (6...30).first { seed in
             let simulation = try Simulation(
                 seed: UInt64(seed), hasShareGroup: true, breaking: rules)
             return simulation.run(seconds: 30).violation?.rule
                 == "an accepted record is not delivered again"
         }
-        #expect(violation != nil)
+        #expect(detectingSeed != nil)
     }
 
     @Test(.soak)

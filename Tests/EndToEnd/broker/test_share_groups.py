@@ -10,7 +10,9 @@ from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
+from harness.tiered import Topic, store_settings
 from harness.waiting import wait_until
 
 SETTINGS = ["share.coordinator.state.topic.num.partitions=3", "offsets.topic.num.partitions=3",
@@ -114,6 +116,34 @@ def test_commands_and_java_admin_client(cluster):
     assert command(node, f"{consume} -c 1") == "9\n"
 
 
+def test_tiered_and_compacted_topics(cluster, directory):
+    store = directory / "store"
+    store.mkdir()
+    node = cluster(settings=[*SETTINGS, *store_settings(f"file://{store}"), "millrace.remote.chunk.bytes=5000",
+                             "log.cleaner.backoff.ms=100"])
+    topic, now = Topic(node), int(time.time() * 1000)
+    topic.write(range(600), timestamp=lambda number: now - 7_200_000 * (number < 155))
+    topic.wait_for("local_start_offset", 500)
+    command(node, "config set group recent share.auto.offset.reset=by_duration:PT1H")
+    command(node, "config set group workers share.auto.offset.reset=earliest")
+    away = store.rename(directory / "away")
+    command(node, "consume events --share-group workers -c 1 --timeout 2s", 3)
+    away.rename(store)
+    for group, first in (("workers", 0), ("recent", 155)):
+        values = command(node, f"consume events --share-group {group} -c {600 - first}").split()
+        assert list(map(int, values)) == list(range(first, 600))
+
+    topic = Topic(node, "latest", remote_storage_enable=False, cleanup_policy="compact", min_cleanable_dirty_ratio=0)
+    producer = topic.producer()
+    for number in range(600):
+        producer.produce("latest", str(number).ljust(200), str(number if number % 25 == 3 or number >= 400 else 400))
+    assert producer.flush(60) == 0
+    kept = [str(number) for number in (*range(3, 400, 25), *range(400, 600))]
+    wait_until("compaction", lambda: command(node, "consume latest -e").split() == kept)
+    assert command(node, f"consume latest --share-group workers -c {len(kept)}").split() == kept
+    assert [entry["committed_offset"] for entry in describe(node)["partitions"]] == [600, 600]
+
+
 class Worker:
     """A consumer process, with the time of each value's last delivery and first confirmation."""
 
@@ -174,3 +204,23 @@ def test_consumers_leaders_and_coordinators_are_killed(cluster):
     assert set().union(*(worker.delivered for worker in workers)) == set(sent)
     assert not [value for first in workers for value, confirmed in first.confirmed.items()
                 if any(other.delivered.get(value, 0) > confirmed for other in workers)]
+
+
+@pytest.mark.slow
+def test_clients_outlast_an_unavailable_share_coordinator(cluster):
+    nodes = cluster(3, settings=[*SETTINGS[1:], "share.coordinator.state.topic.num.partitions=1",
+                                 "share.coordinator.state.topic.replication.factor=1", "share.coordinator.write.timeout.ms=500"])
+    producer = create_queue(nodes)
+
+    def produce_until(what, condition, value):
+        wait_until(what, condition, 120, step=lambda: (producer.produce("tasks", value), time.sleep(0.01)), details=nodes.logs)
+
+    with closing(Worker(nodes, java=True)) as java, closing(Worker(nodes)) as python:
+        produce_until("both consumers", lambda: java.confirmed and python.confirmed, "1")
+        coordinator = nodes.partitions("__share_group_state")[0].leader
+        nodes.local("kill", "--node", coordinator)
+        producer.produce("tasks", "1")
+        assert "OFFSET_NOT_AVAILABLE" in command(nodes, "consume tasks --share-group workers --timeout 10s", 3)
+        assert java.process.poll() is None and python.process.poll() is None
+        nodes.local("start", "--node", coordinator)
+        produce_until("both consumers to resume", lambda: 2 in java.confirmed and 2 in python.confirmed, "2")

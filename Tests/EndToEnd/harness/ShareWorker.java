@@ -16,7 +16,13 @@ public class ShareWorker {
     public static void main(String[] arguments) throws Exception {
         var settings = new Properties();
         settings.load(new StringReader(arguments[0]));
-        if (arguments[1].equals("work")) work(settings); else administer(settings);
+        try {
+            if (arguments[1].equals("work")) work(settings); else administer(settings);
+        } catch (Exception error) {
+            // The source launcher fails to print an exception from another thread.
+            error.printStackTrace();
+            System.exit(1);
+        }
     }
 
     static KafkaShareConsumer<String, String> open(Properties settings) {
@@ -27,6 +33,16 @@ public class ShareWorker {
         return consumer;
     }
 
+    /** A commit that times out confirms nothing. */
+    static Map<TopicIdPartition, Optional<KafkaException>> commit(KafkaShareConsumer<String, String> consumer) {
+        try {
+            return consumer.commitSync(Duration.ofSeconds(5));
+        } catch (org.apache.kafka.common.errors.TimeoutException error) {
+            System.err.println(error);
+            return Map.of();
+        }
+    }
+
     static void work(Properties settings) {
         var consumer = open(settings);
         while (!System.out.checkError()) {
@@ -35,7 +51,7 @@ public class ShareWorker {
                 System.out.println("delivered " + record.value() + " " + System.nanoTime());
                 consumer.acknowledge(record);
             }
-            consumer.commitSync(Duration.ofSeconds(10)).forEach((partition, error) -> {
+            commit(consumer).forEach((partition, error) -> {
                 if (error.isPresent()) return;
                 for (var record : records.records(partition.topicPartition())) {
                     System.out.println("confirmed " + record.value() + " " + System.nanoTime());

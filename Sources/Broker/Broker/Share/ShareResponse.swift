@@ -31,8 +31,11 @@ struct ShareResponse: Sendable {
     /// Must be called on the connection's shard.
     func send(_ shard: Shard) {
         let topics = outcomes.sorted { $0.key < $1.key }.byTopic(\.key.topic)
-        let codes = topics.flatMap(\.items).flatMap { [$1.acknowledgement, $1.delivery.code] }
-        shard.note(token, ([code] + codes).map(\.rawValue))
+        var counted = code
+        for outcome in outcomes.values where counted == .none {
+            counted = outcome.acknowledgement == .none ? outcome.delivery.code : outcome.acknowledgement
+        }
+        shard.metrics.failed(api: token.api.rawValue, errorCode: counted.rawValue)
         var hints = LeaderHints(shard)
         var slices: [LogSlice] = []
         var response = ShareFetchResponse()

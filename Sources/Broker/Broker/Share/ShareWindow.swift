@@ -77,8 +77,8 @@ final class ShareWindow {
         answerWaiters(through: records?.savedVersion ?? 0, .none, shard)
         if call == nil, retryAt ?? now <= now { startCall(shard) }
         if let waitingAt, let next = nextOffset, next < waitingAt ?? .max { wakeFetches(shard) }
-        let next = [records?.nextExpiry, retryAt].compactMap { $0 }.reduce(
-            max(idleAt, now + .seconds(1)), min)
+        let latest = max(idleAt, now + .seconds(1))
+        let next = min(latest, records?.nextExpiry ?? latest, retryAt ?? latest)
         if let timer {
             guard next < timer.at else { return }
             shard.upkeep.timers.cancel(timer.id)

@@ -78,6 +78,7 @@ package struct ShareState: Equatable, Sendable {
         if change.startOffset >= startOffset {
             (startOffset, finishedCount) = (change.startOffset, change.finishedCount)
         }
+        guard !ranges.isEmpty || !change.ranges.isEmpty else { return }
         let start = startOffset
         var waiting = (ranges + change.ranges).filter { $0.isValid && $0.last >= start }
             .sorted { $0.first > $1.first }
