@@ -88,12 +88,13 @@ def test_consumers_share_a_partition_with_aborted_and_failing_records(cluster):
 
 
 def test_commands_and_java_admin_client(cluster):
-    node = cluster(settings=SETTINGS)
+    node = cluster(settings=SETTINGS, registry=True)
     create_queue(node, records=10)
     consume = "consume tasks --share-group workers"
     assert command(node, f"{consume} -c 3 --ack release").split() == ["0", "1", "2"]
     assert command(node, f"{consume} -c 2 --ack reject").split() == ["0", "1"]
     assert command(node, f"{consume} -c 2").split() == ["2", "3"]
+    assert "could not be decoded" in command(node, f"{consume} --decode --schema-registry {node.registry_url}", 1)
     group = describe(node)
     assert (group["type"], group["partitions"][0]["committed_offset"], group["lag"]) == ("share", 4, 6)
     command(node, "group reset-offsets workers --to 1 --yes")
@@ -107,7 +108,7 @@ def test_commands_and_java_admin_client(cluster):
         lines = java.communicate(timeout=120)[0].splitlines()
     finally:
         java.kill()
-    assert lines == ["5 from 2 [Optional.empty]"] * 2 + ["1 member", "start 7 lag 3", "0 groups"]
+    assert lines == ["5 from 2 [Optional.empty]"] * 2 + ["1 member", "start 7 lag 3", "0 share groups"]
 
     command(node, "cluster feature share.version=0 --yes")
     assert "cluster feature share.version=1" in command(node, f"{consume} -e", 1)

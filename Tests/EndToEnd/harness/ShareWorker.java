@@ -78,7 +78,7 @@ public class ShareWorker {
             System.out.println("start " + offset.startOffset() + " lag " + offset.lag().get());
             admin.deleteShareGroupOffsets(GROUP, Set.of(TOPIC)).all().get();
             admin.deleteShareGroups(List.of(GROUP)).all().get();
-            System.out.println(admin.listGroups().all().get().size() + " groups");
+            System.out.println(admin.listGroups(ListGroupsOptions.forShareGroups()).all().get().size() + " share groups");
         }
     }
 }

@@ -33,7 +33,8 @@ struct ShareResponse: Sendable {
         let topics = outcomes.sorted { $0.key < $1.key }.byTopic(\.key.topic)
         var counted = code
         for outcome in outcomes.values where counted == .none {
-            counted = outcome.acknowledgement == .none ? outcome.delivery.code : outcome.acknowledgement
+            counted =
+                outcome.acknowledgement == .none ? outcome.delivery.code : outcome.acknowledgement
         }
         shard.metrics.failed(api: token.api.rawValue, errorCode: counted.rawValue)
         var hints = LeaderHints(shard)

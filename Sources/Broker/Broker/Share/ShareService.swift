@@ -136,7 +136,11 @@ extension Sequence {
     /// The elements by topic, in the order of the topic ids.
     func byTopic(_ topic: (Element) -> TopicID) -> [(topic: TopicID, items: [Element])] {
         let all = Array(self)
-        if let only = all.first.map(topic), all.allSatisfy({ topic($0) == only }) { return [(only, all)] }
-        return Dictionary(grouping: all, by: topic).sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+        if let only = all.first.map(topic), all.allSatisfy({ topic($0) == only }) {
+            return [(only, all)]
+        }
+        return Dictionary(grouping: all, by: topic).sorted { $0.key < $1.key }.map {
+            ($0.key, $0.value)
+        }
     }
 }

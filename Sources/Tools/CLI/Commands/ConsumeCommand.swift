@@ -19,6 +19,7 @@ enum ConsumeCommand {
             With --share-group, the command takes records from a work queue and acknowledges them
             after printing. A new share group starts at the latest offset unless its setting
             share.auto.offset.reset differs. -e exits after two seconds without a record.
+            A record that --decode cannot read is released, and the command fails.
 
             The command fails if it cannot start reading within --timeout. With -e or @TIME:@TIME,
             it also fails if records remain and none arrives within that time. An explicit --timeout

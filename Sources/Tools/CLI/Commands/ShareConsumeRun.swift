@@ -50,7 +50,7 @@ struct ShareConsumeRun {
             ContinuousClock.now, ContinuousClock.now, ContinuousClock.now
         )
         var (hasStarted, hasWarned) = (false, false)
-        while !printer.isFull, !Interrupt.isSet {
+        while !printer.isFull, !Interrupt.isSet, !hasBadRecord {
             let hasRecords = try turn(consumer)
             let now = ContinuousClock.now
             if hasRecords { lastRecord = now }
@@ -76,14 +76,30 @@ struct ShareConsumeRun {
         }
     }
 
+    /// Continuing after a record that `--decode` cannot read would use up its deliveries.
+    private var hasBadRecord: Bool { printer.decoding?.failures ?? 0 > 0 }
+
+    /// Returns the records that were printed. The others are released when the consumer closes.
+    private func print(_ records: [ShareRecord]) throws(CLIError) -> [ShareRecord] {
+        guard printer.decoding != nil else {
+            try printer.print(records.map(\.record), before: [:])
+            return records
+        }
+        for (index, delivery) in records.enumerated() {
+            try printer.print([delivery.record], before: [:])
+            if hasBadRecord { return Array(records[..<index]) }
+        }
+        return records
+    }
+
     /// Prints and acknowledges the next records. Returns whether there were any.
     private func turn(_ consumer: ShareConsumer) throws(CLIError) -> Bool {
         let limit = min(500, printer.remaining)
-        let records = try blocking { () async throws(ClientError) in
+        let polled = try blocking { () async throws(ClientError) in
             try await consumer.poll(max: limit, timeout: .milliseconds(200))
         }
-        guard !records.isEmpty else { return false }
-        try printer.print(records.map(\.record), before: [:])
+        guard !polled.isEmpty else { return false }
+        let records = try print(polled)
         let choice = invocation.text("ack")
         let decision: ShareRecord.Decision =
             choice == "release" ? .release : choice == "reject" ? .reject : .accept
