@@ -17,16 +17,17 @@ package final class SchemaOutput: Prerequisite {
     private var writer: FramedWriter?
     private unowned let wiring: Wiring
     private let node: Int
+    private let isSQL: Bool
 
-    /// - Parameter unwrapsRows: whether the caller can write a row's only field, for `isBare`.
+    /// - Parameter isSQL: as for `FramedWriter`. The caller must then also follow `isBare`.
     package init(
         _ format: RegistryFormat, _ wiring: Wiring, node: Int, topic: String, isKey: Bool,
         value: RowSchema.Column,
-        unwrapsRows: Bool = false
+        isSQL: Bool = false
     ) {
-        (self.wiring, self.node) = (wiring, node)
+        (self.wiring, self.node, self.isSQL) = (wiring, node, isSQL)
         let (access, subject) = (wiring.registry, format.subject(of: topic, isKey: isKey))
-        let bare = unwrapsRows && value.children.count == 1 ? value.children.first : nil
+        let bare = isSQL && value.children.count == 1 ? value.children.first : nil
         choose = { () throws(RegistryError) in
             do throws(RegistryError) {
                 return try Self.choice(
@@ -80,10 +81,10 @@ package final class SchemaOutput: Prerequisite {
         guard writer == nil else { return nil }
         let (choice, obstacle) = task.progress
         guard let choice else { return obstacle }
-        do { writer = try FramedWriter(choice.schema, message: choice.message) } catch {
+        do { writer = try FramedWriter(choice.schema, message: choice.message, isSQL: isSQL) } catch
+        {
             return .failed(cause: "\(error)")
         }
-        writer?.dropsNulls = true
         isBare = choice.isBare
         return nil
     }

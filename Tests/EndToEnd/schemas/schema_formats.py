@@ -20,7 +20,7 @@ message Sale {
   sint64 id = 1; int32 n = 2; uint64 big = 3; optional string note = 4; State state = 5; repeated Item items = 6;
   map<int32, string> names = 7; google.protobuf.Timestamp at = 8; google.protobuf.Int32Value wrapped = 9;
   oneof way { string card = 10; fixed32 cash = 11; } repeated float scores = 12; Sale parent = 13;
-  google.protobuf.Struct more = 14;
+  google.protobuf.Struct more = 14; google.protobuf.Value free = 15;
 }"""
 
 
@@ -60,24 +60,33 @@ def avro():
     assert "no field 'nite'" in site.run("sql", "--bounded", table("orders", "nite STRING") + "SELECT * FROM orders").stderr
 
 
+def records_in_a_union():
+    schema = record("Event", what=[record("Created", id="int"), record("Deleted", id="int")])
+    site.send("changes", site.avro(schema), [{"what": ("Deleted", {"id": 1})}])
+    copies("changes", [{"what": {"id": 1}}])
+    equal(len({each.value() for each in site.messages("changes") + site.messages("changes2")}), 1)
+
+
 def protobuf():
     compile_proto(site.dir, "item", 'syntax = "proto3"; package shop; message Item { string sku = 1; }')
     kind = compile_proto(site.dir, "sale", PROTO).Sale
     fields = {"id": -5, "n": -1, "big": 2**64 - 1, "note": "", "state": "PAID", "items": [{"sku": "a"}], "cash": 2**32 - 1,
               "scores": [0.5, 2]}
-    sales = [kind(**fields, names={0: "x"}, at=MOMENT, wrapped={"value": 0}, more={"a": [1, None]}), kind(parent={"n": 1})]
+    sales = [kind(**fields, names={0: "x"}, at=MOMENT, wrapped={"value": 0}, more={"a": [1, None]}),
+             kind(parent={"n": 1}, free={"bool_value": True})]
     site.send("sales", ProtobufSerializer(kind, site.registry), sales)
     first, second = site.sql("SELECT * FROM sales")
     equal(first, fields | {"names": {"0": "x"}, "at": "1969-12-31T23:59:58.123456Z", "wrapped": 0, "card": None, "parent": None,
-                           "more": '{"a":[1.0,null]}'})
+                           "free": None, "more": '{"a":[1.0,null]}'})
     equal([second[name] for name in ("id", "note", "state", "items", "wrapped")], [0, None, "NEW", [], None])
     copies("sales", sales, ProtobufDeserializer(kind), "--message", "Sale")
 
 
 def json_schema():
     schema = json.dumps({"title": "Visit", "type": "object", "required": ["id"], "$defs": {"text": {"type": "string"}},
-                         "properties": {"id": {"type": "integer", "minimum": 0}, "page": {"$ref": "#/$defs/text"}}})
-    visits = [{"id": 1, "page": "/"}, {"id": 2}]
+                         "properties": {"id": {"type": "integer", "minimum": 0}, "page": {"$ref": "#/$defs/text"},
+                                        "free": {"type": "object"}, "any": {}, "level": {"enum": [1, 2]}}})
+    visits = [{"id": 1, "page": "/", "free": {"a": 1}, "any": "12"}, {"id": 2, "any": [1], "level": 2}]
     site.send("visits", JSONSerializer(schema, site.registry), visits)
     equal(site.sql("SELECT id + 1 AS n, page FROM visits"), [{"n": 2, "page": "/"}, {"n": 3, "page": None}])
     copies("visits", visits, JSONDeserializer(schema))
@@ -130,6 +139,6 @@ def bad_records():
         assert len(done.stdout.splitlines()) == 2 and f"{name}-0@1" in done.stderr and cause in done.stderr, done
 
 
-for check in avro, protobuf, json_schema, derived_schemas, references_headers_and_versions, bad_records:
+for check in avro, records_in_a_union, protobuf, json_schema, derived_schemas, references_headers_and_versions, bad_records:
     check()
 print("schema_formats: ok")

@@ -36,11 +36,6 @@ extension Encoding {
     }
 
     private mutating func record(_ value: JSONView, _ type: Int, depth: Int) throws(SchemaError) {
-        if let text = embeddedJSON(in: value) {
-            return try JSONView.reading(text) { inner throws(SchemaError) in
-                try record(inner, type, depth: depth)
-            }
-        }
         let fields = schema.nodes[type].fields
         for (index, member) in try members(of: value, type).enumerated() {
             do {

@@ -7,11 +7,6 @@ extension Encoding {
         let fields = schema.nodes[type].fields
         let isJSON = schema.nodes[type].scalar.logical == .json
         if isJSON, fields.count > 1 { return try jsonValue(value, fields, depth: depth) }
-        if let text = embeddedJSON(in: value) {
-            return try JSONView.reading(text) { inner throws(SchemaError) in
-                try message(inner, type, depth: depth)
-            }
-        }
         var oneofs: [Int] = []
         for (index, member) in try (isJSON ? [value] : members(of: value, type)).enumerated() {
             do throws(SchemaError) {

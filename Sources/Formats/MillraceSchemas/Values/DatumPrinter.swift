@@ -52,6 +52,12 @@ package struct DatumPrinter {
             case .uuid: bytes.append(jsonString: LogicalText.uuid(datum.bytes).utf8)
             default: bytes.append(jsonString: Base64.encode(datum.bytes).utf8)
             }
+        case .record
+        where datum.branch >= 0 && decoder.alternativeRecords.contains(Int(datum.type)):
+            // The fields alone may not tell which record it is.
+            bytes += "{\(decoder.schema.nodes[Int(datum.type)].name.quotedAsJSON):".utf8
+            try record(datum, data, decoder, isJSON: false)
+            bytes.append(UInt8(ascii: "}"))
         case .record: try record(datum, data, decoder, isJSON: scalar.logical == .json)
         case .array, .map: try collection(datum, data, decoder)
         }

@@ -7,6 +7,12 @@ package final class WireDecoder {
     private let (root, isProtobuf): (Int, Bool)
     private let memory = PinnedArrays()
 
+    /// The records that share a union with another record.
+    private(set) lazy var alternativeRecords = Set(
+        schema.nodes.filter { $0.kind == .union }.map {
+            $0.children.filter { schema.nodes[$0].kind == .record }
+        }.filter { $0.count > 1 }.joined())
+
     package init(_ schema: WireSchema) {
         (self.schema, root, isProtobuf) = (schema, schema.root, schema.isProtobuf)
         plan = .allocate(capacity: 1)

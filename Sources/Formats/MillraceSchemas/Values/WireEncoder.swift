@@ -81,6 +81,8 @@ struct Encoding {
             return "\(node.label) (\(node.symbols.prefix(20).joined(separator: ", ")))"
         case (_, .bytes): return "base64 string"
         case (_, .fixed): return "base64 string of \(node.scalar.size) bytes"
+        case (.none, .record):
+            return "\(node.label) (an object with \(node.fields.prefix(5).map(\.name)))"
         default: return node.label
         }
     }
@@ -188,10 +190,5 @@ struct Encoding {
             throw mismatch(value, type)
         }
         return bytes
-    }
-
-    /// SQL holds a recursive record, or JSON, as text.
-    func embeddedJSON(in value: JSONView) -> [UInt8]? {
-        value.string.flatMap { $0.first == UInt8(ascii: "{") ? Array($0) : nil }
     }
 }

@@ -149,7 +149,7 @@ final class FormattedRecords: RecordEncoder {
             let output = SchemaOutput(
                 format, context.wiring, node: context.node, topic: topic, isKey: part === key,
                 value: .init(part === key ? "\(topic) key" : topic, .json, as: .row(fields)),
-                unwrapsRows: true)
+                isSQL: true)
             part.framed = (output, JSONRowEncoder(part.layout.fields))
         }
     }
