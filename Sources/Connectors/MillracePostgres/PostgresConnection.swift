@@ -153,7 +153,7 @@ final class PostgresConnection {
     /// Throws if the job is stopping.
     func checkCancellation() throws {
         if context.isCancelled || isCancelled() {
-            throw ConnectorError("the connector was stopped")
+            throw ConnectorError("the sink was stopped")
         }
     }
 

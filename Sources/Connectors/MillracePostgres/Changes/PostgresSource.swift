@@ -42,7 +42,7 @@ package struct PostgresSource: RetainingSource {
     package var temporary: Self {
         var source = self
         if mode == .durable { source.mode = .temporary }
-        source.slot = "millrace_query_" + String(UInt64.random(in: 0 ... .max), radix: 16)
+        source.slot = Self.serverName("query", String(UInt64.random(in: 0 ... .max), radix: 16))
         return source
     }
 
