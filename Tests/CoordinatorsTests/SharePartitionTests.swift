@@ -68,7 +68,7 @@ import Testing
         window.skip(2...1 << 40)
         window.advance(to: 1)
         #expect(end([0, 1], .accept) == .none)
-        #expect(window.nextOffset == 1 << 40 + 1)
+        #expect(window.nextOffset == Int64(1 << 40 + 1))
     }
 
     @Test mutating func invalidRangesAreRefused() throws {

@@ -144,7 +144,7 @@ final class KafkaFilesTests {
     @Test func aReleaseVersionSelectsFeatureLevels() throws {
         #expect(try InitialFeatures(release: "4.3.1", features: []).reduced == [])
         let features = try InitialFeatures(release: "4.0-IV1", features: [("group.version", "0")])
-        #expect(features.levels["metadata.version"] == 23 && features.reduced.count == 3)
+        #expect(features.levels["metadata.version"] == 23 && features.reduced.count == 4)
         for release in ["2.8", "3.3-IV0", "4.4", ""] {
             #expect(throws: CommandError.self) {
                 try InitialFeatures(release: release, features: [])

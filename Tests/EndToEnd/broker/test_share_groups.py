@@ -91,12 +91,14 @@ def test_commands_and_java_admin_client(cluster):
     node = cluster(settings=SETTINGS, registry=True)
     create_queue(node, records=10)
     consume = "consume tasks --share-group workers"
-    assert command(node, f"{consume} -c 3 --ack release").split() == ["0", "1", "2"]
+    assert command(node, f"{consume} --ack release").split() == list("0123456789")
     assert command(node, f"{consume} -c 2 --ack reject").split() == ["0", "1"]
     assert command(node, f"{consume} -c 2").split() == ["2", "3"]
     assert "could not be decoded" in command(node, f"{consume} --decode --schema-registry {node.registry_url}", 1)
     group = describe(node)
     assert (group["type"], group["partitions"][0]["committed_offset"], group["lag"]) == ("share", 4, 6)
+    with open("/dev/full", "w") as full:
+        assert subprocess.run([node.program, *consume.split(), "-b", node.bootstrap], stdout=full, timeout=90).returncode == 1
     command(node, "group reset-offsets workers --to 1 --yes")
     assert command(node, f"{consume} -e").split() == list("123456789")
     command(node, "group delete workers --yes")

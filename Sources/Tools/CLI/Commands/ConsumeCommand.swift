@@ -20,6 +20,8 @@ enum ConsumeCommand {
             after printing. A new share group starts at the latest offset unless its setting
             share.auto.offset.reset differs. -e exits after two seconds without a record.
             A record that --decode cannot read is released, and the command fails.
+            --ack release prints the available records once, for up to ten seconds, and releases
+            them on exit. Each run counts toward the delivery limit, which archives a record.
 
             The command fails if it cannot start reading within --timeout. With -e or @TIME:@TIME,
             it also fails if records remain and none arrives within that time. An explicit --timeout

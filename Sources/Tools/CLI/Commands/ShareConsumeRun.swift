@@ -12,11 +12,17 @@ struct ShareConsumeRun {
 
     /// With `--exit`, the queue counts as empty after this time without a record.
     private static let idleTime = Duration.seconds(2)
+    /// How long `--ack release` may hold records. The shortest lock is 15 s by default.
+    private static let holdTime = Duration.seconds(10)
     private static let noticeDelay = Duration.seconds(3)
 
     let invocation: Invocation
     let printer: RecordPrinter
     let group: String
+
+    /// Records are then released only on exit. Otherwise they would return at once, until the
+    /// delivery limit archives them.
+    private var isReleasing: Bool { invocation.text("ack") == "release" }
 
     static func checkFlags(_ invocation: Invocation) throws(CLIError) {
         guard invocation.has("share-group") else {
@@ -45,7 +51,9 @@ struct ShareConsumeRun {
             try await ShareConsumer.open(settings, group: group, topics: topics)
         }
         defer { try? blocking { await consumer.close() } }
+        Terminal.onOutputFailure { try? blocking { await consumer.close() } }
         Interrupt.watch()
+        var firstRecord: ContinuousClock.Instant?
         var (lastRecord, lastHealthy, lastTrouble) = (
             ContinuousClock.now, ContinuousClock.now, ContinuousClock.now
         )
@@ -53,7 +61,8 @@ struct ShareConsumeRun {
         while !printer.isFull, !Interrupt.isSet, !hasBadRecord {
             let hasRecords = try turn(consumer)
             let now = ContinuousClock.now
-            if hasRecords { lastRecord = now }
+            if hasRecords { (firstRecord, lastRecord) = (firstRecord ?? now, now) }
+            if isReleasing, now - (firstRecord ?? now) > Self.holdTime { return }
             if !hasRecords, let trouble = try blocking(nil, { await consumer.trouble }) {
                 lastTrouble = now
                 let isLimited = !hasStarted || invocation.has("timeout") || invocation.has("exit")
@@ -67,7 +76,11 @@ struct ShareConsumeRun {
                 continue
             }
             (lastHealthy, hasStarted, hasWarned) = (now, true, false)
-            if invocation.has("exit"), now - max(lastRecord, lastTrouble) > Self.idleTime { return }
+            if invocation.has("exit") || isReleasing,
+                now - max(lastRecord, lastTrouble) > Self.idleTime
+            {
+                return
+            }
             if invocation.has("count"), invocation.has("timeout"),
                 now - lastRecord > invocation.timeout
             {
@@ -100,9 +113,9 @@ struct ShareConsumeRun {
         }
         guard !polled.isEmpty else { return false }
         let records = try print(polled)
-        let choice = invocation.text("ack")
+        guard !isReleasing else { return true }
         let decision: ShareRecord.Decision =
-            choice == "release" ? .release : choice == "reject" ? .reject : .accept
+            invocation.text("ack") == "reject" ? .reject : .accept
         do throws(CLIError) {
             try blocking { () async throws(ClientError) in
                 for record in records { await consumer.acknowledge(record, decision) }

@@ -31,6 +31,18 @@ package enum Terminal {
         if !isHeld { write(bytes, to: STDOUT_FILENO) }
     }
 
+    private static let cleanUp = Mutex<(@Sendable () -> Void)?>(nil)
+
+    /// Sets what runs before the process exits because it cannot write its output.
+    package static func onOutputFailure(_ body: @escaping @Sendable () -> Void) {
+        cleanUp.withLock { $0 = body }
+    }
+
+    private static func exitAfterFailure(_ status: Int32) -> Never {
+        cleanUp.withLock { $0.take() }?()
+        _exit(status)
+    }
+
     /// What `body` writes as results, instead of its being written.
     package static func held(_ body: () -> Void) -> String {
         heldBack.withLock { $0 = [] }
@@ -96,13 +108,13 @@ package enum Terminal {
             if count >= 0 {
                 done += count
             } else if errno == EPIPE {
-                _exit(descriptor == STDOUT_FILENO ? 141 : 1)
+                exitAfterFailure(descriptor == STDOUT_FILENO ? 141 : 1)
             } else if errno == EAGAIN {
                 usleep(1000)
             } else if errno != EINTR {
                 guard descriptor == STDOUT_FILENO else { return }
                 error("cannot write to standard output: \(NetError.text(of: errno))")
-                _exit(1)
+                exitAfterFailure(1)
             }
         }
     }

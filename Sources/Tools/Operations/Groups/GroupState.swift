@@ -146,6 +146,12 @@ extension ClusterOperations {
                 unfinished: shared?[$0]?.lag)
         }
         group.positions = try await addingLag(to: positions, inSeconds: lagSeconds)
+        // The stored start offset follows retention only at the next fetch.
+        for (index, position) in group.positions.enumerated() where group.isShareGroup {
+            group.positions[index].committed = position.committed.map {
+                max($0, position.start ?? 0)
+            }
+        }
         return group
     }
 
