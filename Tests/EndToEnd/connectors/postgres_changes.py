@@ -212,7 +212,7 @@ def check_upgrade(server):
     def declare(column, value):
         table = shell_command(server, "wide", f"id INT, body STRING{column}")[-1].split(";")[0]
         script.write_text(f"""
-            SET 'state.backend.type' = 'rocksdb'; {table};
+            SET 'state.backend.type' = 'rocksdb'; SET 'pipeline.bad-records' = 'dead-letter'; {table};
             CREATE TABLE sizes (id INT, size INT, n INT, PRIMARY KEY (id) NOT ENFORCED) WITH (
                 'connector' = 'jdbc', 'url' = 'jdbc:{server.url}', 'table-name' = 'sizes');
             INSERT INTO sizes SELECT id, CHAR_LENGTH(body), {value} FROM t""")
@@ -228,7 +228,7 @@ def check_upgrade(server):
         INSERT INTO wide VALUES (0, 'small')""")
     job("submit", declare("", "0"))
     expect("0")
-    server.execute("ALTER TABLE wide ADD n int DEFAULT 7")
+    server.execute("ALTER TABLE wide ADD n bigint DEFAULT 7")
     job("upgrade", "wide", declare(", n INT", "n"))
     expect()
     job("rescale", "wide", "--lanes", "3")
@@ -236,6 +236,9 @@ def check_upgrade(server):
     expect()
     server.execute("TRUNCATE wide; INSERT INTO wide VALUES (11, 'last')")
     expect()
+    server.execute("UPDATE wide SET n = 2 ^ 40")
+    [letter] = wait_for_value("a dead letter", lambda: read_topics(cluster, ["wide.errors"]), bool)
+    assert json.loads(letter.value) == {"id": 11, "body": "last", "n": 2**40}, letter
 
 
 if options.scenario == "shell":

@@ -142,7 +142,9 @@ struct CapturedTable {
             throw .refusal("cannot read \(place); run: GRANT SELECT ON \(name) TO \(user)")
         }
         guard let form = ValueForm(column.type, as: field.kind) else {
-            throw .refusal("\(place) is \(column.type); declare it with that type, or as a string")
+            throw .refusal(
+                "\(place) is \(column.type); declare it as a string, or with the matching type if "
+                    + "there is one")
         }
         columns.append(
             Column(

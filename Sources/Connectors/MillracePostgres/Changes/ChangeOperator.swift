@@ -109,6 +109,9 @@ private final class ChangeOperator {
         rows.put(key.bytes, new.bytes, isNew: before == nil)
         let after = Bytes(rebasing: new.bytes.dropFirst(8))
         wiring.spend(after.count)
+        // A dead letter then has the row's key and JSON.
+        wiring.subject.pointee?.key = record.key
+        wiring.subject.pointee?.value = after
         if before?.elementsEqual(after) != true { emit(JSONChange(old: before, new: after), time) }
     }
 

@@ -35,8 +35,9 @@ package struct PostgresSource: RetainingSource {
     package var summary: String { "\(address), changes of table \(table.exact), slot \(slot)" }
 
     package var cleanup: String {
-        "the replication slot \(slot) retains WAL until it is dropped; unless another job uses "
-            + "it, run on \(address): \(dropStatement)"
+        "a new job would not delete outdated rows from the copies of \(table.exact), so empty "
+            + "those first. The replication slot retains WAL until you run, on \(address): "
+            + dropStatement
     }
 
     package var temporary: Self {
