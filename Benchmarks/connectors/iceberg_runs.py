@@ -1,26 +1,31 @@
 """Compare the Iceberg sink with the Parquet sink, and measure the memory of its key index."""
 import json
-import os
 import shutil
 import statistics
+import subprocess
 import sys
+import time
+from contextlib import suppress
 from pathlib import Path
 
 from Benchmarks.common.processes import MILLRACE, running_node
 from Benchmarks.connectors.connector_runs import ROWS_PER_FILE, run_to_end
 from Benchmarks.connectors.sales import FIRST_ID, generate
 from Benchmarks.connectors.sql_scripts import table, write_script
+from Benchmarks.sql.sql_runs import children_cpu
 
 
 def query(script: Path) -> tuple[float, float]:
     """Return the CPU seconds and the peak MiB of a bounded query."""
-    log = script.with_suffix(".log")
-    process = os.posix_spawn(MILLRACE, [MILLRACE, "sql", "--bounded", "-f", script], os.environ,
-                             file_actions=[(os.POSIX_SPAWN_OPEN, 2, log, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)])
-    _, status, usage = os.wait4(process, 0)
-    if status:
-        sys.exit(f"connectors: {script} failed; see {log}")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
+    before, peak = children_cpu(), 0.0
+    with subprocess.Popen([MILLRACE, "sql", "--bounded", "-f", script], stderr=subprocess.PIPE, text=True) as process:
+        while process.poll() is None:
+            with suppress(IndexError, OSError):  # An exiting process has no VmHWM.
+                peak = int(Path(f"/proc/{process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) / 1024
+            time.sleep(0.005)
+        if process.returncode:
+            sys.exit(f"connectors: {script} failed: {process.communicate()[1]}")
+    return children_cpu() - before, peak
 
 
 def check(warehouse: Path, rows: int) -> None:
