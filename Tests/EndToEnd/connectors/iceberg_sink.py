@@ -196,6 +196,7 @@ def rows_of_another_writer_are_updated():
     expect(lambda: lake.rows(rest.files["foreign"]), change("foreign", model, [(1, "new"), (2, None)]))
     foreign.refresh().append(pa.table({"id": [4], "note": ["old"]}))
     expect(lambda: lake.rows(rest.files["foreign"]), change("foreign", model, [(4, "new")]))
+    wait_for_value("a warning", lambda: millrace("job describe", "foreign"), lambda text: "already had rows" in text)
     millrace("job cancel", "foreign")
     insert(declare("foreign", "n INT, " + KEYED, settings), "VALUES (7, 3, 'new')")
     assert lake.rows(rest.files["foreign"]) == [(1, "new", None), (3, "new", 7), (4, "new", None)]
@@ -254,6 +255,10 @@ def table_create_starts_at_the_first_offset_and_adds_columns():
         millrace("table create", topic)
         produce(topic, [(3, {"new": "text"}), (4, {"a`'b": {"x": 5, "y": "y"}, "new": 2})])
         expect(read, [*((n, {"x": n + 1, "y": None}, None) for n in kept), (4, {"x": 5, "y": "y"}, 2)])
+    millrace("topic create", "cases")
+    produce("cases", [(None, {"e": 1, "E": 2, "k": {"t": 3, "T": 4}})])
+    millrace("sql", "--bounded", millrace("table create", "cases", "--warehouse", warehouse, "--print"))
+    assert lake.rows(tables / "cases", "E_2 = 2")[0][:3] == (1, 2, {"t": 3, "T_2": 4})
     assert "already writes to" in millrace("table create", "customers", "--warehouse", warehouse / "other", status=1)
     assert "customers" in millrace("table create", "customer", "--warehouse", warehouse, status=1)
 

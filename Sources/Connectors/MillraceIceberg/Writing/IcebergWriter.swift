@@ -61,6 +61,12 @@ package final class IcebergWriter: SinkWriter {
         let layout = encoder.layout
         // No files are written while the catalog is unavailable.
         try reload(before: batch)
+        if batch.from == 0, context.runner.isContinuous, !contents.live.isEmpty {
+            context.report(
+                "the Iceberg table already had rows when this sink began, and they stay even if "
+                    + "the source no longer has them; for an exact copy, write to a new table",
+                about: "earlier rows")
+        }
         defer { files.discard() }
         let data = try encoder.finish().map { partition, file in
             try context.checkRunning()

@@ -52,7 +52,8 @@ package struct TopicTableScript {
 
     package var text: String {
         func statement(_ name: String, _ added: [String], _ options: [String: String]) -> String {
-            var lines = fields.map { "\($0.name.quotedName) \($0.type)" } + added
+            let columns = name == "lake" ? Self.distinct(fields) : fields
+            var lines = columns.map { "\($0.name.quotedName) \($0.type)" } + added
             if source["connector"] == "upsert-kafka" {
                 lines.append("PRIMARY KEY (\(Self.keyColumn)) NOT ENFORCED")
             }
@@ -87,6 +88,24 @@ package struct TopicTableScript {
             )
         }
         fields = Self.merge(Self.fields(of: tables[0]), source["format"] == "raw" ? [] : fields)
+    }
+
+    /// Numbers the names that differ from an earlier one only in letter case.
+    private static func distinct(_ fields: [SQLField]) -> [SQLField] {
+        func renamed(_ type: SQLType) -> SQLType {
+            switch type {
+            case .row(let parts): .row(distinct(parts))
+            case .array(let element): .array(renamed(element))
+            case .map(let key, let value): .map(key: key, value: renamed(value))
+            default: type
+            }
+        }
+        var taken: Set<String> = []
+        return fields.map { field in
+            var name = field.name
+            while !taken.insert(name.lowercased()).inserted { name += "_2" }
+            return SQLField(name, renamed(field.type))
+        }
     }
 
     /// A new sample may lack fields, or suggest other types than the table has.
