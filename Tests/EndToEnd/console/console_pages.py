@@ -279,7 +279,7 @@ def check_writes(browser, fixture):
     dialog.get_by_label("Settings").fill("retention.ms=86400000")
     preview(page)
     button(dialog, "Apply settings").click()
-    expect(page.locator("tr", has_text="retention.ms")).to_contain_text("86400000 (1 d)")
+    expect(page.locator("tr", has=page.get_by_text("retention.ms", exact=True))).to_contain_text("86400000 (1 d)")
 
     button(page, "Delete topic").click()
     expect(dialog).to_contain_text("millrace topic delete created")

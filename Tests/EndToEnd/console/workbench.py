@@ -222,7 +222,8 @@ def check_topics(browser, shop):
     browser.review("record")
     shop.run("topic", "create", "tiered", "-p", "1", "--config", "remote.storage.enable=true")
     browser.open("/topic?name=tiered&tab=partitions")
-    expect(page.locator("td:nth-child(n+9)")).to_have_text(["0", "0 B", "0 B"])
+    # The remote size can be unknown.
+    expect(page.locator("td:nth-child(n+9)")).to_have_text(["0", re.compile("^(0 B|–)$"), "0 B"])
 
 
 def check_dashboard_and_health(browser, shop):
