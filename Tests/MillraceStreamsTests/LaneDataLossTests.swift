@@ -72,7 +72,7 @@ struct LaneDataLossTests {
         try countTen(counts()).step(.revoked)
         let stored = try #require(try cluster.records(of: "job.state").last { $0.key[0] == 2 })
         let text = String(decoding: stored.value ?? [], as: UTF8.self)
-        #expect(text == #"{"offset":10,"leaderEpoch":0,"times":{}}"#)
+        #expect(text.hasPrefix(#"{"offset":10,"leaderEpoch":0,"times":{},"totals":{"#))
         let old = Array(#"{"offset":10,"times":{}}"#.utf8)
         cluster.write([
             ProducerRecord(topic: "job.state", partition: 0, key: stored.key, value: old)
