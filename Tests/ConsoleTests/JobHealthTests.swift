@@ -52,7 +52,8 @@ import Workers
             #expect(!JobSource.hidingPasswords(in: text).contains("hush"), "\(text)")
         }
         let plain =
-            "'password' = '${secret:db}', 'url' = 'jdbc:postgresql://h:5432/d';\nSELECT password, 'a@b'"
+            "'password' = '${secret:db}', 'url' = 'jdbc:postgresql://h:5432/d';\n"
+            + "SELECT password, 'a@b'"
         #expect(JobSource.hidingPasswords(in: plain) == plain)
     }
 }

@@ -165,7 +165,8 @@ extension StreamTask {
             let before = node.inputs.reduce(0) { $0 &+ totals.made[$1] }
             let recordsIn = node.inputs.isEmpty ? totals.received[node.id] : before
             return LaneStatus.Operator(
-                id: node.id, name: node.kind, recordsIn: recordsIn, recordsOut: totals.made[node.id])
+                id: node.id, name: node.kind, recordsIn: recordsIn,
+                recordsOut: totals.made[node.id])
         }
         status.times = watermarks.operators.sorted { $0.key < $1.key }.map { node, line in
             let slowest = line.lanes.indices.min { line.lanes[$0] < line.lanes[$1] }
