@@ -18,6 +18,8 @@ const IDENTIFIER_COLUMN = /(^|[_ ])(id|year|zip|port|code|phone|ts|timestamp)$/i
 
 /** Removes floating-point noise, and rounds a long fraction to 4 places or 4 significant digits. */
 export function rounded(value) {
+  // SQL writes a DOUBLE as Java does, such as 1.5E-8, which `parseJSON` can keep as text.
+  if (/^-?\d\.\d{1,16}E-?\d{1,2}$/.test(value?.text)) return rounded(Number(value));
   if (typeof value !== "number" || Number.isInteger(value)) return value;
   const short = Number(value.toPrecision(11));
   if (Math.abs(short - value) <= Math.abs(value) * 1e-14) return short;

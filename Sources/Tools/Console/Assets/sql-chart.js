@@ -12,7 +12,7 @@ const MOST_SERIES = 6;
 
 export const isNumeric = ({ type }) => /^((TINY|SMALL|BIG)?INT|FLOAT|DOUBLE|DECIMAL)\b/.test(type);
 const isTime = ({ type }) => /^(TIMESTAMP|DATE)/.test(type);
-const label = (value) => visible(shorten(valueText(value, "id"), 24));
+const label = (value) => visible(shorten(valueText(value, "id"), 24)) || "(empty)";
 const parseTime = (text) => Date.parse(text.replace(/ (.*?)Z?$/, "T$1Z"));
 
 export class ResultChart {
