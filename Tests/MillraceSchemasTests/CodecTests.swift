@@ -92,6 +92,15 @@ private func message(_ descriptor: [UInt8]) throws -> WireSchema {
         #expect(try decode(bytes, decoder) == #"{"a":[1,2,3],"m":{"a":[4,5],"m":null}}"#)
     }
 
+    @Test func onlyTheOutermostMessageSkipsUnusedFields() throws {
+        let decoder = WireDecoder(
+            try message(descriptor("a:5 m:M b:5")).extended(by: [message(descriptor("a:5 m:M c:5"))]
+            ))
+        decoder.useOnly(fields: ["m", "C"])
+        let json = try decode([8, 7, 18, 2, 8, 4, 24, 9], decoder)
+        #expect(json == #"{"a":0,"m":{"a":4,"m":null,"b":0,"c":0},"b":9,"c":9}"#)
+    }
+
     @Test func aRenamedProtobufFieldIsFoundByItsNumber() throws {
         let schema = try message(descriptor("old:5")).extended(by: [
             message(descriptor("new:5 s:9"))

@@ -16,7 +16,7 @@ extension DecodingPlan {
             for index in 0..<fields.count { data[first &+ index] = fields[index].initial }
             data[slot] = Datum(kind: .record, type: Int32(type), word: Int64(first))
         }
-        let first = Int(data[slot].word)
+        let (first, unused) = (Int(data[slot].word), depth == 0 ? unusedFields : 0)
         var (reader, index) = (WireReader(bytes), 0)
         while reader.remaining > 0 {
             guard let tag = reader.varint(), tag >= 8, let value = reader.protobufValue(tag: tag)
@@ -32,6 +32,7 @@ extension DecodingPlan {
                     data[first + other] = Datum()
                 }
             }
+            guard unused >> UInt(truncatingIfNeeded: index) & 1 == 0 else { continue }
             switch steps[fields[index].type].scalar.kind {
             case .array, .map:
                 try append(fields[index].type, tag & 7, value, to: first &+ index, depth: depth)

@@ -43,6 +43,23 @@ package final class WireDecoder {
         return UnsafePointer(plan.pointee.data)
     }
 
+    /// Lets the decoder leave out the other fields of a Protobuf message. Letter case is ignored.
+    package func useOnly(fields names: [String]) {
+        let (fields, wanted) = (schema.nodes[root].fields, Set(names.map { $0.lowercased() }))
+        // A column with the message's name takes all of it.
+        guard !names.contains(schema.nodes[root].label) else { return }
+        var used: UInt64 = 0
+        for (index, field) in fields.enumerated()
+        where field.isRequired || wanted.contains(field.name.lowercased()) {
+            if case .field(let stored) = field.source {
+                used |= 1 << stored
+            } else {
+                used |= 1 << index
+            }
+        }
+        plan.pointee.unusedFields = ~used
+    }
+
     /// The name of an enum's value; nil for a number that the schema does not have.
     package func symbol(of datum: Datum) -> UnsafeBufferPointer<UInt8>? {
         let symbols = plan.pointee.steps[Int(datum.type)].symbols
@@ -95,6 +112,8 @@ struct DecodingPlan {
     private static var usualCapacity: Int { 256 }
 
     let steps: UnsafeBufferPointer<Step>
+    /// A bit for each of the outermost message's first 64 fields.
+    var unusedFields: UInt64 = 0
     private(set) var data = UnsafeMutablePointer<Datum>.allocate(capacity: usualCapacity)
     private var (count, capacity, limit) = (0, usualCapacity, 0)
 

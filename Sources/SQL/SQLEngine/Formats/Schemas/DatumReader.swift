@@ -71,6 +71,7 @@ package final class DatumReader {
             }
             fill(target, wanted.column)
         }
+        if root.column == nil { decoder.useOnly(fields: root.parts.map(\.name)) }
     }
 
     package func read(_ data: UnsafePointer<Datum>, into row: Int) throws(SchemaError) {
