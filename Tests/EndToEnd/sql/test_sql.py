@@ -72,4 +72,4 @@ def test_job_is_exactly_once_through_a_kill_and_an_upgrade(script):
 
 
 def test_example_scores_payments_like_scikit_learn(script):
-    script("sql_model.py", environment="analytics")
+    script("sql_model.py", environment="analytics", timeout=300)
