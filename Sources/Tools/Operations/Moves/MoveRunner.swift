@@ -133,8 +133,9 @@ private struct MoveRunner {
             if attempt > 0 { try? await Task.sleep(for: .milliseconds(200)) }
             let states = try await states(of: suspects)
             suspects.removeAll { move in
-                states[move.partition].map { move.expectedReplicas.contains(Set($0.replicaNodes)) }
-                    ?? true
+                guard let replicas = states[move.partition]?.replicaNodes else { return true }
+                // An earlier run's move can complete while the plan is made.
+                return replicas == move.to || move.expectedReplicas.contains(Set(replicas))
             }
         }
         return suspects.map(\.partition)
