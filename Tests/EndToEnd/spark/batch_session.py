@@ -1,4 +1,5 @@
 """Batch work through the unpatched client. It runs against `millrace spark serve` without a broker."""
+import atexit
 import contextlib
 import datetime
 import gc
@@ -150,5 +151,8 @@ def operations():
 
 for check in settings, output, failures, stored_rows, operations:
     check()
-# The program must also exit while its other sessions are open.
 spark.stop()
+# The exit handlers of the open sessions still call the server. The interpreter's last collection is skipped, because
+# SparkSession.__del__ can wait there forever for a lock that a stopped gRPC thread holds.
+atexit._run_exitfuncs()
+os._exit(0)
