@@ -30,7 +30,7 @@ final class ShareHistory {
 
     private unowned let world: World
     private var entries: [Int32: [Int64: Entry]] = [:]
-    /// The fetches without a response. Each may have used up a delivery that nobody saw.
+    /// The fetches without a response. Each may have counted a delivery that no consumer received.
     var lostFetches = 0
     private(set) var accepted = 0
 
@@ -83,7 +83,7 @@ final class ShareHistory {
         accepted += 1
     }
 
-    /// The first offset that nobody accepted or rejected, and that cannot have reached the limit.
+    /// The first offset that was not accepted or rejected, and cannot have reached the limit.
     func firstSkipped(in partition: Int32, before end: Int64) -> Int64? {
         (0..<end).first { offset in
             guard let entry = entries[partition]?[offset] else { return true }

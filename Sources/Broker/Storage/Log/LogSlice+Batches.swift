@@ -8,7 +8,7 @@ extension LogSlice {
         var scanner = BatchScanner(file, from: position, to: end, chunk: RecordBatchHeader.size)
         var readsAhead = false
         while case .batch(let header, let place) = try scanner.nextHeader(), body(header, place) {
-            // Small batches are read in chunks. Of large ones, only the headers are copied.
+            // Small batches are read in chunks. Only the headers of large batches are copied.
             let next = place + Int64(header.byteCount)
             guard !readsAhead, header.byteCount < 4 << 10, next < end else { continue }
             scanner = BatchScanner(file, from: next, to: end, chunk: 32 << 10)

@@ -18,7 +18,7 @@ protocol TableCatalog: AnyObject {
 /// A commit has certainly not taken effect.
 struct CommitRefused: Error { let cause: any Error }
 
-/// The `hadoop` catalog: whoever creates `metadata/vN.metadata.json` has committed version N.
+/// The `hadoop` catalog: creating `metadata/vN.metadata.json` commits version N.
 final class FileCatalog: TableCatalog {
     private static let hint = "metadata/version-hint.text"
 

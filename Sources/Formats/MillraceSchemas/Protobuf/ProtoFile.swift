@@ -19,7 +19,7 @@ package struct ProtoFile: Sendable {
         package var name: String
         package var number: Int
         package var type: FieldType
-        /// Of a message or an enum. A full name starts with a dot.
+        /// The name of the field's message or enum type. A full name starts with a dot.
         package var typeName = ""
         package var isRepeated = false
         package var isRequired = false

@@ -8,7 +8,7 @@ internal import SQLLanguage
 final class RegistryRowDecoder: RowDecoder {
     private static let readersMax = 64
 
-    /// Of the record that is decoded next.
+    /// The position and headers of the record that is decoded next.
     var details = RecordDetails.none
     private let input: SchemaInput
     private let type: SQLType

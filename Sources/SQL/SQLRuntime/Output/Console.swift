@@ -106,7 +106,7 @@ package enum Console {
 
     // MARK: Messages
 
-    /// Replaces standard error.
+    /// Replaces standard error. It is set once, before the query starts, and then only read.
     nonisolated(unsafe) static var onMessage: ((String, _ isWarning: Bool) -> Void)?
 
     package static func note(_ text: String) {
