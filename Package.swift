@@ -156,7 +156,7 @@ let targets: [Target] = [
     tests("SimulatorTests", "Broker Simulator"),
     tests("ServerTests", "@client BrokerProtocol MillraceHTTP Storage Settings Broker Server Deployment"),
     tests("SQLTests", "MillraceClientCore MillraceStreams MillraceStreamCore MillraceML MillraceGraph @sql SQLConnectors SQLRuntime", exclude: ["Cases"]),
-    tests("SparkTests", "MillraceClientCore MillraceSchemas MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime @spark", exclude: ["Plans"]),
+    tests("SparkTests", "MillraceRecords MillraceClientCore MillraceSchemas MillraceStreams MillraceStreamCore @sql SQLConnectors SQLRuntime @spark", exclude: ["Plans"]),
     tests("RegistryCoreTests", "MillraceFormats MillraceSchemas RegistryCore", exclude: ["README.md", "Cases", "Samples"]),
     tests("WorkersTests", "MillraceAuth MillraceConfig MillraceNet Settings Server Workers Deployment"),
     tests("ConsoleTests", "@client MillraceHTTP MillraceStreams MillraceStreamCore Workers @operations Console"),

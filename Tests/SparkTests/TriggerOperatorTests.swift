@@ -1,8 +1,10 @@
 import SQLLanguage
+import SparkRuntime
 import Testing
 
 @Suite struct TriggerOperatorTests {
-    /// Checks each trigger's rows on one lane, and on three lanes with restarts between triggers.
+    /// Checks each trigger's rows on one lane, and on several with restarts between triggers; in
+    /// memory and on disk.
     /// - Returns: the reports, which are equal in both runs.
     @discardableResult
     private func check(
@@ -10,14 +12,14 @@ import Testing
         sourceLocation: SourceLocation = #_sourceLocation
     ) throws -> [TriggerReport] {
         var reports: [[TriggerReport]] = []
-        for lanes in [Int32(1), 3] {
-            let query = try TriggeredQuery(plan, lanes: lanes)
+        for setup in TriggeredQuery.Setup.all {
+            let query = try TriggeredQuery(plan, setup)
             for (input, expected) in triggers {
                 let rows = try query.trigger(input)
                 #expect(
                     (isOrdered ? rows : rows.sorted()).joined(separator: ", ") == expected,
-                    "input '\(input)' on \(lanes) lanes", sourceLocation: sourceLocation)
-                if lanes > 1 { try query.restart() }
+                    "input '\(input)' on \(setup)", sourceLocation: sourceLocation)
+                if setup.lanes > 1 { try query.restart() }
             }
             reports.append(query.reports)
         }
@@ -171,7 +173,8 @@ import Testing
             "SELECT l.k, n FROM l LEFT JOIN (SELECT k, count(*) AS n FROM VALUES ('a') AS t(k) "
                 + "GROUP BY k) s ON l.k = s.k", .append)
         try #require(plan.staticInputs.count == 1)
-        plan.staticInputs[0].append([.string("a"), .integer(1)])
+        plan.staticInputs[0].rows = try StoredRows(
+            types: plan.staticInputs[0].relation.types, rows: [[.string("a"), .integer(1)]])
         try check(plan, ["a 1, b 1, a 2": "a 1, a 1, b -", "- 1, a 3": "- -, a 1"])
     }
 

@@ -1,4 +1,6 @@
+import MillraceBase
 import MillraceClientCore
+import MillraceRecords
 import MillraceStreamCore
 import MillraceStreams
 import SQLConnectors
@@ -78,40 +80,90 @@ final class TriggeredQuery {
         }
     }
 
-    private let run: LocalRun
-    private let sink = Sink()
-    private var times = TriggerTimes(timestamp: 0)
-    private(set) var reports: [TriggerReport] = []
+    /// How the lanes run.
+    struct Setup: CustomStringConvertible {
+        var lanes: Int32
+        var memory = 1 << 30
 
-    init(_ plan: QueryPlan, lanes: Int32) throws {
-        let job = try plan.localPlan(
-            directory: ".", defersResults: false, tables: SQLTables(), receive: sink.receive)
-        run = try LocalRun(job, lanes: lanes, partitions: 3)
+        static let all = [
+            Setup(lanes: 1), Setup(lanes: 3), Setup(lanes: 1, memory: 1),
+            Setup(lanes: 4, memory: 1),
+        ]
+
+        var description: String { "\(lanes) lanes, \(memory) bytes" }
     }
 
-    /// Runs one trigger, with a commit after each record.
+    private let job: Plan
+    private let setup: Setup
+    private var lanes: DrivenLanes?
+    /// The changelog of each lane.
+    private var logs: [[ProducerRecord]]
+    private let sink = Sink()
+    private var times = TriggerTimes(timestamp: 0)
+    private var nextLane = 0
+    private(set) var reports: [TriggerReport] = []
+
+    init(_ plan: QueryPlan, _ setup: Setup) throws {
+        job = try plan.localPlan(
+            directory: ".", defersResults: false, tables: SQLTables(), receive: sink.receive)
+        (self.setup, logs) = (setup, Array(repeating: [], count: Int(setup.lanes)))
+        try restart()
+    }
+
+    /// Runs one trigger, with a round for each record.
     /// - Parameter input: such as `a 100, b -; c 5`: the keys and seconds of `l`, then of `r`.
     func trigger(_ input: String) throws -> [String] {
         sink.rows = []
-        run.beginTrigger(times)
-        for (topic, rows) in zip(
-            ["l", "r"], input.split(separator: ";", omittingEmptySubsequences: false))
-        {
-            for row in rows.split(separator: ",") {
+        let lanes = try #require(lanes)
+        let operators = lanes.tasks.map { QueryLane.of($0.wiring) }
+        let sides = zip(["l", "r"], input.split(separator: ";", omittingEmptySubsequences: false))
+        var records = sides.flatMap { topic, rows in
+            rows.split(separator: ",").map { row in
                 let words = row.split(separator: " ").map { $0 == "-" ? "null" : String($0) }
                 let key = words[0] == "null" ? words[0] : "\"\(words[0])\""
                 let value = Array("{\"k\":\(key),\"t\":\(words[1])}".utf8)
-                try run.feed(topic, [ProducerRecord(topic: topic, key: nil, value: value)])
-                try run.commit()
+                return ProducerRecord(topic: topic, key: nil, value: value)
             }
+        }[...]
+        try lanes.drive(
+            .trigger(hasExternalSink: false), read: { records.popFirst().map(inputs) }, didRun: {}
+        ) {
+            if $0 == .begin {
+                lanes.setWallTime(Timestamp(times.timestamp))
+                operators.beginTrigger(times)
+            }
+            if $0 == .report { reports.append(operators.endTrigger()) }
         }
-        let report = try run.finishTrigger(commit: run.commit)
-        reports.append(report)
         times = TriggerTimes(
-            timestamp: times.timestamp + 1000, watermark: report.nextWatermark,
+            timestamp: times.timestamp + 1000, watermark: try #require(reports.last).nextWatermark,
             lateWatermark: times.watermark)
         return sink.rows
     }
 
-    func restart() throws { try run.restart() }
+    /// Gives a record to each lane in turn.
+    private func inputs(for record: ProducerRecord) -> [DrivenLanes.Input?] {
+        nextLane = (nextLane + 1) % Int(setup.lanes)
+        let fetched = FetchedRecords([record], in: NamedPartition(record.topic, Int32(nextLane)))
+        let read: DrivenLanes.Input = { try $0.read(fetched) }
+        return Array(repeating: nil, count: nextLane) + [read]
+    }
+
+    func restart() throws {
+        var options = DrivenLanes.Options(
+            lanes: setup.lanes, pool: MemoryPool(limit: setup.memory, space: DiskSpace()))
+        options.partitions = { [job] lane in job.inputTopics.map { NamedPartition($0, lane) } }
+        options.changes = { [unowned self] records, lane in
+            logs[Int(lane)] += records.map {
+                ProducerRecord(
+                    topic: "", key: $0.key.map { Array($0) }, value: $0.value.map { Array($0) })
+            }
+        }
+        let restarted = DrivenLanes(job, options)
+        lanes = restarted
+        try restarted.restore(
+            logs.enumerated().filter { !$1.isEmpty }.map {
+                FetchedRecords($1[...], in: NamedPartition("state", Int32($0)))
+            })
+        try restarted.settle()
+    }
 }

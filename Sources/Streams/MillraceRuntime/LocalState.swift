@@ -1,9 +1,9 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceClient
+package import MillraceClient
 internal import MillraceClientCore
 internal import MillraceStreamCore
-internal import MillraceStreams
+package import MillraceStreams
 
 /// A process's local copies of its job's state.
 struct LocalState: Sendable {
@@ -14,24 +14,13 @@ struct LocalState: Sendable {
     private let keepsFirstLane: Bool
 
     init(_ plan: Plan, _ options: JobOptions, _ layout: JobLayout, log: Log?) {
-        let root = options.stateDirectory ?? Self.defaultDirectory
+        let root = options.stateDirectory ?? StateCopyLocation.defaultRoot
         var location = StateCopyLocation(
             directory: "\(root)/\(plan.job).state", lane: 0, lanes: layout.lanes,
             topicID: layout.stateID)
         location.maxAge = layout.tombstoneRetention / 2
         (storage, self.location, self.log) = (plan.state, location, log)
         keepsFirstLane = plan.connectors.sources.contains { !$0.connector.isReplayable }
-    }
-
-    /// Copies are disposable, so they belong in the user's cache. A shared directory such as /tmp
-    /// would let other users replace them.
-    private static var defaultDirectory: String {
-        func variable(_ name: String) -> String? {
-            getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
-        }
-        if let directory = variable("MILLRACE_STATE_DIR") { return directory }
-        let cache = variable("XDG_CACHE_HOME") ?? variable("HOME").map { "\($0)/.cache" }
-        return "\(cache ?? ".cache")/millrace"
     }
 
     var maxAge: Duration { location.maxAge }
@@ -65,10 +54,23 @@ struct LocalState: Sendable {
     func removeObsoleteCopies() { storage.provider?.removeObsoleteCopies(in: location) }
 }
 
+extension StateCopyLocation {
+    /// Copies are disposable, so they belong in the user's cache. A shared directory such as /tmp
+    /// would let other users replace them.
+    package static var defaultRoot: String {
+        func variable(_ name: String) -> String? {
+            getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+        }
+        if let directory = variable("MILLRACE_STATE_DIR") { return directory }
+        let cache = variable("XDG_CACHE_HOME") ?? variable("HOME").map { "\($0)/.cache" }
+        return "\(cache ?? ".cache")/millrace"
+    }
+}
+
 extension Admin {
     /// How long a compacted topic keeps tombstones (`delete.retention.ms`).
     /// - Returns: 10 minutes if the value cannot be read. A low guess only costs a rebuild.
-    func tombstoneRetention(of topic: String) async -> Duration {
+    package func tombstoneRetention(of topic: String) async -> Duration {
         let configs = try? await describeConfigs(of: .topic(topic))
         let value = configs?.first { $0.name == "delete.retention.ms" }?.value
         return value.flatMap { Int64($0) }.map { .milliseconds($0) } ?? .seconds(600)

@@ -9,7 +9,9 @@ final class Changelog {
     private let scope: LaneScope
     private let wiring: Wiring
     private let control: ControlRecords
-    let copy: (any StateCopy)?
+    var copy: (any StateCopy)?
+    /// Whether changes wait in the copy for their commit. A driven lane writes them afterwards.
+    var stagesChanges = true
     /// Receives the stored watermarks and counters.
     var onNumber: (LaneKey, Int64) -> Void = { _, _ in }
 
@@ -71,7 +73,7 @@ final class Changelog {
         // The records get their full keys in portions that stay in the CPU cache.
         let portion = WrittenRecords()
         var runs = PartitionRuns(topic: scope.topics.state, partitions: scope.lanes)
-        let (lane, copy) = (Int(scope.lane), copy)
+        let (lane, copy) = (Int(scope.lane), stagesChanges ? copy : nil)
         func send() {
             portion.forEach { record, _ in
                 copy?.stage(record.keyBytes ?? noBytes, record.valueBytes)
@@ -95,7 +97,7 @@ final class Changelog {
 
     /// Buffers a changelog record for the local copy until its transaction has committed.
     func stage(_ record: ProducerRecord) {
-        guard let copy, record.topic == scope.topics.state else { return }
+        guard stagesChanges, let copy, record.topic == scope.topics.state else { return }
         record.key?.withUnsafeBufferPointer { key in
             guard let value = record.value else { return copy.stage(key, nil) }
             value.withUnsafeBufferPointer { copy.stage(key, $0) }

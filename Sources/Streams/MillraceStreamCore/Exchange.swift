@@ -25,11 +25,6 @@ final class Exchange {
         blocks = (0..<scope.lanes).map { _ in StoreKey() }
     }
 
-    private func owner(of key: Bytes) -> Int32 {
-        guard scope.lanes > 1 else { return 0 }
-        return Hashes.partition(forKey: UnsafeRawBufferPointer(key), count: scope.lanes)
-    }
-
     // MARK: Receiving
 
     /// Passes records of the shuffle partition to their operators.
@@ -65,7 +60,7 @@ final class Exchange {
         values.removeAll()
     }
 
-    private func deliver(_ block: Bytes, to node: Int, input: Int) {
+    func deliver(_ block: Bytes, to node: Int, input: Int) {
         if input == PeerChannel.input { return wiring.peers[node]?.receive(block) ?? () }
         let count = wiring.receivers[node]?.receive(block, input: input) ?? 0
         received[node, default: 0] += count
@@ -75,7 +70,7 @@ final class Exchange {
 
     /// Routes what the writers of an operator have collected in this batch.
     func route(to node: Node) {
-        if let written = wiring.shuffles[node.id] { route(written, to: node) }
+        routeValues(to: node)
         for (number, input) in node.exchange.enumerated() {
             guard let sender = wiring.senders[input.writer] else { continue }
             let elements = sender.block.bytes
@@ -98,11 +93,13 @@ final class Exchange {
         channel.outgoing = []
     }
 
-    private func route(_ written: WrittenRecords, to node: Node) {
+    /// Routes the combined values of an aggregation.
+    func routeValues(to node: Node) {
+        guard let written = wiring.shuffles[node.id] else { return }
         var prefix = KeyPrefix(kind: .moved, name: scope.labels[node.id])
         if let writer = node.shuffled { wiring.counter(writer).pointee += written.count }
         written.forEach { record, slice in
-            let owner = owner(of: record.keyBytes ?? noBytes)
+            let owner = scope.owner(of: record.keyBytes ?? noBytes)
             guard owner == scope.lane else {
                 return control.send(
                     prefix: prefix.bytes(slice: slice), key: record.keyBytes,
@@ -132,15 +129,28 @@ final class Exchange {
             if size >= Self.blockBytes, lane != scope.lane { send(to: lane) }
         }
         _ = ExchangeElement.forEach(in: elements, input: input) { element, encoded in
-            switch route {
-            case .key: add(encoded, for: owner(of: element.key))
-            case .allLanes: for lane in others { add(encoded, for: lane) }
-            case .bucket(let limit):
-                let lane = StateLayout.owner(
-                    ofBucket: element.key, limit: limit, lanes: scope.lanes)
-                add(encoded, for: lane)
+            guard let lane = scope.owner(of: element.key, by: route) else {
+                return others.forEach { add(encoded, for: $0) }
             }
+            add(encoded, for: lane)
         }
         for lane in others { send(to: lane) }
+    }
+}
+
+extension LaneScope {
+    @inline(__always)
+    fileprivate func owner(of key: Bytes) -> Int32 {
+        lanes > 1 ? Hashes.partition(forKey: UnsafeRawBufferPointer(key), count: lanes) : 0
+    }
+
+    /// The lane that gets an element; nil if all do.
+    @inline(__always)
+    func owner(of key: Bytes, by route: ExchangeInput.Route) -> Int32? {
+        switch route {
+        case .key: owner(of: key)
+        case .allLanes: nil
+        case .bucket(let limit): StateLayout.owner(ofBucket: key, limit: limit, lanes: lanes)
+        }
     }
 }

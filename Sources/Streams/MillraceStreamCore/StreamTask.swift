@@ -29,7 +29,7 @@ package final class StreamTask {
     let backpressure: Backpressure
     let progress: SourceProgress
     private let control: ControlRecords
-    private let exchange: Exchange
+    let exchange: Exchange
     private let rejections: Rejections
     private let outputs: TopicOutputs
     private var barrier: DrainBarrier?
@@ -57,15 +57,19 @@ package final class StreamTask {
     /// Whether something has changed that only a batch can act on.
     private var isDirty = false
     private var hasWallTime = false
+    /// Whether the changelog gets the lane's positions and clock. A trigger's driver has its own.
+    var storesPositions = true
     private(set) var batchLimit = BatchLimit()
 
     /// - Parameters:
     ///   - copy: the local copy of the changelog; nil keeps all state in memory.
     ///   - seed: of the operators' random numbers. Only tests use one twice.
+    ///   - prepare: is called before the operators are installed.
     package init(
         _ scope: LaneScope, mode: LaneMode = .continuous, copy: (any StateCopy)? = nil,
         outputLimits: [String: TopicLimits] = [:],
-        backpressureBytes: Int = LaneSettings().backpressureBytes, seed: UInt64 = 0
+        backpressureBytes: Int = LaneSettings().backpressureBytes, seed: UInt64 = 0,
+        prepare: (Wiring) -> Void = { _ in }
     ) {
         (self.scope, self.mode) = (scope, mode)
         earlierTotals = LaneTotals(scope)
@@ -88,6 +92,7 @@ package final class StreamTask {
         }
         shuffleFeeders = plan.nodes.flatMap(\.writers).flatMap { plan.nodes[$0].inputs }
         connect()
+        prepare(wiring)
         // The last operator first, so that each finds those that it calls.
         for node in plan.nodes.reversed() { node.install(wiring) }
         outputs.connect(reading: chunk)
@@ -114,11 +119,13 @@ package final class StreamTask {
             }
         }
         guard let copy = changelog.copy else { return }
-        wiring.openStoredEntries = { [unowned self] name, slice in
-            let prefix = LaneKey(kind: .state, name: name, slice: slice).bytes()
-            return StoredEntries(copy, prefix: prefix) { [unowned self] in
-                storageFailure = storageFailure ?? $0
-            }
+        wiring.openStoredEntries = { [unowned self] in entries(of: $0, slice: $1, in: copy) }
+    }
+
+    func entries(of name: String, slice: Int64, in copy: any StateCopy) -> StoredEntries {
+        let prefix = LaneKey(kind: .state, name: name, slice: slice).bytes()
+        return StoredEntries(copy, prefix: prefix) { [unowned self] in
+            storageFailure = storageFailure ?? $0
         }
     }
 
@@ -329,20 +336,31 @@ package final class StreamTask {
     /// Ends a batch: each operator hands on what it has gathered.
     /// - Returns: whether a transaction has anything to write.
     package func flush() -> Bool {
+        beginFlush()
+        for node in scope.plan.nodes {
+            if node.shuffled != nil { exchange.route(to: node) }
+            flush(node)
+        }
+        return endFlush()
+    }
+
+    func beginFlush() {
         (wiring.wakeTime, isDirty) = (.max, false)
         let (keys, elements) = (pendingKeys, keyedElements)
         batchLimit.willFlush(keys: keys, elements: elements)
         if mode == .untilEnd, areSourcesExhausted { watermarks.clocks.endProcessingTime() }
         watermarks.wakeIfNeeded()
         watermarks.willRead(partition: scope.partitions.count)
-        for node in scope.plan.nodes {
-            if node.shuffled != nil {
-                exchange.route(to: node)
-                watermarks.advance(node.id)
-            }
-            wiring.flushes[node.id]?()
-            exchange.sendToPeers(of: node.id)
-        }
+    }
+
+    /// A keyed operator must have received its elements.
+    func flush(_ node: Node) {
+        if node.shuffled != nil { watermarks.advance(node.id) }
+        wiring.flushes[node.id]?()
+        exchange.sendToPeers(of: node.id)
+    }
+
+    func endFlush() -> Bool {
         batchLimit.didFlush(elements: keyedElements)
         isBehind = !wiring.hasBudget
         wiring.budget.pointee = Wiring.workBudget
@@ -351,6 +369,7 @@ package final class StreamTask {
         checkpoint()
         guard !control.isEmpty || outputs.count > 0 || rejections.hasLetters || changelog.hasChanges
         else { return false }
+        guard storesPositions else { return true }
         watermarks.storeWallClock()
         changelog.storePlanRecord()
         return true
@@ -358,9 +377,12 @@ package final class StreamTask {
 
     private func checkpoint() {
         earlierTotals.serial &+= 1
-        let totals = earlierTotals.adding(self)
         // Without its positions a lane would start over, so the batch must not be committed.
-        do { try changelog.storePositions(watermarks.clocks, totals: totals) } catch {
+        do {
+            if storesPositions {
+                try changelog.storePositions(watermarks.clocks, totals: earlierTotals.adding(self))
+            }
+        } catch {
             rejections.fail("the checkpoint", error)
         }
         watermarks.storeKeyedMarks()

@@ -7,7 +7,7 @@ final class AggregateOperator {
     private let context: OperatorContext
     /// Without keys there is exactly one row, which never expires.
     private let isGlobal: Bool
-    /// Whether all groups stay in `table` until the input ends.
+    /// Whether groups stay in `table` until the input ends or memory is full.
     private let defers: Bool
     private let table: GroupTable
     private let store: StateStore
@@ -20,6 +20,9 @@ final class AggregateOperator {
     private let (entry, results, prefix) = (ValueWriter(), ValueWriter(), StoreKey())
     /// The number of deferred groups that were emitted.
     private var finishedCount = 0
+    /// Whether deferred groups were moved to the store.
+    private var hasSpilled = false
+    private var cursor = StoreCursor()
 
     static func schemas(of state: String) -> [StateSchema] {
         StateExpiry.schemas(of: state) + [
@@ -42,7 +45,14 @@ final class AggregateOperator {
 
     func install(state: String) {
         if defers {
-            context.onInputEnd(emitFinalRows)
+            let spillRest = context.wiring.memory?.track(
+                bytes: { [table] in table.byteCount },
+                spill: { [self] in if finishedCount == 0 { spill() } })
+            context.onInputEnd { [self] in
+                guard hasSpilled else { return emitFinalRows() }
+                spillRest?()
+                return emitStoredRows()
+            }
         } else {
             context.wiring.countWork { [table] in table.groups.count }
         }
@@ -53,7 +63,9 @@ final class AggregateOperator {
 
     private func receive(_ element: ExchangeElement) {
         let group = table.group(for: element.key) { group in
-            guard !defers, store.get(element.key, { table.merge($0, into: group) }) else { return }
+            guard !defers || hasSpilled, store.get(element.key, { table.merge($0, into: group) }),
+                !defers
+            else { return }
             // A result that fails now also failed when it was stored, and was reported then.
             group.pointee.emitted = (try? encodeResults(of: group)).map(table.arena.copy)
         }
@@ -113,23 +125,54 @@ final class AggregateOperator {
         reader.read(into: resultColumns, at: addRow(key: key, weight: weight))
     }
 
+    // MARK: Deferred results
+
+    private func spill() {
+        var portion = SpillPortion(context.wiring.memory)
+        for group in table.groups {
+            let key = group.pointee.key
+            values.save(group, prefix: prefix.reset().append(key: key).bytes, isSpilling: true)
+            table.write(group, to: entry.reset())
+            store.put(key, entry.bytes)
+            portion.didMove(key.count + entry.count)
+        }
+        table.release()
+        hasSpilled = true
+    }
+
     /// - Returns: whether groups are left.
     private func emitFinalRows() -> Bool {
         while finishedCount < table.groups.count, context.wiring.hasBudget {
             let group = table.groups[finishedCount]
             finishedCount += 1
-            guard group.pointee.rows > 0 || isGlobal else { continue }
             table.finish(group)
-            let row = addRow(key: group.pointee.key, weight: 1)
-            do { try table.results(of: group, into: resultColumns, at: row) } catch {
-                output.removeLastRow()
-                context.reject(RowDetails(), error)
-            }
+            emitFinal(group.pointee.key, group)
         }
         output.flush()
         guard finishedCount == table.groups.count else { return true }
-        table.removeAll()
+        table.release()
         finishedCount = 0
         return false
+    }
+
+    /// - Returns: whether groups are left.
+    private func emitStoredRows() -> Bool {
+        defer { output.flush() }
+        return cursor.scan(store, context.wiring) { key, value in
+            let group = table.makeGroup()
+            table.merge(value, into: group)
+            values.finish(group, prefix: prefix.reset().append(key: key).bytes)
+            emitFinal(key, group)
+            table.removeAll()
+        }
+    }
+
+    private func emitFinal(_ key: Bytes, _ group: Group) {
+        guard group.pointee.rows > 0 || isGlobal else { return }
+        let row = addRow(key: key, weight: 1)
+        do { try table.results(of: group, into: resultColumns, at: row) } catch {
+            output.removeLastRow()
+            context.reject(RowDetails(), error)
+        }
     }
 }

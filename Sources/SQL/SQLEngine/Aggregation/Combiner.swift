@@ -14,7 +14,7 @@ final class Combiner {
     private let keys: [Int]
     private let windows: WindowSlicer?
     private let table: GroupTable
-    private let block: StoreKey
+    private let sender: ExchangeSender
     private let made: UnsafeMutablePointer<Int>
     private let (key, value) = (ValueWriter(), ValueWriter())
     private let accepted = SelectionBuffer()
@@ -22,8 +22,8 @@ final class Combiner {
     init(_ context: OperatorContext, _ spec: AggregationSpec, keys: [Int], windows: WindowSlicer?) {
         (self.context, self.keys, self.windows) = (context, keys, windows)
         table = GroupTable(spec, context)
-        (block, made) = (
-            context.wiring.sender(context.node).block, context.wiring.counter(context.node)
+        (sender, made) = (
+            context.wiring.sender(context.node), context.wiring.counter(context.node)
         )
         // An empty partial result makes a global aggregate emit its row even without input.
         if keys.isEmpty, windows == nil { _ = table.group(for: .empty) { _ in } }
@@ -121,8 +121,9 @@ final class Combiner {
             ExchangeElement(
                 time: windows?.deadline(of: group.pointee.span) ?? 0, origin: .none, key: key,
                 value: value.bytes
-            ).append(to: block)
+            ).append(to: sender.block)
         }
+        sender.didAppend()
         made.pointee += table.groups.count
         table.removeAll()
     }

@@ -13,6 +13,8 @@ struct GroupHeader {
     var span = WindowSpan(first: 0, last: 0)
     /// The encoded results that were last emitted.
     var emitted: Bytes?
+    /// Whether the operator has found the group in its store.
+    var isStored = false
     /// The list of retained values whose counts have changed.
     fileprivate var values: UnsafeMutablePointer<RetainedValue>?
 }
@@ -75,6 +77,24 @@ final class GroupTable {
         arena.reset()
         records.reset()
         keys.reset()
+    }
+
+    /// An estimate of the memory of all groups.
+    var byteCount: Int {
+        guard !groups.isEmpty else { return 0 }
+        return arena.byteCount + records.byteCount + keys.byteCount + 8 * groups.capacity
+            + index.reservedBytes + valueIndex.reservedBytes
+    }
+
+    /// Like `removeAll`, and frees the memory of a large table.
+    func release() {
+        let isLarge = byteCount > 8 << 20
+        removeAll()
+        guard isLarge else { return }
+        for arena in [arena, records, keys] { arena.release() }
+        index.removeAll()
+        valueIndex.removeAll()
+        groups = []
     }
 
     // MARK: Groups

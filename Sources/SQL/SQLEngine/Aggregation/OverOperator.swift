@@ -19,6 +19,7 @@ final class OverOperator {
         StoreKey(), StoreKey(), StoreKey().append(byte: 1)
     )
     private let (entry, next) = (ValueWriter(), ValueWriter())
+    private var receivedCount: Int64 = 0
 
     static func schemas(of state: String) -> [StateSchema] {
         StateExpiry.schemas(of: state) + OverFrames.schemas(of: state) + [
@@ -73,7 +74,11 @@ final class OverOperator {
         var weight = reader.integer() ?? 0
         let (row, order) = (reader.rest, sortKeys.key(of: reader.rest))
         entryKey.reset().append(key: element.key).append(bytes: order)
-        if isAppendOnly {
+        if isAppendOnly, context.query.defersResults {
+            // The query is never restarted, so it can count its rows.
+            receivedCount += 1
+            entryKey.append(number: receivedCount)
+        } else if isAppendOnly {
             var sequence: Int64 = 0
             pending.scan(prefix: entryKey.bytes, reversed: true) { key, _ in
                 var suffix = StoreKeyReader(Bytes(rebasing: key.suffix(8)))

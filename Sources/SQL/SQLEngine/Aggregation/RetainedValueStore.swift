@@ -53,10 +53,14 @@ final class RetainedValueStore {
     }
 
     /// Stores the group's changed counts, and updates its cells so that they give its results.
-    /// - Parameter onlyGrows: no value is ever retracted, so a distinct value is written only once.
-    func apply(_ group: Group, prefix: Bytes, onlyGrows: Bool = false) {
+    /// - Parameters:
+    ///   - onlyGrows: no value is ever retracted, so a distinct value is written only once.
+    ///   - isSpilling: no store is being read, so the lane may spill between two values.
+    func apply(_ group: Group, prefix: Bytes, onlyGrows: Bool = false, isSpilling: Bool = false) {
         guard table.retainsValues else { return }
+        var portion = SpillPortion(isSpilling ? wiring.memory : nil)
         table.takeValues(of: group) { call, value, count in
+            defer { portion.didMove(value.count) }
             let slot = table.slots[call]
             guard slot.retention != .distinct else {
                 let key = key(prefix, call: call).append(bytes: value).bytes
@@ -88,10 +92,26 @@ final class RetainedValueStore {
     }
 
     /// Stores the group's changed counts without updating its cells.
-    func save(_ group: Group, prefix: Bytes) {
+    func save(_ group: Group, prefix: Bytes, isSpilling: Bool = false) {
+        var portion = SpillPortion(isSpilling ? wiring.memory : nil)
         table.takeValues(of: group) { call, value, count in
             change(key(prefix, call: call).append(bytes: value).bytes, by: count)
+            portion.didMove(value.count)
         }
+    }
+
+    /// Like `GroupTable.finish` for the values that were saved under a prefix.
+    func finish(_ group: Group, prefix: Bytes) {
+        guard table.retainsValues else { return }
+        store.scan(prefix: prefix) { key, value in
+            var (parts, reader) = (StoreKeyReader(key), ValueReader(value))
+            parts.bytes(prefix.count)
+            let slot = table.slots[Int(parts.byte()) << 8 | Int(parts.byte())]
+            let weight = slot.retention == .counted ? reader.integer() ?? 0 : 1
+            slot.feed(parts.rest, weight: weight, to: group)
+            return true
+        }
+        table.finish(group)
     }
 
     /// Adds to a group the values that were saved under the prefixes from `first` through `last`,

@@ -61,14 +61,18 @@ private final class StaticModels<Model: ModelColumns> {
     private let makeInitial: (Int) -> Model
     private var initial: Model?
     private lazy var versions: [(version: Int64, model: Model)] = {
-        input.rows.withLock { $0 }.withUnsafeBufferPointer { bytes in
-            var (reader, found) = (ValueReader(bytes), [(version: Int64, model: Model)]())
-            // Each row starts with its weight.
-            while reader.integer() != nil, let version = reader.integer() {
-                found.append((version, Model(reading: &reader)))
+        var found: [(version: Int64, model: Model)] = []
+        let writer = ValueWriter()
+        input.rows?.forEachBatch { batch in
+            for row in batch.rows {
+                writer.reset().append(batch.columns, at: row)
+                var reader = ValueReader(writer.bytes)
+                if let version = reader.integer() {
+                    found.append((version, Model(reading: &reader)))
+                }
             }
-            return found.sorted { $0.version < $1.version }
         }
+        return found.sorted { $0.version < $1.version }
     }()
 
     init(_ input: StaticInput, initial: @escaping (Int) -> Model) {

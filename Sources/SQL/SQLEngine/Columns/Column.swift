@@ -128,6 +128,13 @@ package final class Arena {
         return Bytes(start: target, count: bytes.count)
     }
 
+    /// Like `reset`, and returns the memory to the system.
+    package func release() {
+        reset()
+        for block in blocks { block.deallocate() }
+        blocks = []
+    }
+
     package func reset() {
         for block in large { block.deallocate() }
         large.removeAll(keepingCapacity: true)

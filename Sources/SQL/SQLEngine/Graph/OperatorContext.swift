@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import MillraceGraph
 package import MillraceStreams
 package import SQLValues
 
@@ -27,6 +28,12 @@ package struct QueryContext: Sendable {
         (self.settings, self.zone, self.defersResults) = (settings, zone, defersResults)
         self.makeFunctionHost = makeFunctionHost
     }
+}
+
+extension ResourceSettings {
+    private static let defaultMemory = ProcessMemory.limit() / 4
+
+    package var memoryBytes: Int { memory ?? Self.defaultMemory }
 }
 
 /// Runs Python functions for one lane. It ends its process when it is released.
@@ -77,10 +84,8 @@ package final class QueryLane {
     package var directRecords = 0
     /// The nodes that will emit no more rows, whatever their input is.
     package var completedNodes: Set<Int> = []
-    /// What operators do when bounded input or a trigger has ended, by node. The driver takes the
-    /// nodes in ascending order. It calls the node's function in every lane and commits until all
-    /// lanes are quiet; it repeats that while any call returns true, which means that work is left.
-    package fileprivate(set) var finishers: [Int: () -> Bool] = [:]
+    /// What the driver's scans and sinks keep in this lane, by a name of their choice.
+    package var attachments: [String: AnyObject] = [:]
     private(set) var triggers = TriggerLane()
     /// The host, and the operator that reports its failure at the end of the input.
     fileprivate var functions: (host: any FunctionHost, user: OperatorContext)?
@@ -89,7 +94,7 @@ package final class QueryLane {
         if let lane = wiring.attachment as? QueryLane { return lane }
         let lane = QueryLane()
         wiring.attachment = lane
-        wiring.keep { (lane.finishers, lane.functions, lane.triggers) = ([:], nil, .init()) }
+        wiring.keep { (lane.attachments, lane.functions, lane.triggers) = ([:], nil, .init()) }
         return lane
     }
 
@@ -156,8 +161,8 @@ package final class OperatorContext {
     /// Stops the lane before it commits.
     package func fail(_ error: any Error) { wiring.fail(node, error) }
 
-    /// Registers what the operator does when bounded input has ended; see `QueryLane.finishers`.
-    package func onInputEnd(_ body: @escaping () -> Bool) { lane.finishers[node] = body }
+    /// Registers what the operator does when bounded input has ended; see `Wiring.finishers`.
+    package func onInputEnd(_ body: @escaping () -> Bool) { wiring.finishers[node] = body }
 }
 
 extension Wiring {

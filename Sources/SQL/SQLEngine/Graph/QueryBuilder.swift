@@ -38,6 +38,10 @@ package final class QueryBuilder {
     /// For the states of Spark's operators, by name: the functions and types that the stored bytes
     /// depend on, without the expressions that compute the input. Checkpoints store this text.
     package internal(set) var stateLayouts: [String: String] = [:]
+    /// See `RowOrder.serial`. Only driven lanes may have any.
+    package var serial: Set<Relation> = []
+    /// Whether the relation that is being added is in `serial`.
+    package private(set) var isSerial = false
     private var updatePaths: UpdatePaths
     private var stateCounts: [String: Int] = [:]
 
@@ -49,6 +53,8 @@ package final class QueryBuilder {
     /// The rows of a relation. Its nodes are added at the first call.
     package func stream(of relation: Relation) throws(ScriptError) -> RowStream {
         if let stream = streams[ObjectIdentifier(relation)] { return stream }
+        let wasSerial = exchange(&isSerial, with: serial.contains(relation))
+        defer { isSerial = wasSerial }
         do {
             let first = job.nextID
             let stream = try add(relation)
@@ -160,9 +166,10 @@ package final class QueryBuilder {
     ) -> ExchangeInput {
         let role: Node.Role = time == nil ? .plain : .timed
         let sender = addStep("send", input: input, fields: [], role: role) { context in
-            let (block, made) = (
-                context.wiring.sender(context.node).block, context.wiring.counter(context.node)
+            let (sender, made) = (
+                context.wiring.sender(context.node), context.wiring.counter(context.node)
             )
+            let block = sender.block
             let (key, value) = (ValueWriter(), ValueWriter())
             return { batch in
                 let (keyColumns, times) = (
@@ -184,6 +191,7 @@ package final class QueryBuilder {
                         value: value.bytes
                     ).append(to: block)
                 }
+                sender.didAppend()
             }
         }
         return ExchangeInput(writer: sender.node, route: route, holdsTime: time != nil, value: nil)
@@ -200,6 +208,8 @@ package final class QueryBuilder {
         install: @escaping @Sendable (OperatorContext) -> Void
     ) -> RowStream {
         let (node, query) = (job.nextID, query)
+        var exchange = exchange
+        for index in exchange.indices where isSerial { exchange[index].route = .bucket(lanes: 1) }
         job.addKeyed(
             kind, details, state: state, exchange: exchange, types: "rows", role: role,
             schemas: schemas

@@ -6,11 +6,12 @@ internal import SQLValues
 final class MemoryJoinOperator {
     private let join: JoinSpec
     private let output: JoinOutput
-    private let (left, right) = (JoinTable(), JoinTable())
+    private let (left, right): (JoinTable, JoinTable)
     private let context: OperatorContext
 
     init(_ context: OperatorContext, _ relation: Relation, _ join: JoinSpec) {
         (self.context, self.join, output) = (context, join, JoinOutput(context, relation, join))
+        (left, right) = (JoinTable(context.wiring), JoinTable(context.wiring))
     }
 
     /// The exchange has the right side first.

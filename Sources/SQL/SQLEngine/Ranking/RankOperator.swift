@@ -32,6 +32,10 @@ final class RankOperator {
     private let finished: StateStore
     private let expiry: StateExpiry
     private let changed = KeyedTable<Partition>()
+    /// An estimate of the memory that the values of `changed` hold.
+    private var partitionBytes = 0
+    /// Set once a deferred ranking has moved its rows to the store, from which it then emits.
+    private var spilled: RankScan?
     private let sortKeys: SortKeyEncoder
     private let output: BatchBuilder
     private let rowColumns: [Column]
@@ -61,10 +65,13 @@ final class RankOperator {
         let isTimed = spec.timing != .continuous
         let defers = context.query.defersResults && !isTimed
         if defers {
+            let spillRest = context.wiring.memory?.track(
+                bytes: { [self] in changed.count == 0 ? 0 : changed.reservedBytes + partitionBytes
+                },
+                spill: spill)
             context.onInputEnd { [self] in
-                storeChanges()
-                output.flush()
-                return false
+                if spilled != nil { spillRest?() }
+                return finish()
             }
         } else {
             context.wiring.countWork { [changed] in changed.count }
@@ -83,6 +90,30 @@ final class RankOperator {
         if spec.timing == .continuous { stored.removeAll(of: key) } else { finished.remove(key) }
     }
 
+    // MARK: Deferred results
+
+    private func spill() {
+        var portion = SpillPortion(context.wiring.memory)
+        changed.takeTouched { key, partition in
+            if isAppendOnly { store(partition, key: key.bytes) }
+            portion.didMove(partition.rows.reduce(0) { $0 + $1.bytes.count })
+        }
+        changed.removeAll()
+        (partitionBytes, spilled) = (0, spilled ?? RankScan(spec))
+    }
+
+    /// - Returns: whether rows are left.
+    private func finish() -> Bool {
+        defer { output.flush() }
+        guard var scan = spilled else {
+            storeChanges()
+            changed.removeAll()
+            return false
+        }
+        defer { spilled = scan }
+        return scan.advance(over: stored, context.wiring) { emit(($0, $1, $2), sign: 1) }
+    }
+
     // MARK: Input
 
     private func receive(_ element: ExchangeElement) {
@@ -95,6 +126,9 @@ final class RankOperator {
         var reader = ValueReader(element.value ?? .empty)
         let weight = reader.integer() ?? 0
         let (row, order) = (reader.rest, sortKeys.key(of: reader.rest))
+        guard isAppendOnly || spilled == nil else {
+            return stored.add(weight, order: order, row: row, to: element.key)
+        }
         let partition = changed.entry(KeyBytes(element.key), initial: load(element.key)).pointee
             .value
         if isAppendOnly {
@@ -109,13 +143,15 @@ final class RankOperator {
     }
 
     private func load(_ key: Bytes) -> Partition {
-        // A deferred ranking of append-only rows never writes to the store.
-        if isAppendOnly, context.query.defersResults, spec.timing == .continuous {
+        partitionBytes += 160
+        // A deferred ranking of append-only rows writes to the store only when memory is full.
+        if isAppendOnly, context.query.defersResults, spec.timing == .continuous, spilled == nil {
             return Partition([])
         }
         let partition = Partition(stored.first(of: key, by: spec))
         guard isAppendOnly else { return partition }
         for row in partition.rows {
+            partitionBytes += 2 * row.byteCount
             row.bytes.withUnsafeBufferPointer {
                 var reader = StoreKeyReader(Bytes(rebasing: $0[row.sortLength...]))
                 partition.sequence = max(partition.sequence, abs(reader.number()))
@@ -155,6 +191,7 @@ final class RankOperator {
                 bytes: bytes, sortLength: order.count, rowStart: order.count + 8, count: count),
             at: low)
         partition.rowCount += count
+        partitionBytes += partition.rows[low].byteCount
         trim(partition)
         return true
     }
@@ -162,10 +199,12 @@ final class RankOperator {
     private func trim(_ partition: Partition) {
         guard spec.numbering == .rowNumber else {
             let kept = numbered(partition.rows).count
+            partitionBytes -= partition.rows[kept...].reduce(0) { $0 + $1.byteCount }
             return partition.rows.removeLast(partition.rows.count - kept)
         }
         while let count = partition.rows.last?.count, partition.rowCount - count >= spec.limit {
-            partition.rowCount -= partition.rows.removeLast().count
+            partition.rowCount -= count
+            partitionBytes -= partition.rows.removeLast().byteCount
         }
     }
 
@@ -204,12 +243,7 @@ final class RankOperator {
         let isKept = !context.query.defersResults || spec.timing != .continuous
         changed.takeTouched { key, partition in
             let rows = isAppendOnly ? partition.rows : stored.first(of: key.bytes, by: spec)
-            if isAppendOnly, isKept {
-                merge(partition.before, rows, row: \.self) { old, new in
-                    guard old == nil || new == nil, let row = old ?? new else { return }
-                    stored.set(row, in: key.bytes, isPresent: old == nil)
-                }
-            }
+            if isAppendOnly, isKept { store(partition, key: key.bytes) }
             guard spec.timing == .continuous else { return }
             expiry.touch(key.bytes)
             guard !partition.before.isEmpty else { return emitAll(rows) }
@@ -228,6 +262,15 @@ final class RankOperator {
             for item in added { emit(item, sign: 1) }
         }
         changed.removeAllKeepingCapacity()
+        partitionBytes = 0
+    }
+
+    /// Writes how the rows of an append-only partition have changed.
+    private func store(_ partition: Partition, key: Bytes) {
+        merge(partition.before, partition.rows, row: \.self) { old, new in
+            guard old == nil || new == nil, let row = old ?? new else { return }
+            stored.set(row, in: key, isPresent: old == nil)
+        }
     }
 
     private func emitDue(before watermark: Int64) -> Int64 {

@@ -10,6 +10,9 @@ struct RankedRow: Equatable {
     var rowStart: Int
     var count: Int64
 
+    /// An estimate of the row's memory.
+    var byteCount: Int { bytes.count + 96 }
+
     func hasSameOrder(as other: RankedRow) -> Bool {
         bytes[..<sortLength] == other.bytes[..<other.sortLength]
     }
@@ -46,7 +49,7 @@ struct RowNumbering {
 /// An entry's key is the partition, the sort key and what breaks ties: a sequence number, or the
 /// row itself. Its value is the count, the length of the sort key, and the row.
 final class RankedRows {
-    private let store: StateStore
+    let store: StateStore
     private let (key, value) = (StoreKey(), ValueWriter())
 
     init(_ store: StateStore) { self.store = store }
@@ -59,16 +62,18 @@ final class RankedRows {
             start.withUnsafeBufferPointer { _ = key.append(bytes: $0) }
             if !start.isEmpty { key.append(byte: 0) }
             store.scan(from: key.bytes, to: end) { entry, value in
-                var reader = ValueReader(value)
-                let (count, sortLength) = (reader.integer() ?? 0, Int(reader.integer() ?? 0))
-                let order = entry[prefixLength...]
-                let rowStart = reader.isAtEnd ? sortLength : order.count
-                let bytes = Array(order) + reader.rest
-                return body(
-                    RankedRow(
-                        bytes: bytes, sortLength: sortLength, rowStart: rowStart, count: count))
+                body(Self.row(order: Bytes(rebasing: entry[prefixLength...]), value: value))
             }
         }
+    }
+
+    /// - Parameter order: an entry's key after its partition.
+    static func row(order: Bytes, value: Bytes) -> RankedRow {
+        var reader = ValueReader(value)
+        let (count, sortLength) = (reader.integer() ?? 0, Int(reader.integer() ?? 0))
+        return RankedRow(
+            bytes: Array(order) + reader.rest, sortLength: sortLength,
+            rowStart: reader.isAtEnd ? sortLength : order.count, count: count)
     }
 
     /// A partition's rows within the limit.
@@ -113,6 +118,40 @@ final class RankedRows {
 
     func removeAll(of partition: Bytes) {
         store.removeAll(prefix: key.reset().append(key: partition).bytes)
+    }
+}
+
+/// Numbers the stored rows of all partitions, in as many steps as the work budget requires.
+struct RankScan {
+    private var cursor = StoreCursor()
+    private var partition: [UInt8]?
+    private var previous: RankedRow?
+    private var numbering: RowNumbering
+
+    init(_ spec: RankSpec) { numbering = RowNumbering(spec) }
+
+    /// Calls `body` with the rows within the limit.
+    /// - Returns: whether rows are left.
+    mutating func advance(
+        over rows: RankedRows, _ wiring: Wiring,
+        _ body: (RankedRow, _ number: Int64, _ count: Int64) -> Void
+    ) -> Bool {
+        var cursor = cursor
+        defer { self.cursor = cursor }
+        return cursor.scan(rows.store, wiring) { key, value in
+            var parts = StoreKeyReader(key)
+            let own = parts.key()
+            if partition?.withUnsafeBufferPointer({ compareBytes($0, own) }) != 0 {
+                (partition, previous, numbering) = (Array(own), nil, RowNumbering(numbering.spec))
+            }
+            let row = RankedRows.row(order: parts.rest, value: value)
+            let isTie = previous?.hasSameOrder(as: row) ?? false
+            previous = row
+            guard let (number, count) = numbering.next(count: row.count, isTie: isTie) else {
+                return
+            }
+            body(row, number, count)
+        }
     }
 }
 

@@ -11,8 +11,6 @@ final class DeduplicateOperator {
     private let evictions: EvictionQueue
     private let value = ValueWriter()
     private let output: BatchBuilder
-    /// Holds the keys of a batch query, which has no checkpoint.
-    private let batchKeys: KeyedTable<Bool>?
     private let isTimeKey: Bool
 
     init(
@@ -22,9 +20,9 @@ final class DeduplicateOperator {
         (self.context, self.spec, self.trigger) = (context, spec, trigger)
         (keys, output) = (context.wiring.stateStore(state), context.makeOutput(types))
         evictions = EvictionQueue(keys, context.wiring) { ValueReader.eventTime(in: $1, column: 0) }
-        batchKeys = context.query.defersResults ? KeyedTable() : nil
         isTimeKey = spec.time.map(spec.keys.contains) ?? false
         trigger.stores = [keys]
+        trigger.otherBytes = { [evictions] in evictions.byteCount }
     }
 
     func install(state: String) {
@@ -46,21 +44,13 @@ final class DeduplicateOperator {
     }
 
     private func isFirst(_ key: Bytes, row: Bytes) -> Bool {
-        if let batchKeys {
-            let entry = batchKeys.entry(KeyBytes(key), initial: true)
-            defer { entry.pointee.value = false }
-            return entry.pointee.value
-        }
         let time = spec.time.flatMap { ValueReader.eventTime(in: row, column: $0) }
-        guard !trigger.drops(time), !keys.get(key, { _ in }) else { return false }
+        guard !trigger.drops(time) else { return false }
         // With a lifetime, Spark counts NULL as the start of 1970.
-        if let end = spec.lifetime.map({ (time ?? 0) &+ $0 }) ?? (isTimeKey ? time : nil) {
-            value.reset().append(integer: end)
-            evictions.add(key, at: end)
-        } else {
-            value.reset().appendNull()
-        }
-        keys.put(key, value.bytes, isNew: true)
+        let end = spec.lifetime.map { (time ?? 0) &+ $0 } ?? (isTimeKey ? time : nil)
+        if let end { value.reset().append(integer: end) } else { value.reset().appendNull() }
+        guard keys.insert(key, value.bytes) else { return false }
+        if let end { evictions.add(key, at: end) }
         trigger.updated += 1
         return true
     }

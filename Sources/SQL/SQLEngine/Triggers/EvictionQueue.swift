@@ -3,7 +3,7 @@ internal import MillraceStreams
 
 /// Finds the entries of a store that a watermark evicts, without visiting the others.
 ///
-/// It is only in memory and is rebuilt from the restored store. Timers would double the changelog,
+/// It is not logged, and is rebuilt from the restored store. Timers would double the changelog,
 /// because Spark evicts nothing before the next trigger.
 final class EvictionQueue {
     /// The entries of about one second.
@@ -11,19 +11,32 @@ final class EvictionQueue {
         var earliest = Int64.max
         /// The time and the key of each entry.
         let entries = StoreKey()
+        /// The size of the entries that are already evicted.
+        var start = 0
 
-        func add(_ key: Bytes, at time: Int64) {
-            earliest = min(earliest, time)
-            entries.append(number: time).append(key: key)
-        }
+        var rest: Bytes { Bytes(rebasing: entries.bytes[start...]) }
+    }
+
+    /// Entries on disk, which are close in time.
+    private struct Chunk: Comparable {
+        let earliest: Int64
+        let entries: SpilledBytes
+
+        static func < (left: Chunk, right: Chunk) -> Bool { left.earliest < right.earliest }
+        static func == (left: Chunk, right: Chunk) -> Bool { left.earliest == right.earliest }
     }
 
     private static let bucketShift: Int64 = 20
+    private static let (chunkBytes, fileBytes) = (64 << 10, 64 << 20)
 
     private let store: StateStore
     private let wiring: Wiring
     private var buckets: [Int64: Bucket] = [:]
     private var numbers = Heap<Int64>()
+    private var entryBytes = 0
+    private var chunks = Heap<Chunk>()
+    /// The newest file. It is freed with its last chunk.
+    private weak var file: (any SpillFile)?
 
     /// - Parameter time: when a restored entry is evicted, in microseconds; nil keeps it.
     init(
@@ -31,45 +44,111 @@ final class EvictionQueue {
         time: @escaping (_ key: Bytes, _ value: Bytes) -> Int64?
     ) {
         (self.store, self.wiring) = (store, wiring)
+        wiring.memory?.track(bytes: { [self] in byteCount }, spill: spill)
         wiring.afterRestore.append { [self] in
-            store.scan(from: .empty, to: nil) { key, value in
-                if let time = time(key, value) { add(key, at: time) }
-                return true
+            // The store is being read, so only the queue may spill.
+            let limit = wiring.memory.map { $0.pool.limit / (4 * wiring.laneCount) } ?? .max
+            store.forEach { key, value in
+                guard let time = time(key, value) else { return }
+                add(key, at: time)
+                guard byteCount > limit, wiring.memory?.failure == nil else { return }
+                do { try spill() } catch { wiring.memory?.fail(error) }
             }
         }
     }
 
+    /// An estimate that includes the spare capacity of the buckets.
+    var byteCount: Int { entryBytes * 3 / 2 + 300 * buckets.count }
+
     /// Registers a new entry of the store.
     func add(_ key: Bytes, at time: Int64) {
         let number = time >> Self.bucketShift
-        if let bucket = buckets[number] { return bucket.add(key, at: time) }
+        let bucket = buckets[number] ?? makeBucket(number)
+        let before = bucket.entries.bytes.count
+        bucket.earliest = min(bucket.earliest, time)
+        entryBytes += bucket.entries.append(number: time).append(key: key).bytes.count - before
+    }
+
+    private func makeBucket(_ number: Int64) -> Bucket {
         let bucket = Bucket()
-        bucket.add(key, at: time)
         buckets[number] = bucket
         numbers.insert(number)
+        return bucket
+    }
+
+    private func takeFirstBucket() -> Bucket? {
+        guard let number = numbers.popFirst(), let bucket = buckets.removeValue(forKey: number)
+        else { return nil }
+        entryBytes -= bucket.entries.bytes.count
+        return bucket
+    }
+
+    private func spill() throws {
+        guard let space = wiring.memory?.pool.space else { return }
+        let target =
+            try file.flatMap { $0.byteCount < Self.fileBytes ? $0 : nil } ?? space.makeFile()
+        file = target
+        let pending = StoreKey()
+        var earliest = Int64.max
+        func write() throws {
+            let entries = try SpilledBytes(pending.bytes, appendingTo: target)
+            chunks.insert(Chunk(earliest: earliest, entries: entries))
+            (earliest, _) = (.max, pending.reset())
+        }
+        while let bucket = takeFirstBucket() {
+            var reader = StoreKeyReader(bucket.rest)
+            while !reader.rest.isEmpty {
+                let time = reader.number()
+                earliest = min(earliest, time)
+                pending.append(number: time).append(key: reader.key())
+                if pending.bytes.count >= Self.chunkBytes { try write() }
+            }
+            withExtendedLifetime(bucket) {}
+        }
+        if !pending.bytes.isEmpty { try write() }
     }
 
     /// Removes the entries up to and including `limit` from the store.
     /// - Parameter body: gets the key of each entry before it is removed.
     /// - Returns: whether the work budget ran out first.
     func evict(through limit: Int64, _ body: (_ key: Bytes) -> Void) -> Bool {
-        while let number = numbers.first, let bucket = buckets[number], bucket.earliest <= limit {
-            guard wiring.hasBudget else { return true }
-            var (reader, rest) = (StoreKeyReader(bucket.entries.bytes), Bucket?.none)
-            while !reader.rest.isEmpty {
-                let (time, key) = (reader.number(), reader.key())
-                if time <= limit, wiring.hasBudget {
-                    wiring.spend()
-                    body(key)
-                    store.remove(key)
-                } else {
-                    rest = rest ?? Bucket()
-                    rest?.add(key, at: time)
-                }
-            }
-            withExtendedLifetime(bucket) { buckets[number] = rest }
-            if rest == nil { _ = numbers.popFirst() }
+        /// Later entries return to the queue.
+        func evictNext(_ reader: inout StoreKeyReader) {
+            let (time, key) = (reader.number(), reader.key())
+            guard time <= limit else { return add(key, at: time) }
+            wiring.spend(key.count)
+            body(key)
+            store.replace(key, with: nil)
         }
-        return false
+        while true {
+            let inMemory = numbers.first.flatMap { buckets[$0]?.earliest } ?? .max
+            let onDisk = chunks.first?.earliest ?? .max
+            guard min(inMemory, onDisk) <= limit else { return false }
+            guard wiring.hasBudget else { return true }
+            if onDisk <= inMemory {
+                do {
+                    try chunks.popFirst()?.entries.read { bytes in
+                        var reader = StoreKeyReader(bytes)
+                        while !reader.rest.isEmpty { evictNext(&reader) }
+                    }
+                } catch { wiring.memory?.fail(error) }
+            } else if let bucket = takeFirstBucket() {
+                var reader = StoreKeyReader(bucket.rest)
+                while !reader.rest.isEmpty, wiring.hasBudget { evictNext(&reader) }
+                bucket.start = bucket.entries.bytes.count - reader.rest.count
+                if !reader.rest.isEmpty { putBack(bucket) }
+            }
+        }
+    }
+
+    /// Returns a bucket that is partly evicted, without copying its entries.
+    private func putBack(_ bucket: Bucket) {
+        let number = bucket.earliest >> Self.bucketShift
+        entryBytes += bucket.entries.bytes.count
+        guard let later = buckets.updateValue(bucket, forKey: number) else {
+            return numbers.insert(number)
+        }
+        bucket.entries.append(bytes: later.rest)
+        withExtendedLifetime(later) {}
     }
 }

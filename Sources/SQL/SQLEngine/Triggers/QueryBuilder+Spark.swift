@@ -69,15 +69,11 @@ extension QueryBuilder {
             context.lane.triggers.starters.append {
                 guard emitted != input.generation else { return }
                 emitted = input.generation
-                let output = context.makeOutput(relation.types)
-                let rows = input.rows.withLock { $0 }
-                rows.withUnsafeBufferPointer { bytes in
-                    var reader = ValueReader(bytes)
-                    while let weight = reader.integer() {
-                        reader.read(into: output.columns, at: output.addRow(.init(weight: weight)))
-                    }
+                input.rows?.forEachBatch { batch in
+                    guard wiring.memory?.failure == nil else { return }
+                    context.emit(batch)
+                    wiring.memory?.relieve()
                 }
-                output.flush()
             }
         }
         return RowStream(node: node, fields: relation.fields)

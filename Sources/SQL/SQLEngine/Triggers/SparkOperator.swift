@@ -97,12 +97,16 @@ package struct JoinWatermarks: Hashable, Sendable {
     package init() {}
 }
 
+/// Rows that never change, and that any thread can read.
+package protocol FixedRows: Sendable {
+    func forEachBatch(_ body: (Batch) -> Void)
+}
+
 /// The static side of a join. The driver fills it, and can replace its rows between triggers.
 package final class StaticInput: Hashable, Sendable {
     /// A batch query that is not planned yet.
     package let relation: Relation
-    /// The weight and the columns of each row.
-    let rows = Mutex<[UInt8]>([])
+    private let current = Mutex<(any FixedRows)?>(nil)
     private let changes = Atomic(0)
 
     package init(_ relation: Relation) { self.relation = relation }
@@ -118,27 +122,13 @@ package final class StaticInput: Hashable, Sendable {
         return true
     }
 
-    /// - Parameter forEachBatch: Passes the new rows to its argument.
-    package func replaceRows(with forEachBatch: ((Batch) -> Void) -> Void) {
-        let writer = ValueWriter()
-        forEachBatch { batch in
-            for row in batch.rows {
-                writer.append(integer: batch.details[row].weight)
-                writer.append(batch.columns, at: row)
-            }
+    /// Nil until the driver has computed them.
+    package var rows: (any FixedRows)? {
+        get { current.withLock { $0 } }
+        set {
+            current.withLock { $0 = newValue }
+            changes.add(1, ordering: .relaxed)
         }
-        let bytes = withExtendedLifetime(writer) { Array(writer.bytes) }
-        guard rows.withLock({ $0 != bytes }) else { return }
-        rows.withLock { $0 = bytes }
-        changes.add(1, ordering: .relaxed)
-    }
-
-    package func append(_ row: [SQLValue]) {
-        let writer = ValueWriter()
-        for value in [.integer(1)] + row { writer.append(value) }
-        let bytes = withExtendedLifetime(writer) { Array(writer.bytes) }
-        rows.withLock { $0 += bytes }
-        changes.add(1, ordering: .relaxed)
     }
 
     package static func == (left: StaticInput, right: StaticInput) -> Bool { left === right }

@@ -1,7 +1,8 @@
 internal import MillraceStreams
 internal import SQLValues
 
-/// Joins a stream with static rows, without a shuffle and without state in the changelog.
+/// Joins a stream with static rows, without a shuffle and without state in the changelog. Lane 0
+/// builds the table between triggers, and all lanes read it.
 final class StaticJoinOperator {
     private let context: OperatorContext
     private let join: JoinSpec
@@ -9,28 +10,31 @@ final class StaticJoinOperator {
     private let side: JoinSide
     private let output: JoinOutput
     private let (key, value) = (ValueWriter(), ValueWriter())
+    /// This lane's view of the table's rows on disk, in the current trigger.
+    private var spilled: (store: StateStore, prefix: StoreKey)?
 
     init(_ context: OperatorContext, _ relation: Relation, _ join: JoinSpec, inputs: [Int]) {
         (self.context, self.join, output) = (context, join, JoinOutput(context, relation, join))
         side = relation.inputs[0].isStreaming ? .left : .right
-        var table = JoinTable()
-        context.lane.triggers.tables[context.node] = table
+        let (table, triggers) = (JoinTable(context.wiring), context.lane.triggers)
+        triggers.tables[context.node] = table
         context.listen(to: inputs[Int(side.rawValue)], probe)
         context.listen(to: inputs[Int(side.other.rawValue)]) { [self] batch in
             forEachRow(of: batch, side: side.other) {
                 table.add(value.bytes, weight: $0.weight, key: KeyBytes(key.bytes))
             }
         }
+        triggers.starters.append { [self] in spilled = nil }
         guard context.wiring.lane == 0,
             let input = Self.input(of: relation.inputs[Int(side.other.rawValue)])
         else { return }
         var generation = input.generation
         // This must precede the starter that emits the new rows.
-        context.lane.triggers.starters.insert(
+        triggers.starters.insert(
             {
                 guard generation != input.generation else { return }
-                (table, generation) = (JoinTable(), input.generation)
-                context.lane.triggers.tables[context.node] = table
+                table.removeAll()
+                generation = input.generation
             }, at: 0)
     }
 
@@ -52,6 +56,9 @@ final class StaticJoinOperator {
 
     private func probe(_ batch: Batch) {
         guard let table = context.lane.triggers.tables[context.node] else { return }
+        if spilled == nil, table.spilled.hasSpilled {
+            spilled = (table.spilled.sharingSpilledEntries(with: context.wiring.memory), StoreKey())
+        }
         forEachRow(of: batch, side: side) { details in
             output.details = details
             let hasMatch = !join.isUnmatchable(key.bytes) && emitPairs(table, details.weight)
@@ -63,7 +70,7 @@ final class StaticJoinOperator {
     /// - Returns: whether the row has a match. An inner join does not find that out.
     private func emitPairs(_ table: JoinTable, _ weight: Int64) -> Bool {
         var hasMatch = false
-        table.forEach(key: KeyBytes(key.bytes)) { row, count in
+        table.forEach(key: KeyBytes(key.bytes), spilled: spilled) { row, count in
             let (left, right) = side == .left ? (value.bytes, row) : (row, value.bytes)
             guard let product = output.product(weight, count) else { return }
             if join.kind == .inner { return output.emitCandidate(left, right, weight: product) }

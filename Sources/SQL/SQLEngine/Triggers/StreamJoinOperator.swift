@@ -65,6 +65,8 @@ final class StreamJoinOperator {
 
     /// The exchange has the left side first.
     func install(state: String) {
+        let queues = inputs.compactMap(\.eviction?.queue)
+        trigger.otherBytes = { queues.reduce(0) { $0 + $1.byteCount } }
         context.wiring.receive(
             context.node, state: state, lateness: [nil, nil], element: receive, advance: { $0 },
             flush: output.flush)

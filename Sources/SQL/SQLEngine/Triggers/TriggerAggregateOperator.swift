@@ -1,8 +1,8 @@
 internal import MillraceStreams
 internal import SQLValues
 
-/// Spark's streaming aggregation. The groups that a trigger changes stay in memory until its end;
-/// then each is stored once, and the output mode decides which rows are emitted.
+/// Spark's streaming aggregation. The groups that a trigger changes stay in memory until its end,
+/// unless memory is full. Then they are stored, and the output mode decides which rows are emitted.
 ///
 /// A time window is an ordinary key. The watermark drops and evicts groups by that key.
 final class TriggerAggregateOperator {
@@ -20,7 +20,10 @@ final class TriggerAggregateOperator {
     private let (entry, prefix) = (ValueWriter(), StoreKey())
     /// The number of groups in `table` that were stored.
     private var storedCount = 0
-    private var cursor = StoreCursor()
+    /// The keys of the groups that were stored before the trigger's end; nil without any.
+    private var early: StateStore?
+    private let scratch: StateStore
+    private var (cursor, earlyCursor) = (StoreCursor(), StoreCursor())
 
     static func schemas(of state: String) -> [StateSchema] {
         [StateSchema(state, layout: .key), RetainedValueStore.schema(of: state)]
@@ -33,6 +36,7 @@ final class TriggerAggregateOperator {
         (self.context, self.trigger, self.timeKey) = (context, trigger, timeKey)
         (mode, table) = (context.query.settings.outputMode, GroupTable(spec, context))
         (store, output) = (context.wiring.stateStore(state), context.makeOutput(types))
+        scratch = context.wiring.scratchStore()
         values = RetainedValueStore(table, context.wiring, state: state)
         evictions = timeKey.map { [store] column in
             EvictionQueue(store, context.wiring) { key, _ in
@@ -43,6 +47,7 @@ final class TriggerAggregateOperator {
             output.columns.dropLast(spec.calls.count), output.columns.suffix(spec.calls.count)
         )
         trigger.stores = [store]
+        trigger.otherBytes = { [evictions] in evictions?.byteCount ?? 0 }
     }
 
     func install(state: String) {
@@ -50,7 +55,12 @@ final class TriggerAggregateOperator {
             context.node, state: state, lateness: [nil],
             element: { [self] in table.merge($0.value ?? .empty, into: group(for: $0.key)) },
             advance: { $0 })
-        context.onInputEnd(finish)
+        let storeRest = context.wiring.memory?.track(
+            bytes: { [table] in table.byteCount }, spill: storeEarly)
+        context.onInputEnd { [self] in
+            if early != nil { storeRest?() }
+            return finish()
+        }
         guard columns.keys.isEmpty else { return }
         // A global aggregation updates its row in every trigger.
         context.lane.triggers.starters.append { [self] in
@@ -59,33 +69,70 @@ final class TriggerAggregateOperator {
     }
 
     private func group(for key: Bytes) -> Group {
-        table.group(for: key) { group in store.get(key) { table.merge($0, into: group) } }
+        table.group(for: key) { group in
+            let isStored = store.get(key) { table.merge($0, into: group) }
+            group.pointee.isStored = isStored
+        }
     }
 
     /// - Returns: whether work is left.
     private func finish() -> Bool {
         defer { output.flush() }
+        if let early {
+            if earlyCursor.scan(early, context.wiring, { key, _ in report(key) }) { return true }
+            early.clear()
+            self.early = nil
+        }
         while storedCount < table.groups.count {
             guard context.wiring.hasBudget else { return true }
-            save(table.groups[storedCount])
+            let group = table.groups[storedCount]
             storedCount += 1
+            guard !trigger.drops(time(of: group.pointee.key)) else { continue }
+            save(group, isSpilling: false)
+            trigger.updated += 1
+            if mode == .update {
+                emit(group.pointee.key, group)
+            } else {
+                context.wiring.spend(entry.count)
+            }
         }
-        table.removeAll()
+        table.release()
         storedCount = 0
         if mode == .complete { return cursor.scan(store, context.wiring, emitStored) }
         return evictions?.evict(through: trigger.closing, close) ?? false
     }
 
-    private func save(_ group: Group) {
+    private func time(of key: Bytes) -> Int64? {
+        timeKey.flatMap { ValueReader.eventTime(in: key, column: $0) }
+    }
+
+    private func save(_ group: Group, isSpilling: Bool) {
         let key = group.pointee.key
-        let time = timeKey.flatMap { ValueReader.eventTime(in: key, column: $0) }
-        if trigger.drops(time) { return }
-        if let time, !store.get(key, { _ in }) { evictions?.add(key, at: time) }
-        values.apply(group, prefix: prefix.reset().append(key: key).bytes)
+        values.apply(group, prefix: prefix.reset().append(key: key).bytes, isSpilling: isSpilling)
         table.write(group, to: entry.reset())
-        store.put(key, entry.bytes)
+        guard !group.pointee.isStored else { return store.replace(key, with: entry.bytes) }
+        if let time = time(of: key) { evictions?.add(key, at: time) }
+        store.put(key, entry.bytes, isNew: true)
+    }
+
+    /// Empties the table. Its groups are counted and emitted at the end of the trigger.
+    private func storeEarly() {
+        var portion = SpillPortion(context.wiring.memory)
+        for group in table.groups[storedCount...] {
+            let key = group.pointee.key
+            if !trigger.isLate(time(of: key)) { save(group, isSpilling: true) }
+            scratch.put(key, .empty)
+            portion.didMove(2 * key.count + entry.count)
+        }
+        table.release()
+        (early, storedCount) = (scratch, 0)
+    }
+
+    private func report(_ earlyKey: Bytes) {
+        context.wiring.spend()
+        guard !trigger.drops(time(of: earlyKey)) else { return }
         trigger.updated += 1
-        if mode == .update { emit(key, group) }
+        if mode == .update { store.get(earlyKey) { emitStored(earlyKey, $0) } }
     }
 
     private func close(_ key: Bytes) {

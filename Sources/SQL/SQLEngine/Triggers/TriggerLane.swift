@@ -41,6 +41,7 @@ package struct TriggerReport: Sendable {
         package var rowsUpdated = 0
         package var rowsRemoved = 0
         package var rowsDropped = 0
+        package var memoryBytes = 0
     }
 
     /// One entry for each watermark operator.
@@ -75,6 +76,8 @@ final class TriggerState {
     private(set) var closing: Int64 = 0
     var (updated, removed, dropped) = (0, 0, 0)
     var stores: [StateStore] = []
+    /// The memory that the operator keeps between triggers outside `stores`.
+    var otherBytes: () -> Int = { 0 }
     /// The earliest processing-time timeout, in Unix milliseconds.
     var nextTimeout: Int64?
 
@@ -94,10 +97,14 @@ final class TriggerState {
         (updated, removed, dropped) = (0, 0, 0)
     }
 
-    /// Counts a row if it is late. A row without a time never is.
+    /// A row without a time is never late.
+    @inline(__always)
+    func isLate(_ time: Int64?) -> Bool { time.map { $0 <= late } ?? false }
+
+    /// Counts a row if it is late.
     @inline(__always)
     func drops(_ time: Int64?) -> Bool {
-        guard let time, time <= late else { return false }
+        guard isLate(time) else { return false }
         dropped += 1
         return true
     }
@@ -118,7 +125,7 @@ final class TriggerLane {
     var tables: [Int: JoinTable] = [:]
 }
 
-// The lanes of a query, which all run on one thread.
+// The lanes of a query, between their rounds.
 extension [QueryLane] {
     package func beginTrigger(_ times: TriggerTimes) {
         for lane in self {
@@ -126,6 +133,7 @@ extension [QueryLane] {
             (triggers.times, triggers.tables) = (times, self[0].triggers.tables)
             for state in triggers.states.values { state.begin(times) }
             for start in triggers.starters { start() }
+            for table in triggers.tables.values where !table.isShared { table.share() }
         }
     }
 
@@ -147,6 +155,7 @@ extension [QueryLane] {
             var metrics = TriggerReport.StateMetrics(name: state.spec.name)
             for part in compactMap({ $0.triggers.states[name] }) {
                 metrics.rowsTotal += part.stores.reduce(0) { $0 + $1.count }
+                metrics.memoryBytes += part.stores.reduce(part.otherBytes()) { $0 + $1.memoryBytes }
                 metrics.rowsUpdated += part.updated
                 metrics.rowsRemoved += part.removed
                 metrics.rowsDropped += part.dropped
@@ -167,13 +176,16 @@ extension [QueryLane] {
 struct StoreCursor {
     private var next: [UInt8] = []
 
+    /// - Parameter isWanted: With false, the scan ends early.
     /// - Returns: whether entries are left. Otherwise the next call starts again.
     mutating func scan(
-        _ store: StateStore, _ wiring: Wiring, _ body: (_ key: Bytes, _ value: Bytes) -> Void
+        _ store: StateStore, _ wiring: Wiring, while isWanted: () -> Bool = { true },
+        _ body: (_ key: Bytes, _ value: Bytes) -> Void
     ) -> Bool {
         var rest: [UInt8]?
         next.withUnsafeBufferPointer { start in
             store.scan(from: start, to: nil) { key, value in
+                guard isWanted() else { return false }
                 if wiring.hasBudget { body(key, value) } else { rest = Array(key) }
                 return rest == nil
             }

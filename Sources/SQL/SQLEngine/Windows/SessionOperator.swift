@@ -29,7 +29,7 @@ final class SessionOperator {
     private let entry = ValueWriter()
     private var starts: [Int64] = []
     /// In Spark's update mode, the stored names of the sessions that got a row in this trigger.
-    private var changed: Set<[UInt8]>?
+    private var changed: StateStore?
 
     static func schemas(of state: String) -> [StateSchema] {
         [
@@ -68,7 +68,7 @@ final class SessionOperator {
     func install(state: String, _ trigger: TriggerState) {
         trigger.stores = [sessions]
         if context.query.settings.outputMode == .update {
-            changed = []
+            changed = context.wiring.scratchStore()
             context.wiring.warn(
                 "session_window in the update mode, which Spark refuses, writes a session again "
                     + "whenever it grows, and does not retract its earlier rows")
@@ -86,7 +86,7 @@ final class SessionOperator {
                 output.builder.flush()
                 trigger.removed += count - sessions.count
             }
-            if changed != nil { return emitChangedSessions() }
+            if let changed { return emitSessions(changed, &cursor) }
             return windows.hasClock
                 ? timers.fire(before: trigger.closing + 1, fire) <= trigger.closing
                 : cursor.scan(sessions, context.wiring, emitOpenSession)
@@ -163,7 +163,7 @@ final class SessionOperator {
         session.write(to: entry.reset())
         table.write(group, to: entry)
         sessions.put(name, entry.bytes)
-        changed?.insert(Array(name))
+        changed?.put(name, .empty)
         if starts.isEmpty { setTimer(key, end: session.last) }
     }
 
@@ -203,15 +203,13 @@ final class SessionOperator {
     }
 
     /// - Returns: whether sessions remain after the work budget was spent.
-    private func emitChangedSessions() -> Bool {
-        while let storedName = changed?.popFirst() {
+    private func emitSessions(_ names: StateStore, _ cursor: inout StoreCursor) -> Bool {
+        let hasMore = cursor.scan(names, context.wiring) { name, _ in
             // A session that was merged into an earlier one is no longer stored.
-            storedName.withUnsafeBufferPointer { name in
-                _ = sessions.get(name) { emitOpenSession(name, $0) }
-            }
-            guard context.wiring.hasBudget else { return true }
+            sessions.get(name) { emitOpenSession(name, $0) }
         }
-        return false
+        if !hasMore { names.clear() }
+        return hasMore
     }
 
     /// Emits a stored session and keeps it.

@@ -146,15 +146,19 @@ extension FetchedRecords {
     }
 
     /// One part for each batch. Damaged bytes stay in the last part, whose reader reports them.
-    package func split() -> [FetchedRecords] {
+    /// - Parameter minBytes: smaller batches stay together with the next ones.
+    package func split(minBytes: Int = 0) -> [FetchedRecords] {
         var (parts, rest) = ([FetchedRecords](), self)
         bytes.withUnsafeBytes { bytes in
             var (batches, start) = (BatchIterator(bytes), 0)
-            while let (header, batch) = try? batches.next() {
-                start = batches.position
-                guard header.nextOffset > rest.from else { continue }
+            while let (header, _) = try? batches.next() {
+                if header.nextOffset <= rest.from { start = batches.position }
+                guard batches.position - start >= max(minBytes, 1) else { continue }
                 var part = rest
-                (part.bytes, part.next) = (Array(batch), header.nextOffset)
+                (part.bytes, part.next) = (
+                    Array(bytes[start..<batches.position]), header.nextOffset
+                )
+                start = batches.position
                 rest.from = part.next
                 parts.append(part)
             }

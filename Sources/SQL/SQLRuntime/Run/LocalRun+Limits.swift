@@ -1,19 +1,23 @@
 package import MillraceStreamCore
-internal import MillraceStreams
+package import MillraceStreams
 internal import SQLEngine
 
 extension LocalRun {
+    package var unneededTopics: Set<String> { plan.unneededTopics(in: tasks) }
+}
+
+extension Plan {
     /// The input topics whose records can no longer change a result, because each path from them
     /// leads through a LIMIT that has its rows.
-    package var unneededTopics: Set<String> {
+    package func unneededTopics(in tasks: [StreamTask]) -> Set<String> {
         let completed = Set(tasks.flatMap { QueryLane.of($0.wiring).completedNodes })
         guard !completed.isEmpty else { return [] }
-        let read = Set(plan.nodes.flatMap { $0.inputs + $0.writers })
-        var open = plan.nodes.map(\.id).filter { !read.contains($0) }
-        var (seen, unneeded) = (completed, Set(plan.inputTopics))
+        let read = Set(nodes.flatMap { $0.inputs + $0.writers })
+        var open = nodes.map(\.id).filter { !read.contains($0) }
+        var (seen, unneeded) = (completed, Set(inputTopics))
         while let next = open.popLast() {
             guard seen.insert(next).inserted else { continue }
-            let node = plan.nodes[next]
+            let node = nodes[next]
             if node.role == .source, let topic = node.topic { unneeded.remove(topic) }
             open += node.inputs + node.writers
         }

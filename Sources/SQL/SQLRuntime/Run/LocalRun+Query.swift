@@ -10,10 +10,15 @@ extension LocalRun {
     package func finishQuery(commit: () throws(ShellError) -> Void) throws(ShellError) {
         for task in tasks { task.endTime() }
         try commit()
-        try runFinishers { () throws(ShellError) in
-            try Interrupt.check()
-            try commit()
+        for node in Set(tasks.flatMap(\.wiring.finishers.keys)).sorted() {
+            var hasWork = true
+            while hasWork {
+                hasWork = tasks.map { $0.wiring.finishers[node]?() ?? false }.contains(true)
+                try Interrupt.check()
+                try commit()
+            }
         }
+        if tasks.contains(where: { QueryLane.of($0.wiring).endFunctionInput() }) { try commit() }
     }
 
     /// The watermarks of the operators that wait for event time; nil for one that has none yet.

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import SQLLanguage
+internal import SQLValues
 internal import Synchronization
 
 /// Why a statement or the program stops.
@@ -71,6 +72,7 @@ package func onLargeStack(_ body: @escaping @Sendable () -> Void) {
     let status = pthread_create(
         &thread, &attributes,
         { argument in
+            ThreadStack.exemptFromDataLimit()
             if let argument { Unmanaged<Work>.fromOpaque(argument).takeUnretainedValue().body() }
             return nil
         }, Unmanaged.passUnretained(work).toOpaque())

@@ -6,16 +6,30 @@ package import SQLLanguage
 internal import SQLPython
 
 extension QueryPlan {
-    /// Plans the query for a `LocalRun`.
-    /// - Parameters:
-    ///   - isCancelled: interrupts the Python functions of a Spark query.
-    ///   - addSink: adds more nodes that read the rows of a `SELECT`.
-    ///   - receive: gets those rows, on the thread of the run.
+    /// Plans the query for lanes that all run on the caller's thread.
+    /// - Parameter receive: gets the rows of a `SELECT`.
     package func localPlan(
         directory: String, defersResults: Bool, tables: any TableConnectors,
-        isCancelled: @escaping () -> Bool = { false },
-        addSink: ((RowStream, QueryBuilder) throws(ScriptError) -> Void)? = nil,
         receive: @escaping (Batch) -> Void
+    ) throws(ScriptError) -> Plan {
+        nonisolated(unsafe) let receive = receive
+        return try localPlan(
+            directory: directory, defersResults: defersResults, tables: tables,
+            select: {
+                rows, builder in
+                builder.addStep("select", input: rows, fields: [], role: .sink) { _ in receive }
+            })
+    }
+
+    /// Plans the query for `DrivenLanes`.
+    /// - Parameters:
+    ///   - order: what the reader of a bounded result needs; nil for a stream.
+    ///   - isCancelled: interrupts the Python functions of a Spark query.
+    ///   - select: adds the sink of a `SELECT`.
+    package func localPlan(
+        directory: String, defersResults: Bool, tables: any TableConnectors,
+        order: RowOrder.Need? = nil, isCancelled: @escaping @Sendable () -> Bool = { false },
+        select: @escaping (RowStream, QueryBuilder) throws(ScriptError) -> Void
     ) throws(ScriptError) -> Plan {
         var query = self
         // A local run has no state directory.
@@ -24,13 +38,7 @@ extension QueryPlan {
         job.registry = .ofShell
         try query.addNodes(
             to: job, directory: directory, defersResults: defersResults, tables: tables,
-            isCancelled: isCancelled
-        ) { rows, builder throws(ScriptError) in
-            try addSink?(rows, builder)
-            // All lanes run on one thread.
-            nonisolated(unsafe) let receive = receive
-            builder.addStep("select", input: rows, fields: [], role: .sink) { _ in receive }
-        }
+            order: order, isCancelled: isCancelled, select: select)
         // A plan must have a source, and `SELECT 1` reads none.
         if !job.nodes.contains(where: { $0.role == .source }) {
             job.add("source", role: .source) { _ in }
@@ -45,7 +53,8 @@ extension QueryPlan {
     ///   - select: adds the sink of a `SELECT`, which is refused without it.
     package func addNodes(
         to job: Job, directory: String, defersResults: Bool = false,
-        tables: any TableConnectors = SQLTables(), isCancelled: @escaping () -> Bool = { false },
+        tables: any TableConnectors = SQLTables(), order: RowOrder.Need? = nil,
+        isCancelled: @escaping @Sendable () -> Bool = { false },
         select: ((RowStream, QueryBuilder) throws(ScriptError) -> Void)? = nil
     ) throws(ScriptError) {
         job.idleTimeout = settings.isBounded ? nil : settings.idleTimeout.map { .milliseconds($0) }
@@ -59,12 +68,11 @@ extension QueryPlan {
             throw ScriptError("invalid 'table.local-time-zone': \(error)")
         }
         let python = PythonRuntime(directory: directory, settings: settings)
-        // Only a local run can be cancelled, and all its lanes run on one thread.
-        nonisolated(unsafe) let isCancelled = isCancelled
         let context = QueryContext(settings: settings, zone: zone, defersResults: defersResults) {
             python.makeHost(isCancelled: isCancelled)
         }
         let builder = QueryBuilder(job: job, query: context, connectors: tables)
+        if let order { builder.serial = RowOrder(outputs.map(\.relation), need: order).serial }
         for output in outputs {
             if let table = output.table {
                 builder.sinkName = table.name.text

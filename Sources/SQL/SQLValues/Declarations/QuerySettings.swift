@@ -74,6 +74,7 @@ package struct QuerySettings: Hashable, Sendable {
     package var pythonFiles: [String] = []
     /// `spark.sql.execution.arrow.maxRecordsPerBatch`; 0 or less is no limit.
     package var pandasBatchRows = 10_000
+    package var resources = ResourceSettings()
 
     package init() {}
 

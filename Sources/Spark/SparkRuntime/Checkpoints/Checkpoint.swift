@@ -37,17 +37,18 @@ final class Checkpoint {
     var claim: QueryClaim
     /// The lane count that `claim(with:)` copies the state to, if that is another one.
     private var rescale: (lanes: Int32, compatibility: Compatibility)?
-    /// The lane, key and value of each change since the last commit.
-    private let changes = StoredRows.Builder(types: [.int, .bytes, .bytes], memoryBytes: 32 << 20)
-    /// Where the changelog of each lane ended when this run started.
-    private var stateEnds: [Int64] = []
+    /// The changes of the lanes that `loadLanes` has created, since the last commit.
+    var changes: StateChanges?
+    var knownCopyLocation: StateCopyLocation?
+    /// Where the changelog of each lane ends, until the lanes are loaded.
+    private var claimedEnds: [Int64]?
     /// Whether the commit markers of the last output may not be written yet.
     private var hasRecentOutput = false
     private var storedEntries: [String: String] = [:]
     private var newEntries: [ProducerRecord] = []
 
     var lanes: Int32 { rescale?.lanes ?? claim.lanes }
-    private var stateTopic: String { claim.stateTopics(at: location).state }
+    var stateTopic: String { claim.stateTopics(at: location).state }
 
     /// Fences earlier runs, reads their log and checks that the plan can continue from their state.
     /// - Parameter rescales: Whether `lanes` also applies to existing state.
@@ -192,25 +193,41 @@ final class Checkpoint {
         }
     }
 
+    func reader(of ranges: OffsetRanges) -> RangeReader {
+        RangeReader(ranges, client, isolation: .readCommitted) {
+            [location] in throw Self.lost($0, location)
+        }
+    }
+
+    private var statePartitions: [NamedPartition] {
+        (0..<(claim.hasState ? lanes : 0)).map { NamedPartition(stateTopic, $0) }
+    }
+
+    /// How far the changelog of each lane must be read.
+    func stateEnds() throws -> [Int32: Int64] {
+        let partitions = statePartitions
+        let found =
+            try claimedEnds.take()
+            ?? ends(of: partitions, try commit(partitions.map { .changelogMarker(in: $0) }))
+        return Dictionary(uniqueKeysWithValues: zip(partitions.map(\.index), found))
+    }
+
     func read(
         _ partition: NamedPartition, to end: Int64, _ body: (FetchedRecords) throws -> Void
     ) throws {
-        let reader = RangeReader([partition: 0..<end], client, isolation: .readCommitted) {
-            [location] in throw Self.lost($0, location)
-        }
-        try reader.read { fetched, _ in
+        try reader(of: [partition: 0..<end]).read { fetched, _ in
             try body(fetched)
             return true
         }
     }
 
-    /// Stores the plan and the starting offsets. Call it once, before `restore`.
+    /// Stores the plan and the starting offsets. Call it once, before `loadLanes`.
     func claim(with log: TriggerLog) throws {
         if let rescale { try copyState(to: rescale.lanes, rescale.compatibility) }
-        let partitions = (0..<(claim.hasState ? lanes : 0)).map { NamedPartition(stateTopic, $0) }
+        let partitions = statePartitions
         let own = [record(Self.claimKey, try claim.json), record(Self.logKey, try log.json)]
         let offsets = try commit(partitions.map { .changelogMarker(in: $0) } + own)
-        (stateEnds, storedLog) = (try ends(of: partitions, offsets.dropLast(own.count)), log)
+        (claimedEnds, storedLog) = (try ends(of: partitions, offsets.dropLast(own.count)), log)
         try location.bind(
             cluster: clusterID, topicID: client.topicID(of: topics.triggers),
             servers: client.route.programServers)
@@ -226,28 +243,7 @@ final class Checkpoint {
         deleteEarlierStateTopics()
     }
 
-    func restore(_ task: StreamTask) throws {
-        guard claim.hasState else { return }
-        let lane = task.scope.lane
-        do {
-            try read(NamedPartition(stateTopic, lane), to: stateEnds[Int(lane)]) {
-                try task.restore($0)
-            }
-        } catch { throw SparkError(running: error) }
-    }
-
     // MARK: Writing
-
-    /// Keeps changes of the operators for the next `save`.
-    func recordChanges(_ records: UnsafeBufferPointer<BorrowedRecord>, lane: Int32) {
-        for record in records {
-            changes.appendRow {
-                $0.append(integer: Int64(lane))
-                $0.append(optional: record.key?.assumingMemoryBound(to: UInt8.self))
-                $0.append(optional: record.value?.assumingMemoryBound(to: UInt8.self))
-            }
-        }
-    }
 
     /// Keeps entries of the sources for the next `save`.
     func add(_ entries: [(key: String, value: String)]) {
@@ -256,42 +252,32 @@ final class Checkpoint {
 
     /// Commits a log. Unless its trigger is only planned, the state changes and the Kafka output
     /// are committed with it.
-    func save(_ log: TriggerLog) throws {
+    /// - Returns: for the `markedLanes`, an offset that follows the lane's last change.
+    @discardableResult
+    func save(_ log: TriggerLog, markedLanes: [Int32] = []) throws -> [Int32: Int64] {
         let records = newEntries + [record(Self.logKey, try log.json)]
         newEntries = []
         guard !log.isPlanned else {
             try commit(records)
-            return storedLog = log
+            storedLog = log
+            return [:]
         }
-        let (state, output) = (try changes.take(), try sink?.pending.take())
-        if writer.needsLongerTimeout(forBytes: state.byteCount + (output?.byteCount ?? 0)) {
+        let (state, output) = (try changes?.take() ?? [], try sink?.pending.take())
+        if writer.needsLongerTimeout(
+            forBytes: state.sum(of: \.byteCount) + (output?.byteCount ?? 0))
+        {
             try commit([record(Self.logKey, try storedLog.json)])
             try writer.extendTimeout()
         }
-        try commit(records) {
+        let markers = markedLanes.map {
+            ProducerRecord.changelogMarker(in: NamedPartition(stateTopic, $0))
+        }
+        let offsets = try commit(markers + records) {
             if let output { try sink?.send(output, with: writer.producer) }
-            try send(changes: state)
+            try StateChanges.send(state, to: stateTopic, with: writer.producer, for: client)
         }
         (storedLog, hasRecentOutput) = (log, output?.count ?? 0 > 0)
-    }
-
-    /// Sends what `recordChanges` has kept. It waits only while the producer's buffer is full.
-    private func send(changes: StoredRows) throws {
-        let row = StoredRows.Cursor(changes)
-        var hasRow = row.advance()
-        while hasRow {
-            let lane = row.integer(0) ?? 0
-            var run = RecordRun(to: NamedPartition(stateTopic, Int32(lane)), owner: changes)
-            while hasRow, row.integer(0) == lane, run.byteCount < 1 << 20 {
-                run.append(
-                    key: row.bytes(1).map(UnsafeRawBufferPointer.init),
-                    value: row.bytes(2).map(UnsafeRawBufferPointer.init))
-                hasRow = row.advance()
-            }
-            try wait(unless: client.watchingWrite()) { [run, producer = writer.producer] in
-                try await producer.enqueue(run)
-            }
-        }
+        return Dictionary(uniqueKeysWithValues: zip(markedLanes, offsets).filter { $1 >= 0 })
     }
 
     /// Waits until readers of committed records see the output. A commit returns before its markers

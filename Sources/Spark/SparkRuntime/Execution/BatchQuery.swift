@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
@@ -8,33 +9,35 @@ package import SQLValues
 internal import SparkPlans
 package import SparkWire
 
-/// Runs bounded queries on the caller's thread, in one lane.
+/// Runs bounded queries. The caller's thread drives their lanes.
 package enum BatchQuery {
     /// How long Kafka requests may fail before the query does.
     private static let timeout = Duration.seconds(60)
     /// The size up to which a plan with a union is expanded into a tree.
     private static let expandedSizeMax = 200
 
+    /// What a Kafka record is assumed to take, to choose the number of lanes.
+    private static let recordBytes = 200
+
     /// Plans and runs a relation. Without a sort, the rows keep the order of the input.
+    /// - Parameter order: What the caller needs of the order after a shuffle.
     package static func run(
         _ relation: Relation, settings: QuerySettings, in environment: QueryEnvironment,
-        isCancelled: @escaping () -> Bool = { false }
+        order: RowOrder.Need = .groups, isCancelled: @escaping @Sendable () -> Bool = { false }
     ) throws(SparkError) -> StoredRows {
-        try run(relation, isPlanned: false, settings, environment, isCancelled)
+        let context = ScanContext(
+            settings: settings, environment: environment, isCancelled: isCancelled)
+        return try run(relation, order: order, context)
     }
 
-    private static func run(
-        _ relation: Relation, isPlanned: Bool, _ settings: QuerySettings,
-        _ environment: QueryEnvironment, _ isCancelled: @escaping () -> Bool
+    static func run(
+        _ relation: Relation, isPlanned: Bool = false, order: RowOrder.Need, _ context: ScanContext
     ) throws(SparkError) -> StoredRows {
-        let result = FinalRows(types: relation.types)
+        let result = FinalRows(types: relation.types, pool: context.environment.resources.pool)
         do {
             let compiled = try compile(
-                relation, isPlanned: isPlanned, settings, environment, isCancelled,
-                receive: result.append)
-            try execute(compiled, environment, isCancelled) {
-                if let failure = result.added.failure { throw failure }
-            }
+                relation, isPlanned: isPlanned, order: order, columns: nil, context)
+            try execute(compiled, context, receive: result.append)
             return try result.finish()
         } catch { throw SparkError(running: error) }
     }
@@ -43,58 +46,59 @@ package enum BatchQuery {
     /// - Parameter options: The writer's options, with keys in lower case.
     package static func writeToKafka(
         _ relation: Relation, options: [String: String], settings: QuerySettings,
-        in environment: QueryEnvironment, isCancelled: @escaping () -> Bool = { false }
+        in environment: QueryEnvironment, isCancelled: @escaping @Sendable () -> Bool = { false }
     ) throws(SparkError) {
         let client = TopicClient(environment.cluster, timeout: timeout, isCancelled: isCancelled)
         do { client.route = try environment.clusters.route(for: [options]) } catch {
             throw SparkError(running: error)
         }
         let sink = try KafkaSink(relation.fields, options: options, in: environment, client: client)
+        let context = ScanContext(
+            settings: settings, environment: environment, isCancelled: isCancelled)
         do {
             let compiled = try compile(
-                relation, isPlanned: false, settings, environment, isCancelled, receive: sink.append
-            )
+                relation, isPlanned: false, order: .rows, columns: sink.neededColumns, context)
             try sink.prepare()
             if compiled.query.outputs.allSatisfy(\.relation.isAppendOnly) {
-                try execute(compiled, environment, isCancelled, afterBatch: sink.sendPending)
+                try execute(compiled, context) { rows, _ in
+                    try sink.pending.adopt(rows)
+                    try sink.sendPending()
+                }
             } else {
                 // A record cannot be retracted, so the result must be complete first.
-                try run(relation, settings: settings, in: environment, isCancelled: isCancelled)
-                    .forEachBatch(sink.append)
+                try run(relation, order: .rows, context).forEachBatch(sink.append)
             }
             try sink.flush()
         } catch { throw SparkError(running: error) }
     }
 
     private static func compile(
-        _ relation: Relation, isPlanned: Bool, _ settings: QuerySettings,
-        _ environment: QueryEnvironment, _ isCancelled: @escaping () -> Bool,
-        receive: @escaping (Batch) -> Void
+        _ relation: Relation, isPlanned: Bool, order: RowOrder.Need, columns: [Int]?,
+        _ given: ScanContext
     ) throws(SparkError) -> CompiledQuery {
         guard !relation.scannedTables.contains(where: \.isStream) else {
             throw SparkError(
                 .analysis,
                 "Queries with streaming sources must be executed with writeStream.start()")
         }
-        var settings = settings
-        (settings.isBounded, settings.outputMode) = (true, nil)
+        var context = given
+        (context.settings.isBounded, context.settings.outputMode) = (true, nil)
+        let registry = context.environment.rows
         // The compiled scans keep their rows.
         var stored: [String] = []
-        defer { for id in stored { environment.rows[id] = nil } }
+        defer { for id in stored { registry[id] = nil } }
         var planned = relation
         if !isPlanned {
-            let unions = try UnionOrder(plan(relation, settings))
-            planned = try unions.rewrittenRoot { input throws(SparkError) in
-                let id = environment.rows.add(
-                    try run(input, isPlanned: true, settings, environment, isCancelled))
+            let root = try plan(relation, context.settings)
+            planned = try UnionOrder(root).rewrittenRoot { input throws(SparkError) in
+                let need = min(max(RowOrder([root], need: order).highestNeed, order), .all)
+                let id = registry.add(try run(input, isPlanned: true, order: need, context))
                 stored.append(id)
                 let schema = input.fields.map { SparkField($0.name, $0.type) }
                 return DataFrame(rows: id, schema: schema).relation
             }
         }
-        return try CompiledQuery(
-            planned, settings: settings, in: environment, isCancelled: isCancelled,
-            isPlanned: true, receive: receive)
+        return try CompiledQuery(planned, context, isPlanned: true, order: order, columns: columns)
     }
 
     private static func plan(
@@ -114,27 +118,44 @@ package enum BatchQuery {
     }
 
     private static func execute(
-        _ compiled: CompiledQuery, _ environment: QueryEnvironment,
-        _ isCancelled: @escaping () -> Bool, afterBatch: @escaping () throws -> Void
+        _ compiled: CompiledQuery, _ context: ScanContext,
+        receive: (_ added: StoredRows, _ retracted: StoredRows) throws -> Void
     ) throws {
-        let client = TopicClient(environment.cluster, timeout: timeout, isCancelled: isCancelled)
+        let environment = context.environment
+        let client = TopicClient(
+            environment.cluster, timeout: timeout, isCancelled: context.isCancelled)
         client.route = try environment.clusters.route(
-            for: compiled.sources.map(\.options.all), within: environment.trigger?.route)
-        let time = environment.trigger?.time ?? wallMilliseconds()
+            for: compiled.sources.map(\.options.all), within: context.trigger?.route)
+        let time = context.trigger?.time ?? wallMilliseconds()
         let ranges = try compiled.sources.map { try Self.ranges(of: $0.options, client) }
-        let execution = try Execution(compiled, lanes: 1, client: client, time: time)
-        execution.afterBatch = afterBatch
-        try execution.readStaticRows()
-        for (source, ranges) in zip(compiled.sources, ranges) {
-            try execution.read(ranges, of: source, stopsAtLimit: true)
-        }
-        try execution.commit()
-        try execution.lanes.finishQuery(commit: execution.commit)
-        execution.lanes.operatorWarnings.forEach(client.cluster.warn)
-        for metrics in try ObservedMetrics.take(from: execution.lanes) {
+        let relations = PlanGraph(compiled.query.outputs.map(\.relation)).relations
+        let lanes = QueryLanes(
+            compiled, lanes: try laneCount(of: compiled, relations, ranges: ranges),
+            resources: environment.resources, isCancelled: context.isCancelled)
+        try lanes.describingFailures(lanes.driven.settle)
+        lanes.driven.setWallTime(Timestamp(time))
+        let rows = RowFeed(
+            compiled.batchScans, stopsEarly: relations.contains(where: \.isEarlyLimit))
+        let topics = zip(ranges, compiled.sources).map { KafkaFeed($0, of: $1, client: client) }
+        try lanes.run(.bounded, feeds: [rows] + topics, receive: receive, perform: { _ in })
+        lanes.driven.warnings.forEach(client.cluster.warn)
+        for metrics in try ObservedMetrics.take(from: lanes) {
             let text = SparkText(timeZone: compiled.query.settings.timeZone)
             try ObservedMetrics.receive?(metrics.message(text))
         }
+    }
+
+    /// One lane is faster for small input. Learning and graph functions also get one, because
+    /// their results can depend on the order of all rows.
+    private static func laneCount(
+        of compiled: CompiledQuery, _ relations: [Relation], ranges: [OffsetRanges]
+    ) throws -> Int {
+        let resources = compiled.query.settings.resources
+        let learns = relations.contains { if case .analytics = $0.kind { true } else { false } }
+        guard !learns, resources.lanes ?? resources.threadCount > 1 else { return 1 }
+        var bytes = ranges.flatMap(\.values).sum { min($0.count, 1 << 40) } * recordBytes
+        for scan in compiled.batchScans { bytes += try scan.byteCount() ?? resources.splitBytes }
+        return bytes > resources.splitBytes / 2 ? resources.laneCount : 1
     }
 
     private static func ranges(
@@ -183,36 +204,4 @@ extension KafkaSourceOptions {
 
 extension KafkaSourceOptions.Bound {
     fileprivate var hasOffsets: Bool { if case .offsets = self { true } else { false } }
-}
-
-/// Collects the rows of a result, without those that are retracted later.
-private final class FinalRows {
-    let added: StoredRows.Builder
-    private var retracted: [[UInt8]: Int64] = [:]
-    private let writer = ValueWriter()
-
-    init(types: [SQLType]) { added = StoredRows.Builder(types: types) }
-
-    func append(_ batch: Batch) {
-        added.append(batch)
-        for row in batch.rows where batch.details[row].weight < 0 {
-            writer.reset().appendExactly(batch.columns, at: row)
-            retracted[Array(writer.bytes), default: 0] -= batch.details[row].weight
-        }
-    }
-
-    func finish() throws(SparkError) -> StoredRows {
-        let all = try added.take()
-        guard !retracted.isEmpty else { return all }
-        let cursor = StoredRows.Cursor(all)
-        while cursor.advance() {
-            let row = Array(cursor.row)
-            if let count = retracted[row] {
-                retracted[row] = count > 1 ? count - 1 : nil
-            } else {
-                added.appendRow { $0.append(raw: cursor.row) }
-            }
-        }
-        return try added.take()
-    }
 }

@@ -7,22 +7,26 @@ internal import SQLValues
 /// A Kafka source of a running query.
 ///
 /// The lanes read it as one virtual topic with a partition for each lane, so its real topics and
-/// partitions can change while they run. Only the query's thread uses it.
+/// partitions can change while they run.
 final class KafkaSource {
     let options: KafkaSourceOptions
     let virtualTopic: String
-    var needsTimestampType = false
-    /// The real partition of the records that the lanes are reading.
-    var partition = NamedPartition("", 0)
-    /// Records from this offset on belong to a later trigger.
-    var end = Int64.max
-    var isLogAppendTime = false
-    /// The number of rows that the scans have produced.
-    var rowCount = 0
+    /// The planner sets these two.
+    var (needsTimestampType, isSerial) = (false, false)
 
     init(_ options: KafkaSourceOptions, number: Int) {
         (self.options, virtualTopic) = (options, "source-\(number)")
     }
+}
+
+/// Where one lane is in a Kafka source.
+final class KafkaCursor: CountedScan {
+    /// The real partition of the records that the lane is reading.
+    var partition = NamedPartition("", 0)
+    /// Records from this offset on belong to a later trigger.
+    var end = Int64.max
+    var isLogAppendTime = false
+    var rowCount = 0
 }
 
 /// Turns records into the rows of Spark's Kafka source.
@@ -36,15 +40,17 @@ final class KafkaScan {
     /// combined, which costs less than running the operators for each.
     private static let borrowedRecordsMin = 64
 
-    private let source: KafkaSource
+    private let source: KafkaCursor
     private let fields: [Field]
     private let output: BatchBuilder
     private let topicHash: UInt32
     private let (list, entry) = (ValueWriter(), ValueWriter())
 
-    init(_ context: OperatorContext, _ source: KafkaSource, fields: [Field], types: [SQLType]) {
-        (self.source, self.fields, output) = (source, fields, context.makeOutput(types))
-        topicHash = Origin.hash(ofTopic: source.virtualTopic)
+    init(_ context: OperatorContext, topic: String, fields: [Field], types: [SQLType]) {
+        source = context.lane.attachments[topic] as? KafkaCursor ?? KafkaCursor()
+        context.lane.attachments[topic] = source
+        (self.fields, output) = (fields, context.makeOutput(types))
+        topicHash = Origin.hash(ofTopic: topic)
         context.wiring.source(context.node) { self.read($0) }
         context.wiring.afterRead.append(output.flush)
     }

@@ -1,4 +1,3 @@
-internal import MillraceStreamCore
 internal import MillraceStreams
 package import SQLEngine
 internal import SQLValues
@@ -27,8 +26,8 @@ extension ObservedMetrics {
         try $receiver.withValue(Receiver(receive)) { Result(catching: body) }.get()
     }
 
-    static func take(from run: LocalRun) throws(SparkError) -> [ObservedMetrics] {
-        do { return try run.tasks.map { QueryLane.of($0.wiring) }.takeObservedMetrics() } catch {
+    static func take(from query: QueryLanes) throws(SparkError) -> [ObservedMetrics] {
+        do { return try query.operators.takeObservedMetrics() } catch {
             throw SparkError(.runtime, error.description)
         }
     }

@@ -63,8 +63,6 @@ struct KafkaSinkColumns {
 
 /// Turns a query's rows into records, and creates their topics.
 final class KafkaSink {
-    private static let memoryBytes = 32 << 20
-
     /// The producer's batch size, which the topic must accept.
     private(set) var batchBytes = ProducerSettings().batchBytes
     /// The rows that are not sent yet. A large trigger keeps them on disk until it commits.
@@ -81,8 +79,7 @@ final class KafkaSink {
     ) throws(SparkError) {
         let columns = try KafkaSinkColumns(fields, options: options)
         (self.columns, self.client) = (columns, client)
-        pending = StoredRows.Builder(
-            types: columns.selected.map { fields[$0].type }, memoryBytes: Self.memoryBytes)
+        pending = StoredRows.Builder(types: columns.selected.map { fields[$0].type })
         environment.review(
             options, known: ["topic", "checkpointlocation", "queryname", "includeheaders"])
     }
@@ -99,6 +96,9 @@ final class KafkaSink {
             batchBytes = min(limit, 512 << 10)
         }
     }
+
+    /// The columns of the rows in `pending`.
+    var neededColumns: [Int] { columns.selected }
 
     func append(_ batch: Batch) {
         var batch = batch

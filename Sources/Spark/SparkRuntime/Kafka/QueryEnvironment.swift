@@ -1,6 +1,6 @@
 internal import MillraceBase
 package import MillraceClient
-internal import SQLValues
+internal import SQLRuntime
 internal import SparkWire
 
 /// What the queries of one session read and write.
@@ -9,31 +9,18 @@ package final class QueryEnvironment: Sendable {
     package typealias ProgramSettings =
         @Sendable (_ servers: String, _ security: [String: String]) throws -> ClientSettings
 
-    /// What the static side of a join shares with its streaming query.
-    struct Trigger {
-        /// The `current_timestamp`, in Unix milliseconds.
-        let time: Int64
-        let route: ClusterChoice.Route
-        let files: [TableDefinition: StaticFiles]
-    }
-
     /// The cluster of the command's flags and variables, or else the default.
     package let cluster: SparkCluster
     package let rows: RowRegistry
     let clusters: ClusterChoice
-    /// Only the query's thread uses an environment that has one.
-    nonisolated(unsafe) let trigger: Trigger?
+    let resources = LaneResources()
 
     /// - Parameter programSettings: Nil if the command names a cluster, which all queries then use.
     package init(
         cluster: SparkCluster, rows: RowRegistry, programSettings: ProgramSettings? = nil
     ) {
-        (self.cluster, self.rows, trigger) = (cluster, rows, nil)
+        (self.cluster, self.rows) = (cluster, rows)
         clusters = ClusterChoice(command: cluster, programSettings: programSettings)
-    }
-
-    init(_ base: QueryEnvironment, within trigger: Trigger) {
-        (cluster, rows, clusters, self.trigger) = (base.cluster, base.rows, base.clusters, trigger)
     }
 
     /// Closes the connections to all clusters in the background. Stop the queries first.

@@ -12,7 +12,10 @@ typealias OffsetRanges = [NamedPartition: Range<Int64>]
 struct RangeReader {
     private typealias Round = PartitionReader.Results<PartitionReader.Fetched>
 
-    private static let roundBytes = 8 << 20
+    /// Batches of one partition. The last can have records at or after `end`, which are not in the
+    /// range.
+    typealias Part = (fetched: FetchedRecords, end: Int64)
+
     private static let partitionsPerRound = 64
     /// A new leader can lag for a moment, so records count as lost only after this many attempts.
     private static let attemptsBeforeLoss = 10
@@ -22,37 +25,46 @@ struct RangeReader {
     private let isolation: IsolationLevel
     /// Gets the cause when records are gone. Reading continues after them unless it throws.
     private let onLoss: (String) throws -> Void
+    private let roundBytes: Int
     private var open: OffsetRanges
+    private var inFlight: Task<Round, Never>?
     /// The consecutive fetches of a partition that found no record.
     private var misses: [NamedPartition: Int] = [:]
     private var failingSince: ContinuousClock.Instant?
 
     init(
         _ ranges: OffsetRanges, _ client: TopicClient, isolation: IsolationLevel,
-        onLoss: @escaping (String) throws -> Void
+        roundBytes: Int = 8 << 20, onLoss: @escaping (String) throws -> Void
     ) {
+        self.roundBytes = roundBytes
         (self.client, self.isolation, self.onLoss) = (client, isolation, onLoss)
         open = ranges.filter { !$1.isEmpty }
     }
 
-    /// Passes each partition's batches to `body` in order, until it returns false. The last batch
-    /// can have records at or after `end`, which are not in the range.
+    /// The results of the next round, which may have none; nil at the end of the ranges.
+    mutating func next() throws -> [Part]? {
+        if inFlight == nil {
+            let unknown = Set(open.keys.map(\.topic)).filter { client.metadata[$0] == nil }
+            if !unknown.isEmpty { try client.describe(unknown.sorted()) }
+            inFlight = try startRound()
+        }
+        guard let task = inFlight else { return nil }
+        let parts = try apply(try wait(unless: client.watchingResponse()) { await task.value })
+        inFlight = try startRound()
+        return parts
+    }
+
+    /// Passes each partition's batches to `body` in order, until it returns false.
     consuming func read(_ body: (FetchedRecords, _ end: Int64) throws -> Bool) throws {
-        let unknown = Set(open.keys.map(\.topic)).filter { client.metadata[$0] == nil }
-        if !unknown.isEmpty { try client.describe(unknown.sorted()) }
-        var next = try startRound()
-        while let task = next {
-            let round = try wait(unless: client.watchingResponse()) { await task.value }
-            let fetches = try apply(round)
-            next = try startRound()
-            for (fetched, end) in fetches where try !body(fetched, end) { return }
+        while let parts = try next() {
+            for (fetched, end) in parts where try !body(fetched, end) { return }
         }
     }
 
     private func startRound() throws -> Task<Round, Never>? {
         let ranges = open.sorted { $0.key < $1.key }.prefix(Self.partitionsPerRound)
         guard !ranges.isEmpty else { return nil }
-        let share = min(Self.roundBytes / ranges.count, 2 << 20)
+        let share = min(roundBytes / ranges.count, 8 << 20)
         let extents = Dictionary(uniqueKeysWithValues: Array(ranges)).mapValues { range in
             // A short range in a long log needs only a small fetch.
             let estimate = max(min(range.count, share) * 1024, 64 << 10)
@@ -62,8 +74,8 @@ struct RangeReader {
         return Task.detached { [isolation] in await reader.fetch(extents, isolation: isolation) }
     }
 
-    private mutating func apply(_ round: Round) throws -> [(FetchedRecords, end: Int64)] {
-        var fetches: [(FetchedRecords, end: Int64)] = []
+    private mutating func apply(_ round: Round) throws -> [Part] {
+        var fetches: [Part] = []
         var failure: ClientError?
         for (partition, result) in round.sorted(by: { $0.key < $1.key }) {
             guard let end = open[partition]?.upperBound else { continue }

@@ -21,13 +21,13 @@ final class TopicClient {
     /// Change it only before the first request.
     var route: ClusterChoice.Route
     var cluster: SparkCluster { route.cluster }
-    let isCancelled: () -> Bool
+    let isCancelled: @Sendable () -> Bool
     /// How long requests may fail before the query does.
     private let timeout: Duration
     /// The latest metadata of the topics that exist.
     private(set) var metadata: [String: MetadataResponse.Topic] = [:]
 
-    init(_ cluster: SparkCluster, timeout: Duration, isCancelled: @escaping () -> Bool) {
+    init(_ cluster: SparkCluster, timeout: Duration, isCancelled: @escaping @Sendable () -> Bool) {
         (route, self.timeout, self.isCancelled) = (.init(cluster: cluster), timeout, isCancelled)
     }
 

@@ -1,10 +1,11 @@
 internal import MillraceStreams
 package import SQLEngine
+internal import SQLRuntime
 package import SQLValues
 package import SparkWire
 
 /// Immutable rows in `ValueWriter`'s encoding. Large results are kept in a temporary file.
-package final class StoredRows: Sendable, Sequence {
+package final class StoredRows: FixedRows, Sequence {
     package let types: [SQLType]
     package let count: Int
     package let byteCount: Int
@@ -46,31 +47,64 @@ package final class StoredRows: Sendable, Sequence {
         }
     }
 
+    /// Whether both have equal rows in the same order.
+    func isEqual(to other: StoredRows) -> Bool {
+        guard count == other.count, byteCount == other.byteCount else { return false }
+        let (left, right) = (Cursor(self), Cursor(other))
+        while left.advance(), right.advance() {
+            guard compareBytes(left.row, right.row) == 0 else { return false }
+        }
+        return true
+    }
+
     /// Reads rows without copying them. Their bytes are valid as long as the cursor.
     final class Cursor {
         /// The encoded values of the current row.
         let cells: UnsafeMutableBufferPointer<Bytes>
-        private let blocks: [RowBlock]
-        private var nextBlock = 0
+        /// The blocks that are not read yet.
+        private var blocks: ArraySlice<RowBlock>
+        /// Keeps the bytes of earlier rows alive.
+        private let owner: StoredRows
+        private var current: RowBlock?
         private var reader = ValueReader(.empty)
         private var rowsLeft = 0
 
         init(_ rows: StoredRows) {
-            (blocks, cells) = (rows.blocks, .allocate(capacity: rows.types.count))
+            (owner, blocks, cells) = (rows, rows.blocks[...], .allocate(capacity: rows.types.count))
             cells.initialize(repeating: .empty)
         }
 
         deinit { cells.deallocate() }
 
+        /// Moves on to a block with rows left, if there is one.
+        private func findRows() -> Bool {
+            while rowsLeft == 0 {
+                current?.releasePages()
+                current = blocks.popFirst()
+                guard let current else { return false }
+                (reader, rowsLeft) = (ValueReader(current.bytes), current.rowCount)
+            }
+            return true
+        }
+
+        /// Moves past about this many bytes of rows.
+        /// - Returns: a cursor over them; nil at the end.
+        func take(bytes: Int) -> Cursor? {
+            guard findRows() else { return nil }
+            let piece = Cursor(owner)
+            (piece.blocks, piece.current, piece.reader) = ([], current, reader)
+            let (size, rows) = (reader.rest.count, rowsLeft)
+            // Skipping rows takes time, so a block is divided only if it is much too large.
+            if size <= 3 * bytes { rowsLeft = 0 }
+            while rowsLeft > 0, size - reader.rest.count < bytes { _ = advance() }
+            piece.rowsLeft = rows - rowsLeft
+            if rowsLeft == 0 { current = nil }
+            return piece
+        }
+
         /// - Returns: false after the last row.
         func advance() -> Bool {
-            while rowsLeft == 0 {
-                if nextBlock > 0 { blocks[nextBlock - 1].releasePages() }
-                guard nextBlock < blocks.count else { return false }
-                reader = ValueReader(blocks[nextBlock].bytes)
-                rowsLeft = blocks[nextBlock].rowCount
-                nextBlock += 1
-            }
+            guard rowsLeft > 0 || findRows() else { return false }
             rowsLeft -= 1
             var reader = reader
             for index in cells.indices { cells[index] = reader.skip() }
@@ -111,12 +145,14 @@ package final class StoredRows: Sendable, Sequence {
     /// Collects rows. One thread may use it at a time.
     package final class Builder {
         private static let blockBytes = 4 << 20
+        /// What stays in memory if no file can be written.
+        private static let bytesWithoutDisk = 32 << 20
 
         private let types: [SQLType]
         private let memoryBytes: Int
         private let writer = ValueWriter()
         private var blocks: [RowBlock] = []
-        private var file: SpillFile?
+        private var file: TemporaryFile?
         private var unsealedRows = 0
         private var sealedBytes = 0
         package private(set) var count = 0
@@ -124,14 +160,17 @@ package final class StoredRows: Sendable, Sequence {
         private(set) var failure: SparkError?
 
         /// - Parameter memoryBytes: Rows beyond this size go to a temporary file.
-        package init(types: [SQLType], memoryBytes: Int = 256 << 20) {
+        package init(types: [SQLType], memoryBytes: Int = 16 << 20) {
             (self.types, self.memoryBytes) = (types, memoryBytes)
         }
 
         /// Adds each row as often as its weight says. Retractions are skipped.
-        package func append(_ batch: Batch) {
+        package func append(_ batch: Batch) { append(batch, sign: 1) }
+
+        /// - Parameter sign: With -1, only the retractions are added.
+        func append(_ batch: Batch, sign: Int64) {
             for row in batch.rows {
-                for _ in 0..<Swift.max(batch.details[row].weight, 0) {
+                for _ in 0..<Swift.max(sign * batch.details[row].weight, 0) {
                     writer.appendExactly(batch.columns, at: row)
                     endRow()
                 }
@@ -155,6 +194,22 @@ package final class StoredRows: Sendable, Sequence {
             seal()
             blocks += rows.blocks
             count += rows.count
+        }
+
+        /// Like `append(contentsOf:)`, but rows in memory count towards this builder's limit.
+        func adopt(_ rows: StoredRows) throws(SparkError) {
+            for block in rows.blocks {
+                count += block.rowCount
+                guard !block.isMapped else {
+                    seal()
+                    blocks.append(block)
+                    continue
+                }
+                writer.append(raw: block.bytes)
+                unsealedRows += block.rowCount
+                if writer.count >= Self.blockBytes / 2 { seal() }
+            }
+            if let failure { throw failure }
         }
 
         /// Adds the row that `encode` writes, with one value for each type.
@@ -187,13 +242,20 @@ package final class StoredRows: Sendable, Sequence {
             defer { (unsealedRows, _) = (0, writer.reset()) }
             guard failure == nil else { return }
             sealedBytes += writer.count
-            guard sealedBytes > memoryBytes else {
+            guard sealedBytes > memoryBytes, writer.count > 0 else {
                 return blocks.append(RowBlock(copying: writer.bytes, rowCount: unsealedRows))
             }
-            do throws(SparkError) {
-                if file == nil { file = try SpillFile() }
-                if let file { blocks.append(try file.append(writer.bytes, rowCount: unsealedRows)) }
-            } catch { failure = error }
+            do throws(SpillError) {
+                let target = if let file { file } else { try TemporaryFile() }
+                file = target
+                blocks.append(
+                    try RowBlock(appending: writer.bytes, to: target, rowCount: unsealedRows))
+            } catch {
+                guard sealedBytes <= Self.bytesWithoutDisk else {
+                    return failure = SparkError(.runtime, error.description)
+                }
+                blocks.append(RowBlock(copying: writer.bytes, rowCount: unsealedRows))
+            }
         }
     }
 }

@@ -1,19 +1,43 @@
 internal import SQLEngine
 internal import SQLValues
 
-// The sources and sinks other than Kafka. Only the query's thread calls them.
+// The sources and sinks other than Kafka. Only the query's thread calls them, except that the lanes
+// run `RowReader.read`.
 
 /// The rows of one scan.
 protocol RowReader: AnyObject {
     /// Adds the next rows, at most a few thousand, to `output`, which is flushed after the call.
     /// - Returns: false at the end.
     func read(into output: BatchBuilder) throws -> Bool
+    /// Detaches the next rows, so that another lane can read them while this reader is split again.
+    /// - Parameter bytes: About how much input the piece should have. Where pieces end must depend
+    ///   only on this and on the data.
+    func split(bytes: Int) throws -> RowSplit
+}
+
+extension RowReader {
+    func split(bytes: Int) throws -> RowSplit { .indivisible }
+}
+
+/// The result of `RowReader.split`.
+enum RowSplit {
+    /// A reader that shares no mutable state with any other.
+    case piece(any RowReader)
+    /// The next rows must come from `read`. A later `split` may succeed.
+    case indivisible
+    case end
 }
 
 /// A table of `spark.read`.
 protocol BatchSource: AnyObject {
     /// - Parameter columns: For each column of the scan, as in `ScanColumn.path`.
     func reader(columns: [[Int]]) throws -> any RowReader
+    /// An estimate of the size without compression; nil if it is unknown.
+    func byteCount() throws -> Int?
+}
+
+extension BatchSource {
+    func byteCount() throws -> Int? { nil }
 }
 
 /// A table of `spark.readStream`. Its positions are small JSON texts.

@@ -5,9 +5,19 @@ internal import SparkWire
 
 /// What a source needs from its query.
 struct ScanContext {
-    let settings: QuerySettings
+    var settings: QuerySettings
     let environment: QueryEnvironment
-    let isCancelled: () -> Bool
+    /// Set for the static side of a join.
+    var trigger: EnclosingTrigger?
+    let isCancelled: @Sendable () -> Bool
+}
+
+/// What the static side of a join shares with its streaming query.
+struct EnclosingTrigger {
+    /// The `current_timestamp`, in Unix milliseconds.
+    let time: Int64
+    let route: ClusterChoice.Route
+    let files: [TableDefinition: StaticFiles]
 }
 
 /// Creates the sources of the tables that are neither topics nor rows of the session.
@@ -17,7 +27,7 @@ enum TableSources {
     ) throws(SparkError) -> (any BatchSource)? {
         switch SparkConnector(table) {
         case .files:
-            if let files = context.environment.trigger?.files[table] { return files }
+            if let files = context.trigger?.files[table] { return files }
             return try FileTable(table, context)
         case .jdbc:
             return try JDBCSource(
@@ -47,8 +57,6 @@ final class StreamTable {
     let source: any StreamSource
     /// The virtual topic and the columns of each scan.
     var scans: [(topic: String, columns: [[Int]])] = []
-    /// The number of rows that the first scan has read in this trigger.
-    var rowCount = 0
 
     init(_ source: any StreamSource) { self.source = source }
 }

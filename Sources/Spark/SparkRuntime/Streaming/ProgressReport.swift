@@ -108,8 +108,16 @@ struct ProgressReport {
     /// The JSON object of each observation.
     var observed: [(key: String, value: String)] = []
 
+    var inputRows: Int { sources.reduce(0) { $0 + $1.rows } + positions.reduce(0) { $0 + $1.rows } }
+
+    /// - Parameter counts: For `sources`, and then for `positions`.
+    mutating func setRows(_ counts: [Int]) {
+        for index in sources.indices { sources[index].rows = counts[index] }
+        for index in positions.indices { positions[index].rows = counts[sources.count + index] }
+    }
+
     func json(for query: QueryIdentity) -> String {
-        let rows = sources.reduce(0) { $0 + $1.rows } + positions.reduce(0) { $0 + $1.rows }
+        let rows = inputRows
         let durations = phases.merging(["triggerExecution": duration]) { $1 }.sorted(by: <)
         return query.json([
             "name": JSONText.string(query.name), "timestamp": JSONText.time(startTime),
@@ -149,7 +157,7 @@ struct ProgressReport {
             "operatorName": JSONText.string(state.name), "numRowsTotal": "\(state.rowsTotal)",
             "numRowsUpdated": "\(isIdle ? 0 : state.rowsUpdated)", "allUpdatesTimeMs": "0",
             "numRowsRemoved": "\(isIdle ? 0 : state.rowsRemoved)", "allRemovalsTimeMs": "0",
-            "commitTimeMs": "0", "memoryUsedBytes": "0",
+            "commitTimeMs": "0", "memoryUsedBytes": "\(state.memoryBytes)",
             "numRowsDroppedByWatermark": "\(isIdle ? 0 : state.rowsDropped)",
             "numShufflePartitions": "\(lanes)", "numStateStoreInstances": "\(lanes)",
             "customMetrics": "{}",

@@ -1,22 +1,27 @@
 internal import MillraceBase
 internal import MillraceStreamCore
+internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLLanguage
 internal import SQLRuntime
+internal import SQLValues
 internal import SparkWire
+internal import Synchronization
 
 /// One run of a streaming query: its start, and the loop of triggers on its thread.
 final class QueryRun {
     /// Tells blocking calls when to give up.
-    private final class Cancellation {
+    private final class Cancellation: Sendable {
         let state: Monitor<StreamingQuery.State>
         /// How long work may continue after a stop was requested.
-        var grace = Duration.zero
+        let grace = Mutex(Duration.zero)
 
         init(_ state: Monitor<StreamingQuery.State>) { self.state = state }
 
-        func isDue() -> Bool { state.read(\.stopRequestedAt).map { .now >= $0 + grace } ?? false }
+        @Sendable func isDue() -> Bool {
+            state.read(\.stopRequestedAt).map { .now >= $0 + grace.withLock { $0 } } ?? false
+        }
     }
 
     /// How long Kafka requests may fail before the query does.
@@ -37,7 +42,10 @@ final class QueryRun {
     private let statics: StaticTables
     private let output: TriggerOutput
     private let watch: SourceWatch
+    private let resources: LaneResources
     private var checkpoint: Checkpoint?
+    /// Nil until the state is loaded, and after a local copy has turned out to be damaged.
+    private var loaded: QueryLanes?
     private var log = TriggerLog()
     private(set) var lanes: Int32
     private var lastReport: TriggerReport?
@@ -52,10 +60,8 @@ final class QueryRun {
         _ onEvent: @escaping (StreamingQuery.Event) -> Void, at known: CheckpointLocation? = nil
     ) throws(SparkError) {
         (self.options, self.state, self.onEvent) = (options, state, onEvent)
-        guard (1...256).contains(options.lanes) else {
-            throw SparkError(.illegalArgument, "spark.millrace.lanes must be between 1 and 256")
-        }
-        lanes = Int32(environment.cluster.job?.lanes ?? options.lanes)
+        lanes = Int32(environment.cluster.job?.lanes ?? querySettings.resources.laneCount)
+        resources = environment.resources
         settings = try StreamingSettings(options.configuration)
         cancellation = Cancellation(state)
         client = TopicClient(
@@ -67,8 +73,10 @@ final class QueryRun {
         (streaming.isBounded, streaming.outputMode) = (false, querySettings.outputMode ?? .append)
         let panel = output.dashboard?.panel
         compiled = try CompiledQuery(
-            panel?.relation ?? relation, settings: streaming, in: environment,
-            isCancelled: cancellation.isDue, panel: panel, receive: output.append)
+            panel?.relation ?? relation,
+            ScanContext(
+                settings: streaming, environment: environment, isCancelled: cancellation.isDue),
+            panel: panel, columns: output.columns)
         sources = StreamSources(
             compiled.sources, others: compiled.streams, trigger: options.trigger, client: client)
         watch = SourceWatch(client) { state.update { $0.isAwoken = true } }
@@ -134,7 +142,7 @@ final class QueryRun {
         if let location {
             let rescales =
                 client.cluster.job?.lanes != nil
-                || options.configuration["spark.millrace.lanes"] != nil
+                || compiled.query.settings.resources.lanes != nil
             let checkpoint = try Checkpoint(
                 location, query: compiled, lanes: lanes, rescales: rescales, client: client,
                 sink: output.kafka)
@@ -176,6 +184,7 @@ final class QueryRun {
     func runToEnd() -> SparkError? {
         defer { checkpoint?.close() }
         defer { closeConnectors() }
+        defer { loaded = nil }
         var failure: SparkError?
         do { try runTriggers() } catch { failure = SparkError(running: error) }
         // A stop interrupts the trigger and its sink, which is not a failure.
@@ -191,22 +200,15 @@ final class QueryRun {
         try sources.refresh(log)
         warnAboutMissingTopics()
         try sources.warnAboutOpenTransactions()
-        let execution = try Execution(
-            compiled, lanes: lanes, client: client, time: 0, restore: checkpoint?.restore)
-        execution.lanes.onChanges = checkpoint?.recordChanges
-        execution.onRecords = output.dashboard?.append
-        execution.afterBatch = { [output, checkpoint] in
-            try output.checkStorage()
-            if checkpoint == nil { try output.kafka?.sendPending() }
-        }
+        _ = try loadedLanes()
         guard case .processingTime(let interval) = options.trigger else {
-            while try trigger(execution, refreshes: false), options.trigger != .once {}
+            while try trigger(refreshes: false), options.trigger != .once {}
             return
         }
         while !cancellation.isDue() {
             let (start, drains) = (wallMilliseconds(), state.read(\.drainsRequested))
             state.update { $0.isAwoken = false }
-            let hasRun = try trigger(execution, refreshes: true)
+            let hasRun = try trigger(refreshes: true)
             if !hasRun, drains > state.read(\.drainsDone) {
                 try checkpoint?.awaitVisibility()
                 state.update { $0.drainsDone = drains }
@@ -265,7 +267,7 @@ final class QueryRun {
 
     /// Plans a trigger and runs it.
     /// - Returns: false if there was nothing to do.
-    private func trigger(_ execution: Execution, refreshes: Bool) throws -> Bool {
+    private func trigger(refreshes: Bool) throws -> Bool {
         pace()
         guard !cancellation.isDue() else { return false }
         var progress = ProgressReport(
@@ -284,83 +286,134 @@ final class QueryRun {
                 end: $0.plannedEnds ?? $0.offsets, latest: $1.ends, rows: 0)
         }
         progress.positions = log.positions.map { ProgressReport.Position(log: $0) }
-        if isPlanned { try runPlannedTrigger(execution, &progress) }
+        if isPlanned { try runOnWholeState(&progress) }
         (progress.operators, progress.isIdle) = (lastReport, !isPlanned)
         progress.duration = Int64((.now - start) / .milliseconds(1))
         publish(progress)
         return isPlanned
     }
 
-    private func runPlannedTrigger(_ execution: Execution, _ progress: inout ProgressReport) throws
-    {
+    private func loadedLanes() throws -> QueryLanes {
+        if let loaded { return loaded }
+        let query =
+            try checkpoint?.loadLanes(of: compiled, resources: resources)
+            ?? QueryLanes(
+                compiled, lanes: Int(lanes), resources: resources, isCancelled: cancellation.isDue)
+        if checkpoint == nil { try query.describingFailures(query.driven.settle) }
+        loaded = query
+        state.update { $0.lanes = query.loads }
+        return query
+    }
+
+    /// Runs the planned trigger, and repeats it if a local copy has to be rebuilt.
+    private func runOnWholeState(_ progress: inout ProgressReport) throws {
+        for attempt in 1... {
+            do { return try runPlannedTrigger(try loadedLanes(), &progress) } catch {
+                guard attempt < 3, discardLanesIfDamaged(error) else { throw error }
+                try output.discard()
+            }
+        }
+    }
+
+    private func discardLanesIfDamaged(_ error: any Error) -> Bool {
+        guard let driven = loaded?.driven, driven.hasDamagedCopy else { return false }
+        client.cluster.warn(SparkError(running: error).message)
+        driven.close()
+        loaded = nil
+        return true
+    }
+
+    private func runPlannedTrigger(_ query: QueryLanes, _ progress: inout ProgressReport) throws {
         let hasData = log.hasData || log.batchID == 0
         setStatus(
             hasData ? "Processing new data" : "No new data but cleaning up state", hasData: hasData,
             isActive: true)
-        let entries = sources.takeEntries(log)
-        checkpoint?.add(entries)
-        try measure("walCommit", in: &progress) {
-            if output.isExternal { try checkpoint?.save(log) }
+        checkpoint?.add(sources.takeEntries(log))
+        let before = sources.rowCounts(in: query)
+        var (phaseStart, offsets) = (ContinuousClock.now, [Int32: Int64]())
+        func endPhase(_ name: String) {
+            progress.phases[name] = Int64((.now - phaseStart) / .milliseconds(1))
+            phaseStart = .now
         }
-        let (report, observed) = try measure("addBatch", in: &progress) {
-            let report = try process(execution)
-            let observed = try ObservedMetrics.take(from: execution.lanes)
-            try output.deliver(batchID: log.batchID)
-            return (report, observed)
+        try query.run(
+            .trigger(hasExternalSink: output.isExternal), feeds: sources.feeds(of: log),
+            receive: output.append, didRun: { try passOnRecords(of: query) }
+        ) { action in
+            switch action {
+            case .commitPlan: try checkpoint?.save(log)
+            case .begin:
+                endPhase("walCommit")
+                try begin(query)
+            case .report: try report(query, &progress)
+            case .callSink: try output.deliver(batchID: log.batchID)
+            case .commit:
+                endPhase("addBatch")
+                progress.setRows(zip(sources.rowCounts(in: query), before).map(-))
+                offsets = try commit(query, progress)
+            case .storeCopies:
+                do {
+                    try checkpoint?.storeCopies(of: query, offsets: offsets, resources: resources)
+                } catch { guard discardLanesIfDamaged(error) else { throw error } }
+                endPhase("commitOffsets")
+            }
         }
+        state.update { $0.lanes = query.loads }
+        (progress.phases["getBatch"], progress.phases["queryPlanning"]) = (0, 0)
+    }
+
+    private func begin(_ query: QueryLanes) throws {
+        var times = TriggerTimes(
+            timestamp: log.timestamp, watermark: log.watermark, lateWatermark: log.lateWatermark)
+        times.followsFastestStream = log.followsFastestStream == true
+        output.rowCount = 0
+        try statics.refresh(time: log.timestamp, hasData: log.hasData)
+        query.driven.setWallTime(Timestamp(times.timestamp))
+        query.operators.beginTrigger(times)
+    }
+
+    private func passOnRecords(of query: QueryLanes) throws {
+        output.dashboard?.append(query.driven.records)
+        query.driven.records = []
+        guard let checkpoint else { return try output.kafka?.sendPending() ?? () }
+        try checkpoint.changes?.checkStorage()
+    }
+
+    private func report(_ query: QueryLanes, _ progress: inout ProgressReport) throws {
+        (progress.operators, progress.outputRows) = (query.operators.endTrigger(), output.rowCount)
+        query.driven.warnings.forEach(client.cluster.warn)
+        progress.observed = try ObservedMetrics.take(from: query).map {
+            ($0.observation.name, $0.json(SparkText(timeZone: compiled.query.settings.timeZone)))
+        }
+    }
+
+    /// - Returns: the offsets for the local copies.
+    private func commit(_ query: QueryLanes, _ progress: ProgressReport) throws -> [Int32: Int64] {
+        guard let report = progress.operators else { return [:] }
         let continues = settings.runsWithoutData && options.trigger != .once
         log.commit(
             nextWatermark: report.nextWatermark,
             needsTrigger: continues && report.needsAnotherTrigger)
         log.nextTimeout = settings.runsWithoutData ? report.nextTimeout : nil
         var rows = log.rows ?? RowTotals()
-        rows.input &+=
-            sources.all.sum { Int($0.rowCount) } + sources.others.sum { Int($0.rowCount) }
-        rows.output &+= Int(output.rowCount)
+        rows.input &+= progress.inputRows
+        rows.output &+= output.rowCount
         log.rows = rows
-        try measure("commitOffsets", in: &progress) {
-            try withCommitGrace {
-                if let checkpoint { try checkpoint.save(log) } else { try output.kafka?.flush() }
-            }
+        let offsets = try withCommitGrace {
+            if checkpoint == nil { try output.kafka?.flush() }
+            return try checkpoint?.save(log, markedLanes: query.driven.lanesWithCopies) ?? [:]
         }
-        state.update { ($0.rows, $0.warnings) = (rows, execution.lanes.operatorWarnings) }
-        for (index, source) in sources.all.enumerated() {
-            progress.sources[index].rows = source.rowCount
-        }
-        for (index, table) in sources.others.enumerated() {
-            progress.positions[index].rows = table.rowCount
-            table.source.commit(log.positions[index].committed)
-        }
-        (progress.outputRows, lastReport) = (output.rowCount, report)
-        progress.observed = observed.map {
-            ($0.observation.name, $0.json(SparkText(timeZone: compiled.query.settings.timeZone)))
-        }
-        (progress.phases["getBatch"], progress.phases["queryPlanning"]) = (0, 0)
-    }
-
-    private func process(_ execution: Execution) throws -> TriggerReport {
-        var times = TriggerTimes(
-            timestamp: log.timestamp, watermark: log.watermark, lateWatermark: log.lateWatermark)
-        times.followsFastestStream = log.followsFastestStream == true
-        output.rowCount = 0
-        try statics.refresh(time: log.timestamp, hasData: log.hasData)
-        execution.lanes.beginTrigger(times)
-        for (source, position) in zip(sources.all, log.sources) {
-            source.rowCount = 0
-            try execution.read(position.ranges, of: source, stopsAtLimit: false)
-        }
+        state.update { ($0.rows, $0.warnings) = (rows, query.driven.warnings) }
         for (table, position) in zip(sources.others, log.positions) {
-            try execution.read(table, from: position.committed, to: position.end)
+            table.source.commit(position.committed)
         }
-        let report = try execution.lanes.finishTrigger(commit: execution.commit)
-        execution.lanes.operatorWarnings.forEach(client.cluster.warn)
-        return report
+        lastReport = report
+        return offsets
     }
 
-    private func withCommitGrace(_ body: () throws -> Void) rethrows {
-        cancellation.grace = Self.commitGrace
-        defer { cancellation.grace = .zero }
-        try body()
+    private func withCommitGrace<Value>(_ body: () throws -> Value) rethrows -> Value {
+        cancellation.grace.withLock { $0 = Self.commitGrace }
+        defer { cancellation.grace.withLock { $0 = .zero } }
+        return try body()
     }
 
     // MARK: Reports

@@ -65,6 +65,8 @@ final class StaticFiles: BatchSource {
         cachedBytesMax = isReadOften ? .max : isOnlyFile ? 0 : Self.rarelyReadBytesMax
     }
 
+    func byteCount() -> Int? { files.reduce(0) { $0 + Int($1.entry.size) } }
+
     func reader(columns: [[Int]]) throws -> any RowReader {
         var (rest, bytes) = (files[...], Int64(0))
         return Reader { [self] types in
@@ -74,12 +76,7 @@ final class StaticFiles: BatchSource {
                 return FileScan([file], of: table, columns: columns)
             }
             let cursor = StoredRows.Cursor(try rows(of: file, columns: columns, types: types))
-            let paths = types.indices.map { [$0] }
-            return RowFeed.SingleRows { output in
-                guard cursor.advance() else { return false }
-                cursor.append(paths, to: output)
-                return true
-            }
+            return StoredRowReader(cursor, paths: types.indices.map { [$0] })
         }
     }
 

@@ -96,15 +96,15 @@ final class StaticTables {
         let isVolatile = !side.input.isModel && (isLive || relation.readsClock || reseeded != nil)
         if isVolatile, time == nil { return isRemote }
         for table in files { table.limitCache(isReadOften: isVolatile, among: files) }
-        let environment = QueryEnvironment(
-            context.environment,
-            within: .init(time: time ?? wallMilliseconds(), route: route, files: side.files))
+        var context = context
+        context.trigger = EnclosingTrigger(
+            time: time ?? wallMilliseconds(), route: route, files: side.files)
         for attempt in 1... {
             do {
-                let rows = try BatchQuery.run(
-                    relation, settings: context.settings, in: environment,
-                    isCancelled: context.isCancelled)
-                side.input.replaceRows(with: rows.forEachBatch)
+                let rows = try BatchQuery.run(relation, order: .groups, context)
+                if (side.input.rows as? StoredRows)?.isEqual(to: rows) != true {
+                    side.input.rows = rows
+                }
                 break
             } catch {
                 // A file that was replaced after its listing cannot be read.

@@ -117,6 +117,29 @@ final class StreamSources {
         return log.plan(ends: ends, positionEnds: positions, now: now, startsEmpty: !waits)
     }
 
+    /// The input of the planned trigger.
+    func feeds(of log: TriggerLog) -> [any LaneFeed] {
+        let scans = zip(others, log.positions).filter { $1.committed != $1.end }.flatMap {
+            table, position in
+            table.scans.map { topic, columns in
+                RowFeed.Scan(
+                    topic: topic,
+                    makeReader: {
+                        try table.source.reader(
+                            from: position.committed, to: position.end, columns: columns)
+                    })
+            }
+        }
+        let topics = zip(log.sources, all).map { KafkaFeed($0.ranges, of: $1, client: client) }
+        return topics + [RowFeed(scans, stopsEarly: false)]
+    }
+
+    /// The rows that the lanes have read from each of `all`, and then of `others`.
+    func rowCounts(in query: QueryLanes) -> [Int] {
+        all.map { query.rowCount(of: $0.virtualTopic) }
+            + others.map { $0.scans.first.map { query.rowCount(of: $0.topic) } ?? 0 }
+    }
+
     /// Explains in the background why committed records may not arrive.
     func warnAboutOpenTransactions() throws {
         guard !all.isEmpty else { return }

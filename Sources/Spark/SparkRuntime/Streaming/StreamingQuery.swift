@@ -46,7 +46,6 @@ package final class StreamingQuery: Sendable {
         package var sink: Sink
         package var name: String?
         package var trigger = Trigger.processingTime(milliseconds: 0)
-        package var lanes = 1
         package var checkpointLocation: String?
         /// `spark.sql.streaming.checkpointLocation`.
         package var checkpointRoot: String?
@@ -93,6 +92,7 @@ package final class StreamingQuery: Sendable {
         var isAwoken = false
         var rows: RowTotals?
         var warnings: [String] = []
+        var lanes: [LaneLoad] = []
         /// The number of calls of `processAllAvailable`.
         var drainsRequested = 0
         /// The number of those calls after which the query has found nothing to do.
@@ -219,6 +219,8 @@ package final class StreamingQuery: Sendable {
     package var status: Status { state.read(\.status) }
     /// The committed rows, including those of earlier runs from the same checkpoint.
     var rows: RowTotals? { state.read(\.rows) }
+    /// What each lane held and had done at the last commit.
+    var laneLoads: [LaneLoad] { state.read(\.lanes) }
     /// What the operators have warned of.
     var warnings: [String] { state.read(\.warnings) }
     /// The JSON of the latest `StreamingQueryProgress` reports, oldest first.

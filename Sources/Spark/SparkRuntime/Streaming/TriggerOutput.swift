@@ -44,16 +44,20 @@ final class TriggerOutput {
     /// durable before the sink sees it, so that a restart repeats it exactly.
     var isExternal: Bool { callback != nil }
 
-    func append(_ batch: Batch) {
-        for row in batch.rows { rowCount += Int(batch.details[row].weight) }
-        if dashboard == nil { kafka?.append(batch) }
-        callback?.rows.append(batch)
+    /// The columns that the sink needs; nil for all.
+    var columns: [Int]? {
+        callback != nil ? nil : dashboard == nil ? kafka?.neededColumns ?? [] : []
     }
 
-    /// Ends a trigger early whose rows cannot be stored.
-    func checkStorage() throws {
-        if let failure = kafka?.pending.failure ?? callback?.rows.failure { throw failure }
+    /// - Parameter rows: Have the `columns`.
+    func append(_ rows: StoredRows, retracted: StoredRows) throws {
+        rowCount += rows.count - retracted.count
+        if dashboard == nil { try kafka?.pending.adopt(rows) }
+        try callback?.rows.adopt(rows)
     }
+
+    /// Forgets the rows of a trigger that is repeated.
+    func discard() throws { for rows in [kafka?.pending, callback?.rows] { _ = try rows?.take() } }
 
     /// Passes the trigger's rows to a callback sink.
     func deliver(batchID: Int64) throws {

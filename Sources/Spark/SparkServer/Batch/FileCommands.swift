@@ -20,7 +20,7 @@ extension PlanExecution {
             partitionBy: request.strings(.partitioningColumns), in: session.data.fileSession)
         try write.run(
             mode: request.saveMode, isCancelled: { operation.isCancelled }
-        ) { () throws(SparkError) in try session.data.rows(of: frame) }
+        ) { () throws(SparkError) in try session.data.rows(of: frame, order: .rows) }
         let path = request.string(.path) ?? options["path"] ?? ""
         session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
     }

@@ -163,7 +163,8 @@ struct PlanExecution {
         case .checkpointCommand:
             let body = choice.body(as: Proto.CheckpointCommand.self)
             let frame = try session.frame(of: try body.child(.relation))
-            let id = session.holdRemote(try session.data.rows(of: frame), schema: frame.schema)
+            let id = session.holdRemote(
+                try session.data.rows(of: frame, order: .all), schema: frame.schema)
             try operation.send {
                 $0.add(.checkpointCommandResult, as: Proto.CheckpointCommandResult.self) {
                     $0.add(.relation, as: Proto.CachedRemoteRelation.self) {
@@ -217,7 +218,7 @@ struct PlanExecution {
         switch format {
         case "console": try writeToConsole(frame, options: options)
         case "jdbc": try writeToDatabase(frame, options: options, mode: request.saveMode)
-        case "noop": _ = try session.data.rows(of: frame)
+        case "noop": _ = try session.data.rows(of: frame, order: .none)
         default:
             guard request.saveMode != .overwrite, request.saveMode != .ignore else {
                 throw SparkError(
@@ -238,7 +239,7 @@ struct PlanExecution {
             in: session.server.queries)
         try writer.write(
             mode: mode, isCancelled: { [operation] in operation.isCancelled },
-            compute: { () throws(SparkError) in try session.data.rows(of: frame) })
+            compute: { () throws(SparkError) in try session.data.rows(of: frame, order: .rows) })
         session.server.refreshPersisted { table in
             SparkConnector(table) == .jdbc
                 && ["url", "dbtable"].allSatisfy { table[option: $0] == options[$0] }

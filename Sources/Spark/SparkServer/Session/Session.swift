@@ -37,7 +37,6 @@ final class Session: Sendable {
     /// The settings that were set explicitly.
     var configuration: [String: String] { data.config.values }
     var querySettings: QuerySettings { data.settings }
-    var lanes: Int { data.config.lanes }
 
     func frame(of relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> DataFrame {
         try planner.frame(of: relation)

@@ -12,7 +12,6 @@ struct SessionConfig: Sendable {
     private static let ansiKey = "spark.sql.ansi.enabled"
     private static let timeParserKey = "spark.sql.legacy.timeParserPolicy"
     private static let base64Key = "spark.sql.chunkBase64String.enabled"
-    private static let lanesKey = "spark.millrace.lanes"
 
     /// Settings that change results, with the only value that is implemented.
     private static let fixed = [
@@ -49,7 +48,7 @@ struct SessionConfig: Sendable {
 
     /// The defaults that the client or programs read.
     private static let defaults = fixed.merging([
-        timeZoneKey: hostTimeZone, ansiKey: "true", lanesKey: "1",
+        timeZoneKey: hostTimeZone, ansiKey: "true",
         "spark.connect.session.planCompression.defaultAlgorithm": "NONE",
         timeParserKey: "CORRECTED", base64Key: "true",
         "spark.sql.adaptive.enabled": "true",
@@ -103,6 +102,7 @@ struct SessionConfig: Sendable {
 
     subscript(key: String) -> String? {
         values[key] ?? (key == Self.ansiKey ? packageANSI?.description : nil) ?? Self.defaults[key]
+            ?? ResourceSettings.Key(rawValue: key).map(resources.text)
     }
 
     /// The ANSI mode, if it comes from a package and not from a setting.
@@ -122,11 +122,11 @@ struct SessionConfig: Sendable {
         return messages.filter { impliedANSI != nil || !$0.hasPrefix("millrace: note:") }
     }
 
-    var lanes: Int { self[Self.lanesKey].flatMap { Int($0) } ?? 1 }
+    private var resources: ResourceSettings { ResourceSettings(checked: values) }
 
     var querySettings: QuerySettings {
         var settings = QuerySettings()
-        settings.dialect = .spark
+        (settings.dialect, settings.resources) = (.spark, resources)
         settings.pandasBatchRows =
             self["spark.sql.execution.arrow.maxRecordsPerBatch"].flatMap { Int($0) } ?? 0
         settings.isANSI = self[Self.ansiKey]?.lowercased() != "false"
@@ -190,10 +190,11 @@ struct SessionConfig: Sendable {
             throw .unsupported("\(key)=\(value)", instead: "remove it to get Spark 4's behavior")
         } else if key == timeZoneKey, (try? SparkZones.rules(named: value)) == nil {
             throw invalid("TIME_ZONE", "use a name such as Europe/Paris, or an offset")
-        } else if key == lanesKey, !(1...256).contains(Int(value) ?? 0) {
-            throw invalid("OUT_OF_RANGE", "use a number from 1 to 256")
-        } else if key.hasPrefix("spark.millrace."), key != lanesKey {
-            throw SparkError(.illegalArgument, "unknown setting \(key); did you mean \(lanesKey)?")
+        } else if key.hasPrefix("spark.millrace.") {
+            var resources = ResourceSettings()
+            let known = try ResourceSettings.Key(named: key)
+            guard !resources.set(known, to: word) else { return }
+            throw invalid("OUT_OF_RANGE", "use \(known.validValues)")
         } else if Bool(defaults[key] ?? "") != nil, Bool(word) == nil {
             throw invalid("TYPE_MISMATCH", "use true or false")
         } else if Int(defaults[key] ?? "") != nil, Int(value) == nil, word != "auto" {
@@ -254,7 +255,8 @@ struct SessionConfig: Sendable {
         case .unset: for key in choice.body(as: Request.Unset.self).strings(.keys) { reset(key) }
         case .isModifiable:
             pairs = choice.body(as: Request.IsModifiable.self).strings(.keys).map {
-                ($0, String(Self.defaults[$0] != nil && Self.fixed[$0] == nil))
+                let isKnown = Self.defaults[$0] != nil || ResourceSettings.Key(rawValue: $0) != nil
+                return ($0, String(isKnown && Self.fixed[$0] == nil))
             }
         case nil: throw SparkError(.illegalArgument, "the Config request has no known operation")
         }

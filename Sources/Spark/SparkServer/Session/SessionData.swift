@@ -69,7 +69,10 @@ final class SessionData: FrameEnvironment, Sendable {
     func executable(_ relation: Relation) throws(SparkError) -> Relation {
         // Another thread may drop a view that the DataFrame reads.
         for lease in server.rows.leases(of: relation) { RequestScope.hold(lease) }
-        return try persisted.substitute(in: relation, compute: run)
+        return try persisted.substitute(in: relation) { relation throws(SparkError) in
+            // A later `sample` or `rand` depends on the order.
+            try run(relation, order: .all)
+        }
     }
 
     /// The relation to run for an action, which a streaming DataFrame does not have.
@@ -78,14 +81,17 @@ final class SessionData: FrameEnvironment, Sendable {
         return try executable(frame)
     }
 
-    func rows(of frame: DataFrame) throws(SparkError) -> StoredRows {
-        try run(try batchRelation(frame))
+    /// - Parameter order: What the caller needs of the order after a shuffle.
+    func rows(of frame: DataFrame, order: RowOrder.Need = .groups) throws(SparkError) -> StoredRows
+    {
+        try run(try batchRelation(frame), order: order)
     }
 
-    private func run(_ relation: Relation) throws(SparkError) -> StoredRows {
-        try BatchQuery.run(
-            relation, settings: settings, in: server.queries,
-            isCancelled: RequestScope.current?.isCancelled ?? { false })
+    private func run(_ relation: Relation, order: RowOrder.Need) throws(SparkError) -> StoredRows {
+        let scope = RequestScope.current?.isCancelled
+        return try BatchQuery.run(relation, settings: settings, in: server.queries, order: order) {
+            scope?() ?? false
+        }
     }
 
     // MARK: FrameEnvironment

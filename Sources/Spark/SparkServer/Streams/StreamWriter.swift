@@ -162,7 +162,7 @@ struct StreamWriter {
         var settings = session.querySettings
         settings.outputMode = mode
         var choices = StreamingQuery.Options(sink: try sink(settings: settings, table: table))
-        (choices.name, choices.trigger, choices.lanes) = (name, trigger, session.lanes)
+        (choices.name, choices.trigger) = (name, trigger)
         choices.checkpointLocation = options["checkpointlocation"]
         choices.checkpointRoot = session.setting("spark.sql.streaming.checkpointLocation")
         choices.configuration = session.configuration

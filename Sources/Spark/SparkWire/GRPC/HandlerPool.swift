@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import SQLValues
 
 /// Runs each call's handler on a thread of its own, and keeps a few idle threads for reuse.
 final class HandlerPool: Sendable {
@@ -84,6 +85,7 @@ package func startThread(
         { argument in
             guard let argument else { return nil }
             let start = Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
+            ThreadStack.exemptFromDataLimit()
             _ = millrace_name_thread(start.name)
             start.body()
             return nil

@@ -51,7 +51,7 @@ extension LocalRun {
         _ partition: NamedPartition, from start: Int, by task: StreamTask
     ) throws(LaneFailure) {
         guard let log = logs[partition], start < log.count else { return }
-        try read(Self.fetched(log[start...], partition, from: Offset(Int64(start))), by: task)
+        try read(FetchedRecords(log[start...], in: partition, from: Offset(Int64(start))), by: task)
     }
 
     // MARK: Batches

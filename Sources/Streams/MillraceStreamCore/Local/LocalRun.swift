@@ -144,7 +144,7 @@ package final class LocalRun {
         let task = StreamTask(scope, mode: mode, copy: copy, outputLimits: outputLimits, seed: seed)
         if copy == nil || copy?.offset == 0 {
             let log = states[Int(lane)].sorted { $0.key.lexicographicallyPrecedes($1.key) }
-            try task.restore(Self.fetched(log.map(\.value)[...], scope.changelog))
+            try task.restore(FetchedRecords(log.map(\.value)[...], in: scope.changelog))
         }
         do { try load?(task) } catch { throw error as? LaneFailure ?? .storage("\(error)") }
         try task.settle()
@@ -183,24 +183,6 @@ package final class LocalRun {
         }
     }
 
-    /// The records as a broker returns them, with the first at `offset`.
-    static func fetched(
-        _ records: ArraySlice<ProducerRecord>, _ partition: NamedPartition,
-        from offset: Offset = .zero
-    ) -> FetchedRecords {
-        let size = records.reduce(1024) { $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0) + 16 }
-        var batch = MillraceRecords.BatchBuilder(baseOffset: offset, capacity: size)
-        for record in records {
-            batch.append(
-                timestamp: record.timestamp == .none ? Timestamp(0) : record.timestamp,
-                key: record.key, value: record.value, headers: record.headers)
-        }
-        let next = offset + Int64(records.count)
-        return FetchedRecords(
-            partition: partition, from: offset, next: next, bytes: batch.finish(),
-            highWatermark: next)
-    }
-
     /// Commits one transaction in each lane. What they sent each other is then read, uncommitted.
     /// - Parameter results: gets the records of sinks and the dead letters.
     /// - Returns: whether the lanes sent each other anything.
@@ -237,7 +219,7 @@ package final class LocalRun {
         for (task, records) in zip(tasks, sent) where !records.isEmpty {
             guard let shuffle = task.scope.shuffle else { continue }
             let position = task.position(of: shuffle) ?? .zero
-            try read(Self.fetched(records[...], shuffle, from: position), by: task)
+            try read(FetchedRecords(records[...], in: shuffle, from: position), by: task)
         }
         return sent.contains { !$0.isEmpty }
     }

@@ -85,12 +85,19 @@ package struct ExchangeElement {
 /// Collects the elements that one node sends to a keyed operator during a batch.
 public final class ExchangeSender {
     package let block = StoreKey()
+    /// Set in a driven lane: empties `block` once it exceeds a size.
+    package var overflow: (bytes: Int, spill: () -> Void)?
     private unowned(unsafe) let wiring: Wiring
     private let made: UnsafeMutablePointer<Int>
     private let last: UnsafeMutablePointer<Origin>
 
     init(_ wiring: Wiring, node: Int) {
         (self.wiring, made, last) = (wiring, wiring.counter(node), wiring.cell(.none))
+    }
+
+    /// Call this after appending whole elements to `block`.
+    package func didAppend() {
+        if let overflow, block.bytes.count > overflow.bytes { overflow.spill() }
     }
 
     /// Sends an element with the current origin and watermark.

@@ -88,6 +88,14 @@ public final class Wiring {
     @usableFromInline package var laneCount = 1
     /// Opens a store's part of the local copy; nil if the job's state is in memory.
     package var openStoredEntries: ((_ name: String, _ slice: Int64) -> StoredEntries)?
+    /// Set in a driven lane, whose operators spill when memory is full.
+    package var memory: LaneMemory?
+    /// Whether the changes of `stateStores` are logged.
+    package var logsChanges = true
+    package internal(set) var stateStores: [String: StateStore] = [:]
+    /// What operators do when bounded input or a trigger has ended, by node. Each returns whether
+    /// it has work left; see `TriggerDriver`.
+    package var finishers: [Int: () -> Bool] = [:]
     /// The stores that read from the local copy.
     package internal(set) var diskStores: Set<String> = []
     package internal(set) var evictions: [(_ cacheBytes: Int) -> Void] = []
@@ -159,6 +167,8 @@ public final class Wiring {
         (onReject, onFailure) = ({ _, _ in }, { _, _ in })
         (sourceOrigin, openStoredEntries, textCounters) = ({ .none }, nil, [:])
         (conditions, pendingBytes, prerequisites, snapshotChecks) = ([], [], [], [])
+        (stateStores, finishers) = ([:], [:])
+        memory?.disconnect()
         let frees = cells
         cells = []
         for free in frees { free() }

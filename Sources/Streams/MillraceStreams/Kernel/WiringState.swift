@@ -4,12 +4,20 @@ extension Wiring {
     /// An ordered store. It is on disk if the job's state is.
     @usableFromInline
     package func stateStore(_ name: String) -> StateStore {
-        let store = StateStore(changes: changeLog(name), disk: storedEntries(name))
+        let store = StateStore(
+            changes: logsChanges ? changeLog(name) : nil, disk: storedEntries(name))
+        stateStores[name] = store
+        memory?.track(store)
         addStore(
-            name, count: { store.count },
+            name, count: { store.memoryCount },
             restore: { _, key, record in store.restore(key.bytes, record.valueBytes) }, settle: {})
         onStored { _ in store.evict() }
         return store
+    }
+
+    /// A store that is never logged. In a driven lane it spills like the others.
+    package func scratchStore() -> StateStore {
+        memory?.makeStore() ?? StateStore(changes: nil, disk: nil)
     }
 
     /// A timer queue. Its keys have the layout `StateLayout.timers`.

@@ -5,6 +5,8 @@ package protocol StateCopy: AnyObject {
     var offset: Int64 { get }
     /// The memory that the lane may use for decoded and uncommitted entries.
     var cacheBytes: Int { get }
+    /// An estimate of the size of its files.
+    var diskBytes: Int { get }
     /// Calls `body` with the key's value, if it has one.
     func get(_ key: Bytes, _ body: (Bytes) -> Void) throws -> Bool
     /// Calls `body` with the entries in `from..<to` until it returns false.
@@ -15,6 +17,10 @@ package protocol StateCopy: AnyObject {
     /// Writes the staged changes and the offset atomically.
     func commit(offset: Int64) throws
     func discardStaged()
+    /// Writes any number of committed changes, and then the offset. A crash can leave some of them
+    /// with the old offset, so replaying from there must repeat them.
+    /// - Parameter changes: Passes them to its argument in ascending order of their keys.
+    func load(offset: Int64, _ changes: ((Bytes, Bytes?) throws -> Void) throws -> Void) throws
     /// Deletes all entries and resets the offset.
     func clear() throws
     /// Saves the copy and lets others open it. Releasing the copy does the same.
@@ -24,6 +30,22 @@ package protocol StateCopy: AnyObject {
 extension StateCopy {
     /// A copy that holds no files needs no closing.
     package func close() {}
+
+    package var diskBytes: Int { 0 }
+
+    package func load(
+        offset: Int64, _ changes: ((Bytes, Bytes?) throws -> Void) throws -> Void
+    ) throws {
+        var size = 0
+        try changes { key, value in
+            stage(key, value)
+            size += key.count + (value?.count ?? 0)
+            guard size >= 1 << 20 else { return }
+            try commit(offset: self.offset)
+            size = 0
+        }
+        try commit(offset: offset)
+    }
 }
 
 /// A failure of a local copy.

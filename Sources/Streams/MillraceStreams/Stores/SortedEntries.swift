@@ -13,7 +13,7 @@ package func compareBytes(_ a: Bytes, _ b: Bytes) -> Int {
     return order == 0 ? a.count - b.count : Int(order)
 }
 
-/// A key and its value in one allocation, which `SortedEntries` owns.
+/// A key and its value in one allocation, which `MemoryEntries` owns.
 struct StoreEntry {
     struct Header {
         var keyCount: Int32
@@ -23,7 +23,9 @@ struct StoreEntry {
         var logPosition: Int
         var logEpoch: UInt32
         /// Whether an earlier transaction may have written the key.
-        var isCommitted: Bool
+        var isLogged = true
+        /// Whether a lower layer of the store may have the key.
+        var isBelow = false
     }
 
     let header: UnsafeMutablePointer<Header>
@@ -35,7 +37,7 @@ struct StoreEntry {
         header.initialize(
             to: Header(
                 keyCount: Int32(key.count), valueCount: Int32(value?.count ?? -1), logPosition: 0,
-                logEpoch: 0, isCommitted: true))
+                logEpoch: 0))
         if let base = key.baseAddress { payload.update(from: base, count: key.count) }
         if let value, let base = value.baseAddress {
             (payload + key.count).update(from: base, count: value.count)
@@ -52,6 +54,9 @@ struct StoreEntry {
         let count = Int(header.pointee.valueCount)
         return count < 0 ? nil : Bytes(start: payload + Int(header.pointee.keyCount), count: count)
     }
+
+    /// Includes the allocator's overhead.
+    var byteCount: Int { MemoryLayout<Header>.stride + 16 + key.count + (value?.count ?? 0) }
 
     func free() { UnsafeMutableRawPointer(header).deallocate() }
 }
@@ -73,7 +78,8 @@ struct SortedEntries: ~Copyable {
         var entry: StoreEntry
     }
 
-    private struct Prefix {
+    /// The first 16 bytes of a key.
+    struct Prefix {
         var high: UInt64 = 0
         var low: UInt64 = 0
 
@@ -286,7 +292,18 @@ struct SortedEntries: ~Copyable {
 
     /// Inserts an entry at the position that `search` returned for its key.
     mutating func insert(_ entry: StoreEntry, at position: Position) {
-        let slot = Slot(prefix: Prefix(entry.key), entry: entry)
+        insert(Slot(prefix: Prefix(entry.key), entry: entry), at: position)
+    }
+
+    /// Adds an entry whose key is above all others.
+    mutating func append(_ entry: StoreEntry, prefix: Prefix) {
+        let end = sections.last.map {
+            Position(section: sections.count - 1, page: $0.count - 1, index: $0[$0.count - 1].count)
+        }
+        insert(Slot(prefix: prefix, entry: entry), at: end ?? Position())
+    }
+
+    private mutating func insert(_ slot: Slot, at position: Position) {
         if sections.isEmpty {
             sections.append(Section(first: slot))
             sections[0].insert(Page(first: slot), at: 0)

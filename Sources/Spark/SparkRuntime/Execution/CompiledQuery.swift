@@ -1,0 +1,81 @@
+internal import MillraceStreams
+internal import SQLConnectors
+internal import SQLEngine
+internal import SQLLanguage
+internal import SQLRuntime
+internal import SQLValues
+internal import SparkPlans
+internal import SparkWire
+
+/// A planned query with its sources.
+struct CompiledQuery {
+    let query: QueryPlan
+    let plan: Plan
+    /// In the order in which the relation reads them. Equal tables share a source.
+    let sources: [KafkaSource]
+    /// The stream sources other than Kafka, in the same order.
+    let streams: [StreamTable]
+    /// The scans of a batch query other than Kafka.
+    let batchScans: [RowFeed.Scan]
+    /// As in `QueryBuilder.stateLayouts`.
+    let layouts: [String: String]
+
+    var isANSI: Bool { query.settings.isANSI }
+
+    /// - Parameters:
+    ///   - isPlanned: Whether the relation is a result of the planner.
+    ///   - order: What the reader of a batch query needs.
+    ///   - columns: Those that the sink needs; nil for all.
+    init(
+        _ relation: Relation, _ context: ScanContext, panel: TriggerPanel? = nil,
+        isPlanned: Bool = false, order: RowOrder.Need? = nil, columns: [Int]?
+    ) throws(SparkError) {
+        let (settings, environment) = (context.settings, context.environment)
+        let relation = isPlanned ? relation : try relation.resolvingFileColumns()
+        var (byTable, sources) = ([TableDefinition: KafkaSource](), [KafkaSource]())
+        for table in relation.scannedTables
+        where SparkConnector(table) == .kafka && byTable[table] == nil {
+            // The static side of a streaming query runs as a batch query of its own.
+            guard table.isStream != settings.isBounded else { continue }
+            let source = KafkaSource(try KafkaSourceOptions(table), number: sources.count)
+            environment.review(source.options.all, known: KafkaSourceOptions.known)
+            byTable[table] = source
+            sources.append(source)
+        }
+        let scans = SparkScans(sources: byTable, rows: environment.rows)
+        var (streams, seen) = ([StreamTable](), Set<TableDefinition>())
+        for table in relation.scannedTables
+        where table.isStream != settings.isBounded && seen.insert(table).inserted {
+            if !table.isStream {
+                scans.batchTables[table] = try TableSources.batch(table, context)
+            } else if let source = try TableSources.stream(table, context) {
+                streams.append(StreamTable(source))
+                scans.streamTables[table] = streams.last
+            }
+        }
+        (self.sources, self.streams) = (sources, streams)
+        var layouts: [String: String] = [:]
+        let addSink = { (rows: RowStream, builder: QueryBuilder) throws(ScriptError) in
+            try panel?.add(rows, to: builder)
+            layouts = builder.stateLayouts
+            builder.addStep("select", input: rows, fields: [], role: .sink) { context in
+                let memoryBytes = context.wiring.memory?.bufferBytes ?? .max
+                let result = ResultRows(
+                    types: rows.types, columns: columns, memoryBytes: memoryBytes)
+                context.lane.attachments[ResultRows.attachmentName] = result
+                return result.append
+            }
+        }
+        do throws(ScriptError) {
+            let outputs = [QueryPlan.Output(relation, into: nil)]
+            query =
+                isPlanned
+                ? QueryPlan(outputs, settings: settings)
+                : try Planner.plan(outputs, settings: settings)
+            plan = try query.localPlan(
+                directory: ".", defersResults: settings.isBounded, tables: scans,
+                order: order, isCancelled: context.isCancelled, select: addSink)
+        } catch { throw SparkError(.analysis, error.message) }
+        (self.layouts, batchScans) = (layouts, scans.batchScans)
+    }
+}

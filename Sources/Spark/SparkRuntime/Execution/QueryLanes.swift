@@ -1,0 +1,150 @@
+internal import MillraceBase
+internal import MillraceClientCore
+internal import MillraceStreamCore
+internal import MillraceStreams
+internal import SQLEngine
+internal import SQLRuntime
+internal import SQLValues
+internal import SparkWire
+
+/// Divides the rows of sources among the lanes. Only the query's thread calls it.
+protocol LaneFeed: AnyObject {
+    /// The input of the next round by lane, in the order of the rows; nil at the end.
+    func next(for query: QueryLanes) throws -> [DrivenLanes.Input?]?
+}
+
+/// The rows that have reached the sink in one lane.
+final class ResultRows {
+    static let attachmentName = "result"
+
+    let added: StoredRows.Builder
+    let retracted: StoredRows.Builder
+    private let columns: [Int]?
+
+    /// - Parameter columns: Those that the sink needs; nil for all.
+    init(types: [SQLType], columns: [Int]?, memoryBytes: Int) {
+        let kept = columns?.map { types[$0] } ?? types
+        self.columns = columns
+        added = StoredRows.Builder(types: kept, memoryBytes: memoryBytes)
+        retracted = StoredRows.Builder(types: kept, memoryBytes: memoryBytes)
+    }
+
+    func append(_ batch: Batch) {
+        var batch = batch
+        if let columns { batch.columns = columns.map { [all = batch.columns] in all[$0] } }
+        added.append(batch)
+        retracted.append(batch, sign: -1)
+    }
+}
+
+/// The lanes of a compiled query, with the sources and errors of Spark.
+final class QueryLanes {
+    let driven: DrivenLanes
+    let compiled: CompiledQuery
+    let isCancelled: @Sendable () -> Bool
+    /// The budget of the process.
+    let memoryBytes: Int
+
+    /// - Parameters:
+    ///   - changes: Gets the changelog records of each lane, on its thread.
+    ///   - copies: The local copies to continue from.
+    init(
+        _ compiled: CompiledQuery, lanes: Int, resources: LaneResources,
+        isCancelled: @escaping @Sendable () -> Bool, changes: StateChanges? = nil,
+        copies: [Int32: any StateCopy] = [:]
+    ) {
+        var options = resources.options(for: compiled.query.settings.resources, lanes: lanes)
+        let topics = compiled.plan.inputTopics
+        options.partitions = { lane in topics.map { NamedPartition($0, lane) } }
+        (options.changes, options.spillsResults) = (changes?.add, true)
+        (self.compiled, self.isCancelled) = (compiled, isCancelled)
+        memoryBytes = options.pool.limit
+        driven = DrivenLanes(compiled.plan, options, copies: copies)
+    }
+
+    var count: Int { driven.all.count }
+    var operators: [QueryLane] { driven.tasks.map { QueryLane.of($0.wiring) } }
+    /// The sources whose rows cannot change the result any more.
+    var unneededTopics: Set<String> { compiled.plan.unneededTopics(in: driven.tasks) }
+
+    /// The number of rows that the scans of a virtual topic have produced in all lanes.
+    func rowCount(of topic: String) -> Int {
+        operators.sum { ($0.attachments[topic] as? any CountedScan)?.rowCount ?? 0 }
+    }
+
+    var loads: [LaneLoad] {
+        zip(driven.all, operators).map { lane, operators in
+            var load = lane.load
+            load.rows += operators.attachments.values.sum { ($0 as? ScanOutput)?.rowCount ?? 0 }
+            return load
+        }
+    }
+
+    /// Runs a trigger or a bounded query.
+    /// - Parameters:
+    ///   - feeds: Are read one after the other.
+    ///   - receive: Gets the result in order, and the rows that it retracts.
+    ///   - didRun: Is called after the results of each round.
+    func run(
+        _ kind: TriggerDriver.Kind, feeds: [any LaneFeed],
+        receive: (_ added: StoredRows, _ retracted: StoredRows) throws -> Void,
+        didRun: () throws -> Void = {}, perform: (TriggerDriver.Action) throws -> Void
+    ) throws {
+        var open = feeds[...]
+        let results = operators.compactMap {
+            $0.attachments[ResultRows.attachmentName] as? ResultRows
+        }
+        try describingFailures {
+            try driven.drive(kind) {
+                while let feed = open.first {
+                    if let inputs = try feed.next(for: self) { return inputs }
+                    open.removeFirst()
+                }
+                return nil
+            } didRun: {
+                guard !isCancelled() else { throw ShellError.interrupted }
+                for rows in results where rows.added.count > 0 || rows.retracted.count > 0 {
+                    try receive(try rows.added.take(), try rows.retracted.take())
+                }
+                try didRun()
+            } perform: { action in
+                if action == .report, operators.contains(where: { $0.endFunctionInput() }) {
+                    try driven.collectChanges()
+                }
+                try perform(action)
+            }
+        }
+    }
+
+    func describingFailures(_ body: () throws -> Void) throws {
+        do { try body() } catch let failure as LaneFailure { throw describe(failure) }
+    }
+
+    /// The cause comes first, because it can start with Spark's error condition.
+    private func describe(_ failure: LaneFailure) -> ShellError {
+        guard case .record(let record) = failure else { return ShellError("\(failure)") }
+        guard let place = record.place,
+            let source = compiled.sources.first(where: { $0.virtualTopic == place.partition.topic })
+        else {
+            // The plan does not have the real name of a panel's topic.
+            return ShellError(record.cause.replacing(/^cannot write to topic \S+\s/, with: ""))
+        }
+        let topics = source.options.topics?.joined(separator: " or ") ?? source.options.summary
+        return ShellError(
+            "\(record.cause) (in the record at offset \(place.offset.rawValue) of partition "
+                + "\(place.partition.index) of \(topics))")
+    }
+}
+
+/// What a lane keeps for the scans of one virtual topic.
+protocol CountedScan: AnyObject {
+    /// The rows that they have produced since the lane started.
+    var rowCount: Int { get }
+}
+
+extension DrivenLane {
+    /// What the scans of a virtual topic keep in this lane.
+    func scan<Scan: CountedScan>(of topic: String, as _: Scan.Type) -> Scan? {
+        QueryLane.of(task.wiring).attachments[topic] as? Scan
+    }
+}

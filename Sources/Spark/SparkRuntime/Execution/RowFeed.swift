@@ -1,0 +1,102 @@
+internal import MillraceStreamCore
+internal import SQLEngine
+internal import SQLRuntime
+internal import SQLValues
+
+/// Takes the rows of one scan that does not read Kafka, in one lane.
+final class ScanOutput: CountedScan {
+    private(set) var rowCount = 0
+    private let context: OperatorContext
+    private let types: [SQLType]
+    private lazy var builder = BatchBuilder(types) { [unowned self] in
+        rowCount += $0.rows.count
+        context.emit($0)
+    }
+
+    init(_ context: OperatorContext, types: [SQLType]) {
+        (self.context, self.types) = (context, types)
+    }
+
+    /// Runs the rows of up to `count` reads through the operators.
+    /// - Returns: whether the reader has more.
+    fileprivate func read(
+        _ reader: any RowReader, count: Int, in lane: DrivenLane, isCancelled: () -> Bool
+    ) throws -> Bool {
+        defer { builder.removeAll() }
+        for _ in 0..<count {
+            guard !isCancelled() else { throw ShellError.interrupted }
+            let continues = try reader.read(into: builder)
+            // The rows can point into the reader's memory.
+            withExtendedLifetime(reader, builder.flush)
+            try lane.pause()
+            guard continues else { return false }
+        }
+        return true
+    }
+}
+
+/// Feeds the scans that do not read Kafka, one after the other. The lanes read consecutive pieces
+/// of a scan; lane 0 reads what cannot be split.
+final class RowFeed: LaneFeed {
+    /// The rows of one scan.
+    struct Scan {
+        /// The virtual topic.
+        let topic: String
+        /// Whether lane 0 must get all rows.
+        var isSerial = false
+        /// An estimate of the size; nil if it is unknown.
+        var byteCount: () throws -> Int? = { nil }
+        /// Is called when the scan's turn comes.
+        let makeReader: () throws -> any RowReader
+    }
+
+    private static let readsPerRoundMax = 64
+
+    /// The scans that have rows left, in order.
+    private var open: ArraySlice<Scan>
+    private var reader: (any RowReader)?
+    private var hasEnded = false
+    private let stopsEarly: Bool
+    /// Starts low if a LIMIT may need only the first rows.
+    private var readsPerRound: Int
+
+    init(_ scans: [Scan], stopsEarly: Bool) {
+        self.stopsEarly = stopsEarly
+        (open, readsPerRound) = (scans[...], stopsEarly ? 1 : Self.readsPerRoundMax)
+    }
+
+    func next(for query: QueryLanes) throws -> [DrivenLanes.Input?]? {
+        while let scan = open.first {
+            let isNeeded = !hasEnded && !(stopsEarly && query.unneededTopics.contains(scan.topic))
+            if isNeeded, let inputs = try next(of: scan, for: query) { return inputs }
+            (open, reader, hasEnded) = (open.dropFirst(), nil, false)
+        }
+        return nil
+    }
+
+    private func next(of scan: Scan, for query: QueryLanes) throws -> [DrivenLanes.Input?]? {
+        let reader = try reader ?? scan.makeReader()
+        self.reader = reader
+        let (topic, isCancelled) = (scan.topic, query.isCancelled)
+        func read(_ reader: any RowReader, count: Int, in lane: DrivenLane) throws -> Bool {
+            try lane.scan(of: topic, as: ScanOutput.self)?
+                .read(reader, count: count, in: lane, isCancelled: isCancelled) ?? false
+        }
+        let bytes = query.compiled.query.settings.resources.splitBytes
+        let width = scan.isSerial ? 1 : min(query.count, max(query.memoryBytes / (8 * bytes), 2))
+        var inputs: [DrivenLanes.Input?] = []
+        splitting: while readsPerRound == Self.readsPerRoundMax, inputs.count < width {
+            switch try reader.split(bytes: bytes) {
+            case .piece(let piece): inputs.append { _ = try read(piece, count: .max, in: $0) }
+            case .indivisible: break splitting
+            case .end:
+                hasEnded = true
+                return inputs.isEmpty ? nil : inputs
+            }
+        }
+        guard inputs.isEmpty else { return inputs }
+        let count = readsPerRound
+        readsPerRound = min(2 * count, Self.readsPerRoundMax)
+        return [{ [self] in hasEnded = try !read(reader, count: count, in: $0) }]
+    }
+}

@@ -1,0 +1,64 @@
+internal import SQLEngine
+internal import SQLValues
+
+/// Reads columns of `StoredRows`.
+final class StoredRowReader: RowReader {
+    private let cursor: StoredRows.Cursor
+    private let paths: [[Int]]
+
+    /// - Parameter paths: For each column of the scan, as in `ScanColumn.path`.
+    init(_ cursor: StoredRows.Cursor, paths: [[Int]]) {
+        (self.cursor, self.paths) = (cursor, paths)
+    }
+
+    func read(into output: BatchBuilder) -> Bool {
+        for _ in 0..<Batch.capacity {
+            guard cursor.advance() else { return false }
+            cursor.append(paths, to: output)
+        }
+        return true
+    }
+
+    func split(bytes: Int) -> RowSplit {
+        cursor.take(bytes: bytes).map { .piece(StoredRowReader($0, paths: paths)) } ?? .end
+    }
+}
+
+/// Reads the numbers of `spark.range`.
+final class NumberReader: RowReader {
+    /// What a row is assumed to cost, compared with a byte of a file.
+    private static let rowBytes = 32
+
+    private var next: Int64
+    private var count: UInt64
+    private let step: Int64
+
+    private init(from start: Int64, count: UInt64, step: Int64) {
+        (next, self.count, self.step) = (start, count, step)
+    }
+
+    /// - Precondition: `step` is not 0.
+    convenience init(from start: Int64, to end: Int64, step: Int64) {
+        let distance = (Int128(end) - Int128(start)) * Int128(step.signum())
+        let count = (distance + Int128(step.magnitude) - 1) / Int128(step.magnitude)
+        self.init(from: start, count: UInt64(max(count, 0)), step: step)
+    }
+
+    var byteCount: Int { Int(min(count, 1 << 40)) * Self.rowBytes }
+
+    func read(into output: BatchBuilder) -> Bool {
+        for _ in 0..<min(count, UInt64(Batch.capacity)) {
+            let row = output.addRow(RowDetails())
+            for column in output.columns { column.set(row, integer: next) }
+            (next, count) = (next &+ step, count - 1)
+        }
+        return count > 0
+    }
+
+    func split(bytes: Int) -> RowSplit {
+        let taken = min(count, UInt64(max(bytes / Self.rowBytes, 1)))
+        guard taken > 0 else { return .end }
+        defer { (next, count) = (next &+ Int64(taken) &* step, count - taken) }
+        return .piece(NumberReader(from: next, count: taken, step: step))
+    }
+}

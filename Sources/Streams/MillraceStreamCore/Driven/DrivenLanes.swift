@@ -1,0 +1,277 @@
+package import MillraceBase
+package import MillraceClientCore
+package import MillraceRecords
+package import MillraceStreams
+
+/// Runs a function for each lane, and returns when all calls have ended.
+package protocol LaneScheduler: AnyObject {
+    /// - Parameter isLarge: Whether the work is known to be worth other threads.
+    func run(_ count: Int, isLarge: Bool, _ body: (Int) -> Void)
+}
+
+/// The lanes of a query in one process, which a `TriggerDriver` runs in rounds.
+///
+/// A round has a *stage* for the sources and one for each keyed operator. All lanes end a stage
+/// before the next begins, and an operator gets the elements of lane 0, then of lane 1, and so on.
+/// If the lanes read consecutive pieces of the input, the rows of a key thus keep their order.
+package final class DrivenLanes {
+    /// Where the operators' state is.
+    package enum Storage: Sendable {
+        case memory
+        /// In memory until the pool is full.
+        case automatic
+        /// In the local copies from the first commit on.
+        case disk
+    }
+
+    /// How the lanes run.
+    package struct Options {
+        package var lanes: Int32
+        package var pool: MemoryPool
+        package var storage = Storage.automatic
+        /// The source partitions of each lane.
+        package var partitions: (_ lane: Int32) -> [NamedPartition] = { _ in [] }
+        package var outputLimits: [String: TopicLimits] = [:]
+        /// Of the operators' random numbers.
+        package var seed: UInt64 = 0
+        /// Gets the operators' changelog records, on the thread of their lane.
+        package var changes: ((UnsafeBufferPointer<BorrowedRecord>, _ lane: Int32) -> Void)?
+        /// Whether the whole changelog, with positions and clocks, is among a round's records.
+        package var returnsLog = false
+        /// Whether the sinks take any amount in one round, so that input need not be held back.
+        package var spillsResults = false
+        /// Sleeps briefly during an obstacle, or returns why to stop waiting. Any lane calls it.
+        package var wait: (Obstacle, _ earlierCalls: Int) -> String? = { _, _ in
+            "this run cannot use a schema registry"
+        }
+        /// Nil runs the lanes on the caller's thread.
+        package var scheduler: (any LaneScheduler)?
+
+        package init(lanes: Int32, pool: MemoryPool) { (self.lanes, self.pool) = (lanes, pool) }
+    }
+
+    /// Passes one lane its part of a round's input, on that lane's thread.
+    package typealias Input = (DrivenLane) throws -> Void
+
+    /// Less than this takes about as long as waking a thread.
+    private static let largeBytes = 64 << 10
+
+    package let plan: Plan
+    package let all: [DrivenLane]
+    /// Gets each sink's records after a round. Those that it removes are not copied to `records`.
+    package var onOutput: ((TopicWriter) -> Void)?
+    /// The records of sinks and the dead letters, in the order of the lanes. The caller takes them.
+    package var records: [ProducerRecord] = []
+    /// Whether a local copy has turned out to be damaged. Opening it again rebuilds it.
+    package private(set) var hasDamagedCopy = false
+    private let scheduler: (any LaneScheduler)?
+    private let returnsLog: Bool
+    private let stages: [ArraySlice<Node>]
+    private var (wasBusy, wasUnfinished) = (false, false)
+
+    /// - Parameter copies: The local copies to continue from, by lane.
+    package init(_ plan: Plan, _ options: Options, copies: [Int32: any StateCopy] = [:]) {
+        (self.plan, scheduler, returnsLog) = (plan, options.scheduler, options.returnsLog)
+        all = (0..<options.lanes).map { lane in
+            let scope = LaneScope(
+                plan, lane: lane, lanes: options.lanes, partitions: options.partitions(lane))
+            return DrivenLane(scope, options, copy: copies[lane])
+        }
+        let starts = [0] + plan.nodes.filter { $0.shuffled != nil }.map(\.id)
+        stages = zip(starts, starts.dropFirst() + [plan.nodes.count]).map { plan.nodes[$0..<$1] }
+    }
+
+    deinit { close() }
+
+    /// Lets others open the local copies. The lanes must not run afterwards.
+    package func close() { for lane in all { lane.copy?.close() } }
+
+    package var tasks: [StreamTask] { all.map(\.task) }
+
+    /// The warnings of the running operators.
+    package var warnings: [String] { all.flatMap(\.task.wiring.warnings) }
+
+    /// Sets the lanes' wall clock.
+    package func setWallTime(_ time: Timestamp) { for lane in all { lane.task.setWallTime(time) } }
+
+    /// - Throws: the error of the first lane that has one.
+    private func inLanes(isLarge: Bool, _ body: (DrivenLane) throws -> Void) throws {
+        func run(_ index: Int) {
+            do { try body(all[index]) } catch { all[index].error = error }
+        }
+        if let scheduler, all.count > 1 {
+            scheduler.run(all.count, isLarge: isLarge, run)
+        } else {
+            all.indices.forEach(run)
+        }
+        guard let error = all.compactMap({ $0.error.take() }).first else { return }
+        if case LaneFailure.client(.unreachable) = error { hasDamagedCopy = true }
+        throw error
+    }
+
+    // MARK: Restoring and storing
+
+    /// Applies batches of the changelog. Those of a lane come in order, from its start or from the
+    /// offset of its local copy.
+    package func restore(_ batches: [FetchedRecords]) throws {
+        try inLanes(isLarge: batches.sum(of: \.bytes.count) > Self.largeBytes) { lane in
+            for batch in batches where batch.partition.index == lane.number {
+                try lane.task.restore(batch)
+                try lane.pause()
+            }
+        }
+    }
+
+    /// Finishes the restore. Call it once before the first round.
+    package func settle() throws {
+        let isLarge = all.contains { $0.copy != nil || $0.memory.byteCount > Self.largeBytes }
+        try inLanes(isLarge: isLarge) { lane in
+            try lane.task.settle()
+            try lane.pause()
+        }
+    }
+
+    /// The lanes that need an offset in `storeCopies`.
+    package var lanesWithCopies: [Int32] { all.filter(\.usesCopy).map(\.task.scope.lane) }
+
+    /// Writes the committed state to the local copies.
+    /// - Parameters:
+    ///   - offsets: For each of `lanesWithCopies`, a changelog offset that follows its last change.
+    ///     Nil keeps the copy's offset.
+    ///   - open: Opens the copy of a lane that has none. Its contents are discarded.
+    package func storeCopies(
+        offsets: [Int32: Int64], open: (_ lane: Int32) throws -> any StateCopy
+    ) throws {
+        let used = Set(lanesWithCopies)
+        guard !used.isEmpty else { return }
+        let changed = all.sum {
+            $0.task.wiring.stateStores.values.sum { $0.memoryBytes + $0.spilledBytes }
+        }
+        try inLanes(isLarge: changed > Self.largeBytes) { lane in
+            let number = lane.task.scope.lane
+            guard used.contains(number) else { return }
+            do {
+                let copy = try lane.copy ?? open(number)
+                if lane.copy == nil { try copy.clear() }
+                try lane.store(in: copy, offset: offsets[number] ?? copy.offset)
+            } catch { throw LaneFailure(storage: error) }
+        }
+    }
+
+    // MARK: Rounds
+
+    package func makeDriver(_ kind: TriggerDriver.Kind) -> TriggerDriver {
+        TriggerDriver(kind, finishers: Set(all.flatMap(\.task.wiring.finishers.keys)))
+    }
+
+    /// Carries out the effects of a driver until it has finished.
+    /// - Parameters:
+    ///   - read: Returns the next input by lane, or nil at its end.
+    ///   - didRun: Takes the results of a round.
+    package func drive(
+        _ kind: TriggerDriver.Kind, read: () throws -> [Input?]?, didRun: () throws -> Void,
+        perform: (TriggerDriver.Action) throws -> Void
+    ) throws {
+        var (driver, event) = (makeDriver(kind), TriggerDriver.Event.performed)
+        var inputs: [Input?]?
+        while true {
+            switch driver.step(event) {
+            case .finished: return
+            case .read:
+                inputs = try read()
+                event = .read(hasInput: inputs != nil)
+            case .run(let round):
+                event = try run(round, inputs: inputs.take() ?? [])
+                try didRun()
+            case .perform(let action):
+                try perform(action)
+                if action == .report { try collectChanges() }
+                event = .performed
+            }
+        }
+    }
+
+    /// Passes on what the operators have changed outside a round.
+    package func collectChanges() throws {
+        try inLanes(isLarge: false) { lane in
+            lane.passOnChanges()
+            if let failure = lane.failure { throw failure }
+        }
+    }
+
+    /// Runs one round.
+    /// - Parameter inputs: By lane.
+    package func run(_ round: TriggerDriver.Round, inputs: [Input?] = []) throws
+        -> TriggerDriver.Event
+    {
+        var isLarge = wasBusy || inputs.count { $0 != nil } > 1
+        if case .finish = round { isLarge = isLarge || wasUnfinished }
+        for (number, stage) in stages.enumerated() {
+            let next = number + 1 < stages.count ? stages[number + 1].first : nil
+            if number > 0, let keyed = stage.first {
+                let sent = all.sum { ($0.outboxes[keyed.id] ?? []).sum { $0?.byteCount ?? 0 } }
+                isLarge = wasBusy || sent > Self.largeBytes
+            }
+            try inLanes(isLarge: isLarge) { lane in
+                if number == 0 { try begin(round, in: lane, inputs: inputs) }
+                try lane.run(stage, startsRound: number == 0, before: next, among: all)
+            }
+        }
+        all.forEach(takeRecords)
+        let isBehind = all.contains { $0.wasBehind || $0.task.isBehind }
+        wasBusy = isBehind
+        wasUnfinished = all.contains(where: \.isUnfinished)
+        return .ran(
+            isBusy: isBehind || all.contains { $0.task.wantsCommit || !$0.messages.isEmpty },
+            isUnfinished: wasUnfinished)
+    }
+
+    private func begin(_ round: TriggerDriver.Round, in lane: DrivenLane, inputs: [Input?]) throws {
+        try lane.beginRound()
+        switch round {
+        case .settle: break
+        case .input: if lane.number < inputs.count { try inputs[lane.number]?(lane) }
+        case .endTime: lane.task.endTime()
+        case .finish(let node):
+            // A finisher that has ended would start again.
+            guard lane.isUnfinished || !wasUnfinished else { break }
+            lane.isUnfinished = lane.task.wiring.finishers[node]?() ?? false
+        }
+    }
+
+    private func takeRecords(of lane: DrivenLane) {
+        for outbox in lane.outboxes.values.joined() { outbox?.removeAll() }
+        guard lane.hasRecords else { return }
+        if let onOutput { lane.task.wiring.outputs.forEach(onOutput) }
+        let (state, shuffle) = (lane.task.scope.topics.state, lane.task.scope.topics.shuffle)
+        lane.task.takeRecords { taken in
+            for record in taken {
+                if record.topic == shuffle, let target = record.partition {
+                    all[Int(target)].messages.append(record)
+                } else if record.topic != state || returnsLog {
+                    records.append(record)
+                }
+            }
+        }
+    }
+}
+
+extension FetchedRecords {
+    /// The records as a broker returns them, with the first at `offset`.
+    package init(
+        _ records: ArraySlice<ProducerRecord>, in partition: NamedPartition,
+        from offset: Offset = .zero
+    ) {
+        let size = records.reduce(1024) { $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0) + 16 }
+        var batch = MillraceRecords.BatchBuilder(baseOffset: offset, capacity: size)
+        for record in records {
+            batch.append(
+                timestamp: record.timestamp == .none ? Timestamp(0) : record.timestamp,
+                key: record.key, value: record.value, headers: record.headers)
+        }
+        let next = offset + Int64(records.count)
+        self.init(
+            partition: partition, from: offset, next: next, bytes: batch.finish(),
+            highWatermark: next)
+    }
+}

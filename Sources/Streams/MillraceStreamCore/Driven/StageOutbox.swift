@@ -1,0 +1,65 @@
+internal import MillraceStreams
+
+/// The elements that a driven lane sends to one input of a keyed operator in one round. The lanes
+/// read them in the next stage, possibly at the same time.
+final class StageOutbox {
+    private let scope: LaneScope
+    private let route: ExchangeInput.Route
+    private let memory: LaneMemory
+    private let unsorted: StoreKey
+    /// One for each lane, or only `unsorted` if the keys do not matter.
+    private let blocks: [StoreKey]
+    /// The earlier elements of each block.
+    private var spilled: [[SpilledBytes]]
+    private var file: (any SpillFile)?
+
+    init(
+        _ sender: ExchangeSender, route: ExchangeInput.Route, _ scope: LaneScope,
+        _ memory: LaneMemory
+    ) {
+        (self.scope, self.route, self.memory, unsorted) = (scope, route, memory, sender.block)
+        let usesKeys = scope.lanes > 1 && route != .allLanes && route != .bucket(lanes: 1)
+        blocks = usesKeys ? (0..<scope.lanes).map { _ in StoreKey() } : [sender.block]
+        spilled = blocks.map { _ in [] }
+        sender.overflow = (memory.bufferBytes, { [unowned self] in spill() })
+    }
+
+    var byteCount: Int {
+        blocks.reduce(file?.byteCount ?? 0) { $0 + $1.bytes.count }
+    }
+
+    /// Assigns the new elements to their lanes.
+    func seal() {
+        guard blocks.count > 1 else { return }
+        let (scope, route, blocks) = (scope, route, blocks)
+        _ = ExchangeElement.forEach(in: unsorted.bytes, input: 0) { element, encoded in
+            blocks[Int(scope.owner(of: element.key, by: route) ?? 0)].append(bytes: encoded)
+        }
+        unsorted.reset()
+    }
+
+    private func spill() {
+        seal()
+        defer { for block in blocks { block.reset() } }
+        do {
+            let file = try file ?? memory.pool.space.makeFile()
+            self.file = file
+            for (index, block) in blocks.enumerated() where !block.bytes.isEmpty {
+                spilled[index].append(try SpilledBytes(block.bytes, appendingTo: file))
+            }
+        } catch { memory.fail(error) }
+    }
+
+    /// Passes a lane's elements to `body` in order, in blocks.
+    func forEachBlock(for lane: Int, _ body: (Bytes) -> Void) throws {
+        let index = route == .allLanes ? 0 : lane
+        guard index < blocks.count else { return }
+        for block in spilled[index] { try block.read(body) }
+        if !blocks[index].bytes.isEmpty { body(blocks[index].bytes) }
+    }
+
+    func removeAll() {
+        for block in blocks { block.reset() }
+        if file != nil { (spilled, file) = (blocks.map { _ in [] }, nil) }
+    }
+}
