@@ -96,15 +96,9 @@ final class StaticTables {
         let isVolatile = !side.input.isModel && (isLive || relation.readsClock || reseeded != nil)
         if isVolatile, time == nil { return isRemote }
         for table in files { table.limitCache(isReadOften: isVolatile, among: files) }
-        var context = context
-        context.trigger = EnclosingTrigger(
-            time: time ?? wallMilliseconds(), route: route, files: side.files)
         for attempt in 1... {
             do {
-                let rows = try BatchQuery.run(relation, order: .groups, context)
-                if (side.input.rows as? StoredRows)?.isEqual(to: rows) != true {
-                    side.input.rows = rows
-                }
+                try compute(side, as: relation, time: time ?? wallMilliseconds())
                 break
             } catch {
                 // A file that was replaced after its listing cannot be read.
@@ -115,6 +109,16 @@ final class StaticTables {
         }
         side.version = isVolatile ? nil : version
         return isRemote
+    }
+
+    private func compute(_ side: Side, as relation: Relation, time: Int64) throws {
+        let trigger = EnclosingTrigger(time: time, route: route, files: side.files)
+        let enclosed = ScanContext(
+            settings: context.settings, environment: context.environment, trigger: trigger,
+            isCancelled: context.isCancelled)
+        let rows = try BatchQuery.run(relation, order: .groups, enclosed)
+        if let old = side.input.rows as? StoredRows, old.isEqual(to: rows) { return }
+        side.input.rows = rows
     }
 
     private func files(in tables: [TableDefinition], of side: Side) throws -> [StaticFiles] {
