@@ -76,7 +76,7 @@ public class GroupMembers {
             if (subscription.startsWith("^")) consumer.subscribe(new SubscriptionPattern(subscription), this);
             else consumer.subscribe(List.of(subscription), this);
             while (!isStopping) {
-                var records = consumer.poll(Duration.ofMillis(100));
+                var records = poll();
                 for (var record : records) {
                     var partition = new TopicPartition(record.topic(), record.partition());
                     report("read", partition, record.offset());
@@ -88,6 +88,24 @@ public class GroupMembers {
             }
             consumer.close();
             if (producer != null) producer.close();
+        }
+
+        /** Recovers from a race between the client's threads; see the client bugs in docs/reference/compatibility.md. */
+        private ConsumerRecords<byte[], byte[]> poll() {
+            try {
+                return consumer.poll(Duration.ofMillis(100));
+            } catch (IllegalStateException error) {
+                if (!"Cannot set a new position without a valid current position".equals(error.getMessage())) throw error;
+                // The failed call may have advanced the positions of other partitions.
+                var assigned = consumer.assignment();
+                var offsets = new HashMap<>(consumer.committed(assigned));
+                offsets.putAll(pending);
+                for (var partition : assigned) {
+                    var offset = offsets.get(partition);
+                    consumer.seek(partition, offset == null ? 0 : offset.offset());
+                }
+                return ConsumerRecords.empty();
+            }
         }
 
         private KafkaProducer<byte[], byte[]> transactionalProducer() {
