@@ -29,6 +29,8 @@ package final class Simulation {
         package var violation: Violation?
         /// Records whose acceptance by the share group was confirmed.
         package var sharedRecords = 0
+        /// Nil in a run without triggers.
+        package var triggers: TriggerCounts?
     }
 
     private let seed: UInt64
@@ -39,6 +41,8 @@ package final class Simulation {
     private let ledger: Ledger?
     /// Replaces the load in a run with connectors.
     private let connectors: ConnectorJob?
+    /// Replaces the load in a run with triggers.
+    private let triggers: TriggerJob?
     private let disturbances: Disturbances
     private let reassigner: SimulatedReassigner?
     private let consumerGroup: MixedGroup?
@@ -49,16 +53,18 @@ package final class Simulation {
     ///   - runsJob: whether there is a streaming job; nil lets the seed choose.
     ///   - hasTransactions: whether clients write transactions instead of single records.
     ///   - hasConnectors: whether a job with sources and sinks replaces all other clients.
+    ///   - hasTriggers: whether a query that `TriggerDriver` runs replaces all other clients.
     ///   - reassigns: whether partitions move. Even seeds also enable self-repair.
     ///   - tiers: whether topics are tiered.
     ///   - hasConsumerGroup: whether a group that uses the consumer protocol is added. It has no
-    ///     effect with transactions or connectors.
+    ///     effect with transactions, connectors or triggers.
     ///   - hasShareGroup: whether a share group is added, with the same restriction.
     ///   - rules: are broken on purpose.
     ///   - trace: is given a line for each thing that happens.
     package init(
         seed: UInt64, nodes: Int? = nil, runsJob: Bool? = nil, hasTransactions: Bool = false,
         hasConnectors: Bool = false, connectorBug: ConnectorBug? = nil,
+        hasTriggers: Bool = false, triggerBug: TriggerBug? = nil,
         storageFaults: StorageFaults? = nil, reassigns: Bool = false, tiers: Bool = false,
         hasConsumerGroup: Bool = false,
         hasShareGroup: Bool = false,
@@ -67,7 +73,7 @@ package final class Simulation {
     ) throws {
         self.seed = seed
         world = World(seed: seed, nodes: nodes, breaking: rules, trace: trace)
-        if hasTransactions || hasConnectors { world.plan.workload = .transactions }
+        if hasTransactions || hasConnectors || hasTriggers { world.plan.workload = .transactions }
         world.plan.tiers = tiers
         world.plan.storageFaults = storageFaults
         (world.plan.reassigns, world.plan.repairs) = (reassigns, reassigns && seed % 2 == 0)
@@ -87,12 +93,14 @@ package final class Simulation {
         load = try Load(world, histories, job: runsJob ? SimulatedJob.Variant(seed: seed) : nil)
         ledger = hasTransactions && !hasConnectors ? Ledger(world) : nil
         connectors = hasConnectors ? try ConnectorJob(world, bug: connectorBug) : nil
+        triggers = hasTriggers ? try TriggerJob(world, seed: seed, bug: triggerBug) : nil
         disturbances = Disturbances(world, seed: seed)
         try world.startNodes()
     }
 
     private var clients: any SimulatedClients {
-        if let connectors { connectors } else if let ledger { ledger } else { load }
+        if let triggers { return triggers }
+        return if let connectors { connectors } else if let ledger { ledger } else { load }
     }
 
     private var isBehind: Bool {
@@ -135,7 +143,7 @@ package final class Simulation {
         }
         judge(since: end - healing / 2)
         defer { for node in world.nodes { node.process?.release() } }
-        return Summary(
+        var summary = Summary(
             seed: seed, nodes: world.plan.nodes, seconds: seconds,
             acknowledged: connectors?.history.produced ?? ledger?.history.transactions.count
                 ?? histories.acknowledged,
@@ -149,6 +157,11 @@ package final class Simulation {
             frames: world.record.frames, events: world.timeline.count, hash: world.record.hash,
             violation: world.violation,
             sharedRecords: shareGroup?.history.accepted ?? 0)
+        if let history = triggers?.history {
+            (summary.acknowledged, summary.read) = (history.input.count, history.outputCount)
+            (summary.commits, summary.triggers) = (Int(history.position.id), history.counts)
+        }
+        return summary
     }
 
     /// After healing everyone makes progress, and nothing that was promised is missing.
@@ -176,8 +189,9 @@ extension Simulation.Summary: CustomStringConvertible {
         let grouped =
             consumerGroupCommits == 0 ? "" : "\(consumerGroupCommits) consumer group commits, "
         let shared = sharedRecords == 0 ? "" : "\(sharedRecords) accepted by the share group, "
+        let driven = triggers.map { "\($0), " } ?? ""
         return "seed \(seed): \(nodes) nodes, \(seconds) s, \(acknowledged) acknowledged, "
-            + "\(read) read, \(commits) commits, \(grouped)\(shared)\(moved)"
+            + "\(read) read, \(commits) commits, \(grouped)\(shared)\(moved)\(driven)"
             + (downloads == 0 ? "" : "\(downloads) remote reads, ")
             + "\(frames) frames, \(events) events, "
             + "hash \(String(hash, radix: 16)): \(result)"

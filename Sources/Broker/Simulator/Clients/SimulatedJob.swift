@@ -282,19 +282,26 @@ final class SimulatedOutput {
     }
 
     private func take(_ fetched: FetchedRecords) {
-        do {
-            try fetched.bytes.withUnsafeBytes { bytes in
-                var batches = BatchIterator(bytes)
-                while let (header, batch) = try batches.next() {
-                    guard !header.attributes.isControl else { continue }
-                    let payload = UnsafeRawBufferPointer(rebasing: batch[RecordBatchHeader.size...])
-                    var records = RecordIterator(payload: payload, count: header.recordCount)
-                    while let record = try records.next() {
-                        let offset = header.baseOffset + Int64(record.offsetDelta)
-                        if offset >= fetched.from { receiver?(record.key, record.value, offset) }
-                    }
+        do { try fetched.forEachRecord { receiver?($0, $1, $2) } } catch {
+            world.violated("a result can be read", "\(error)")
+        }
+    }
+}
+
+extension FetchedRecords {
+    /// Visits the requested records of uncompressed batches.
+    func forEachRecord(_ body: SimulatedOutput.Receiver) throws {
+        try bytes.withUnsafeBytes { bytes in
+            var batches = BatchIterator(bytes)
+            while let (header, batch) = try batches.next() {
+                guard !header.attributes.isControl else { continue }
+                let payload = UnsafeRawBufferPointer(rebasing: batch[RecordBatchHeader.size...])
+                var records = RecordIterator(payload: payload, count: header.recordCount)
+                while let record = try records.next() {
+                    let offset = header.baseOffset + Int64(record.offsetDelta)
+                    if offset >= from { body(record.key, record.value, offset) }
                 }
             }
-        } catch { world.violated("a result can be read", "\(error)") }
+        }
     }
 }

@@ -2,7 +2,7 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceRecords
+internal import MillraceStreamCore
 
 /// The offsets to read in each partition.
 typealias OffsetRanges = [NamedPartition: Range<Int64>]
@@ -136,24 +136,5 @@ struct RangeReader {
         } else if !wasEmpty {
             try client.sleep(for: .milliseconds(200))
         }
-    }
-}
-
-extension FetchedRecords {
-    /// Removes the batches that start at or after an offset.
-    fileprivate func withoutBatches(from end: Int64) -> FetchedRecords {
-        guard next.rawValue > end else { return self }
-        var result = self
-        bytes.withUnsafeBytes { bytes in
-            var (batches, length) = (BatchIterator(bytes), 0)
-            // Damaged bytes stay, so that their reader reports them.
-            while let (header, _) = try? batches.next() {
-                guard header.baseOffset.rawValue < end else {
-                    return result.bytes = Array(bytes[..<length])
-                }
-                length = batches.position
-            }
-        }
-        return result
     }
 }

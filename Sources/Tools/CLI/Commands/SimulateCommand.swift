@@ -23,6 +23,7 @@ enum SimulateCommand {
             Flag("transactions", "Include transactions and log compaction"),
             Flag("consumer-protocol", "Include a group that uses the consumer protocol (KIP-848)"),
             Flag("share-group", "Include a share group (KIP-932)"),
+            Flag("triggers", "Run a query with the runtime of PySpark instead of other clients"),
             Flag("tiered", "Use tiered topics and a faulty remote store"),
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
@@ -40,21 +41,31 @@ enum SimulateCommand {
         let first = invocation.integer("seed") ?? 0
         let broken = invocation.text("break")
         if broken == "list" {
-            Terminal.write(BrokenRules.names.joined(separator: "\n") + "\n")
+            let names = BrokenRules.names + TriggerBug.allCases.map(\.rawValue)
+            Terminal.write(names.joined(separator: "\n") + "\n")
             return .done
         }
         let groups = ["consumer-protocol", "share-group"]
         if let group = groups.first(where: invocation.has), invocation.has("transactions") {
             throw .usage("--\(group) cannot be combined with --transactions; omit one")
         }
+        let clients = groups + ["transactions"]
+        if invocation.has("triggers"), let other = clients.first(where: invocation.has) {
+            throw .usage("--triggers cannot be combined with --\(other); omit one")
+        }
+        let triggerBug = broken.flatMap(TriggerBug.init)
+        if let triggerBug, !invocation.has("triggers") {
+            throw .usage("--break \(triggerBug.rawValue) requires --triggers")
+        }
         let others = [
             "seconds", "nodes", "transactions", "consumer-protocol", "reassignments",
-            "storage-faults", "share-group", "tiered",
+            "storage-faults", "share-group", "tiered", "triggers",
         ]
         if invocation.has("controller-restore"), let other = others.first(where: invocation.has) {
             throw .usage("--controller-restore cannot be combined with --\(other); omit one")
         }
-        let rules = broken.map { BrokenRules($0) } ?? BrokenRules()
+        let rules =
+            broken.map { triggerBug == nil ? BrokenRules($0) : BrokenRules() } ?? BrokenRules()
         guard let rules else {
             throw .usage("unknown injected bug \"\(broken ?? "")\"; see --seed 1 --break list")
         }
@@ -88,6 +99,8 @@ enum SimulateCommand {
                 let simulation = try Simulation(
                     seed: seed, nodes: invocation.integer("nodes"),
                     hasTransactions: invocation.has("transactions"),
+                    hasTriggers: invocation.has("triggers"),
+                    triggerBug: invocation.text("break").flatMap(TriggerBug.init),
                     storageFaults: invocation.text("storage-faults").flatMap(StorageFaults.init),
                     reassigns: invocation.has("reassignments"), tiers: invocation.has("tiered"),
                     hasConsumerGroup: invocation.has("consumer-protocol"),

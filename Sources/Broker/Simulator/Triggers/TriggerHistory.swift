@@ -1,0 +1,110 @@
+/// The position of a query: its next trigger, and that trigger's input.
+struct TriggerPosition: Equatable {
+    static let key = Array("trigger".utf8)
+
+    var id: Int64 = 0
+    var start: Int64 = 0
+    /// Equals `start` until the trigger is planned.
+    var end: Int64 = 0
+
+    var isPlanned: Bool { end > start }
+    var next: TriggerPosition { TriggerPosition(id: id + 1, start: end, end: end) }
+    var bytes: [UInt8] { TriggerRow.bytes(of: [id, start, end]) }
+}
+
+extension TriggerPosition {
+    init(_ bytes: [UInt8]) {
+        let numbers = TriggerRow.numbers(in: bytes) + [0, 0, 0]
+        self.init(id: numbers[0], start: numbers[1], end: numbers[2])
+    }
+}
+
+/// What the processes of a simulated query have done.
+package struct TriggerCounts: Equatable, Sendable, CustomStringConvertible {
+    package var processes = 0
+    /// Triggers that ended with spilled state.
+    package var spills = 0
+    /// Lanes that continued from a local copy.
+    package var continuedCopies = 0
+    package var damagedCopies = 0
+    package var repeatedSinkCalls = 0
+
+    package var description: String {
+        "\(processes) processes, \(spills) triggers with spills, \(continuedCopies) copies "
+            + "continued, \(damagedCopies) damaged, \(repeatedSinkCalls) repeated sink calls"
+    }
+}
+
+/// Compares the committed output and the sink's calls with a plain loop over the input.
+final class TriggerHistory {
+    private unowned let world: World
+    private let hasExternalSink: Bool
+    var counts = TriggerCounts()
+    /// The input topic by offset.
+    private(set) var input: [TriggerRow] = []
+    /// The trigger after the last committed one.
+    private(set) var position = TriggerPosition()
+    private(set) var outputCount = 0
+    /// The rows of the trigger whose output is being read.
+    private var rows: [TriggerRow] = []
+    private var sinkCalls: [Int64: [TriggerRow]] = [:]
+    private var hashes: [Int64: Int64] = [:]
+    private var totals: [Int64: Int64] = [:]
+
+    init(_ world: World, hasExternalSink: Bool) {
+        (self.world, self.hasExternalSink) = (world, hasExternalSink)
+    }
+
+    func read(input value: [UInt8], at offset: Int64) {
+        if offset != input.count { world.violated("the input has no gaps", "offset \(offset)") }
+        input.append(TriggerRow(value))
+    }
+
+    /// Takes a committed record of the output. A trigger's last record has its position.
+    func read(output value: [UInt8], key: [UInt8]?) {
+        guard key == TriggerPosition.key else { return rows.append(TriggerRow(value)) }
+        let (trigger, found) = (TriggerPosition(value), rows.sorted())
+        guard trigger.id == position.id, trigger.start == position.start else {
+            return world.violated(
+                "each trigger is committed once", "\(trigger), expected \(position)")
+        }
+        let expected = loop(over: input[Int(trigger.start)..<Int(trigger.end)])
+        if found != expected {
+            world.violated(
+                "a trigger equals a loop over its input",
+                "\(trigger): \(Self.difference(found, expected))")
+        }
+        if hasExternalSink, sinkCalls[trigger.id] != found {
+            world.violated("the sink gets each committed trigger", "\(trigger)")
+        }
+        (position, rows, outputCount) = (trigger.next, [], outputCount + found.count)
+    }
+
+    func callSink(id: Int64, rows: [TriggerRow]) {
+        let rows = rows.sorted()
+        guard let earlier = sinkCalls.updateValue(rows, forKey: id) else { return }
+        counts.repeatedSinkCalls += 1
+        guard earlier != rows else { return }
+        world.violated(
+            "a repeated sink call has the same rows",
+            "trigger \(id): \(Self.difference(rows, earlier))")
+    }
+
+    private func loop(over rows: ArraySlice<TriggerRow>) -> [TriggerRow] {
+        var changed: Set<Int64> = []
+        for row in rows {
+            let hash = TriggerPlan.hash(hashes[row.key] ?? 0, row.value)
+            let group = TriggerPlan.group(of: row.key)
+            hashes[row.key] = TriggerPlan.deletes(row.value) ? nil : hash
+            totals[group, default: 0] &+= hash
+            changed.insert(group)
+        }
+        return changed.sorted().map { TriggerRow(key: $0, value: totals[$0] ?? 0) }
+    }
+
+    private static func difference(_ found: [TriggerRow], _ expected: [TriggerRow]) -> String {
+        let keys = Set(found).symmetricDifference(expected).map(\.key)
+        return "\(found.count) rows, expected \(expected.count); the keys "
+            + "\(Set(keys).sorted()) differ"
+    }
+}
