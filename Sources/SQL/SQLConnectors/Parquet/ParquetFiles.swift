@@ -4,10 +4,13 @@ package import SQLEngine
 internal import SQLLanguage
 package import SQLValues
 
-/// Reads columns of one Parquet file from start to end. Names match in any letter case, and a
-/// column that the file lacks is NULL.
+/// Reads columns of a range of rows of a Parquet file. Names match in any letter case, and
+/// a column that the file lacks is NULL.
 package final class ParquetFileReader {
     private let rows: ParquetRows
+    /// The row groups that are not begun yet.
+    private var groups: Range<Int>
+    private let firstRow: Int
 
     /// The columns of a file, with the types that Spark gives them.
     package static func fields(of file: ParquetFile) -> [SQLField] { file.fields.map(field) }
@@ -28,11 +31,15 @@ package final class ParquetFileReader {
         return SQLField(stored.column.name, type)
     }
 
-    /// - Parameter paths: Into `fields`, as in `ScanColumn.path`.
+    /// - Parameters:
+    ///   - groups: The row groups to read.
+    ///   - firstRow: The rows of the file before this one are skipped.
+    ///   - paths: Into `fields`, as in `ScanColumn.path`.
     package init(
-        _ file: ParquetFile, fields: [SQLField], paths: [[Int]], isCaseSensitive: Bool,
-        warn: @escaping (String) -> Void
+        _ file: ParquetFile, groups: Range<Int>, firstRow: Int, fields: [SQLField], paths: [[Int]],
+        isCaseSensitive: Bool, warn: @escaping (String) -> Void
     ) throws {
+        (self.groups, self.firstRow) = (groups, firstRow)
         var binder = ParquetBinder(
             file: file, table: TableDefinition(name: Identifier("file"), columns: fields),
             zone: try ZoneRules.named("UTC")
@@ -46,10 +53,14 @@ package final class ParquetFileReader {
 
     /// - Returns: the number of rows in `columns`; 0 at the end.
     package func read() throws -> Int {
-        let groups = rows.file.rowGroups
-        while rows.position.group < 0 || rows.position.row == groups[rows.position.group].rows {
-            guard rows.position.group + 1 < groups.count else { return 0 }
-            try rows.begin(group: rows.position.group + 1)
+        let all = rows.file.rowGroups
+        while rows.position.group < 0 || rows.position.row == all[rows.position.group].rows {
+            guard let group = groups.popFirst() else { return 0 }
+            try rows.begin(group: group)
+            let skipped = min(firstRow - all[group].firstRow, all[group].rows)
+            while rows.position.row < skipped {
+                _ = try rows.read(upTo: skipped - rows.position.row)
+            }
         }
         let count = try rows.read(upTo: Batch.capacity)
         if let failure = rows.failures.min(by: { $0.key < $1.key }) { throw BadFile(failure.value) }

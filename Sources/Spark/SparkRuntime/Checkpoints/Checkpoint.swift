@@ -245,9 +245,11 @@ final class Checkpoint {
 
     // MARK: Writing
 
-    /// Keeps entries of the sources for the next `save`.
-    func add(_ entries: [(key: String, value: String)]) {
-        newEntries += entries.map { record(Self.entryPrefix + $0.key.utf8, Array($0.value.utf8)) }
+    /// Keeps entries of the sources for the next `save`. Nil deletes an entry.
+    func add(_ entries: [(key: String, value: String?)]) {
+        newEntries += entries.map { key, value in
+            record(Self.entryPrefix + key.utf8, value.map { Array($0.utf8) })
+        }
     }
 
     /// Commits a log. Unless its trigger is only planned, the state changes and the Kafka output
@@ -289,7 +291,7 @@ final class Checkpoint {
 
     func close() { writer.close() }
 
-    private func record(_ key: [UInt8], _ value: [UInt8]) -> ProducerRecord {
+    private func record(_ key: [UInt8], _ value: [UInt8]?) -> ProducerRecord {
         ProducerRecord(topic: topics.triggers, partition: 0, key: key, value: value)
     }
 

@@ -10,11 +10,27 @@ struct ListedFile {
     /// Identifies the file.
     let url: String
     let entry: FileEntry
-    let store: any ManagedFileStore
+    private(set) var store: any ManagedFileStore
+    fileprivate let pool: StorePool
     /// The names and values of the partition directories above it; nil is NULL.
     let partition: [(name: String, value: String?)]
 
     var isMissing: Bool { (try? store.exists(entry.path)) == false }
+
+    /// An estimate of the size without compression.
+    func estimatedBytes(as format: FileFormat) -> Int {
+        Int(min(entry.size, 1 << 44)) * (format == .parquet || entry.path.hasSuffix(".gz") ? 4 : 1)
+    }
+
+    /// The time to open the file, as the bytes that can be decoded in that time.
+    var openingBytes: Int { pool.isRemote ? 256 << 10 : 4 << 10 }
+
+    /// The same file, with a store that `user` can call from another thread while it exists.
+    func lent(to user: AnyObject) throws -> ListedFile {
+        var file = self
+        file.store = try pool.store(for: user)
+        return file
+    }
 
     /// Applies `ignoreCorruptFiles`. It does not cover failed requests, or intact files that exceed
     /// a limit or use a feature that only Spark reads.
@@ -91,13 +107,15 @@ final class FileListing {
     private let filter: FilePattern?
     private let isRecursive: Bool
     private let open: (FileAddress) throws -> any ManagedFileStore
-    private var stores: [FileAddress: any ManagedFileStore] = [:]
+    private var pools: [FileAddress: StorePool] = [:]
     /// Whether the last listing has found the path, even if it has no files to read.
     private(set) var exists = false
     /// The URLs of the empty files that it has skipped.
     private(set) var emptyFiles: [String] = []
     /// Whether it has found the log of Spark's file sink.
     private(set) var hasSinkLog = false
+    /// The directories below `root` that it has entered.
+    private var directories: [String] = []
 
     var isGlob: Bool { root != address }
 
@@ -133,22 +151,37 @@ final class FileListing {
     }
 
     func store(at directory: FileAddress) throws -> any ManagedFileStore {
-        let store = try stores[directory] ?? open(directory)
-        stores[directory] = store
-        return store
+        try pool(at: directory).shared
+    }
+
+    private func pool(at directory: FileAddress) throws -> StorePool {
+        let pool = try pools[directory] ?? StorePool(directory, open: open)
+        pools[directory] = pool
+        return pool
+    }
+
+    /// The local paths of which one changes when a file is added after the last listing; nil if
+    /// there are no such paths.
+    var watchedPaths: [String]? {
+        guard root.localType == S_IFDIR, !hasSinkLog else { return nil }
+        return [root.path] + directories.map { root.path + "/" + $0 }
+            + emptyFiles.map { String($0.dropFirst("file:".count)) }
     }
 
     /// The files that are not empty, sorted by path.
-    func files() throws -> [ListedFile] {
+    /// - Parameter isKnown: Leaves out files early, by their URL. It need not get every file.
+    func files(except isKnown: (String, FileEntry) -> Bool) throws -> [ListedFile] {
         exists = !isGlob && root.localType != nil
         var files: [ListedFile] = []
-        if root.bucket != nil || root.localType == S_IFDIR { files = try filesInDirectory() }
+        if root.bucket != nil || root.localType == S_IFDIR {
+            files = try filesInDirectory(except: isKnown)
+        }
         if !isGlob, root.bucket != nil ? !exists : root.localType == S_IFREG,
             let name = root.names.last
         {
-            let store = try store(at: root.replacing(names: root.names.dropLast()))
-            if let entry = try store.entry(name) {
-                (exists, files) = (true, [file(entry, in: store, at: root, depth: 0)])
+            let pool = try pool(at: root.replacing(names: root.names.dropLast()))
+            if let entry = try pool.shared.entry(name) {
+                (exists, files) = (true, [file(entry, in: pool, at: root, depth: 0)])
             }
         }
         emptyFiles = files.filter { $0.entry.size == 0 }.map(\.url)
@@ -160,9 +193,9 @@ final class FileListing {
     /// Looks up a file that the path may not match; nil if it does not exist.
     func file(at address: FileAddress) throws -> ListedFile? {
         guard let name = address.names.last else { return nil }
-        let store = try open(address.replacing(names: address.names.dropLast()))
+        let pool = try pool(at: address.replacing(names: address.names.dropLast()))
         let depth = root.contains(address) ? address.names.count - root.names.count : 0
-        return try store.entry(name).map { file($0, in: store, at: address, depth: depth) }
+        return try pool.shared.entry(name).map { file($0, in: pool, at: address, depth: depth) }
     }
 
     /// Whether the path can match files in a directory.
@@ -172,25 +205,32 @@ final class FileListing {
                 && !matchingGlobs(Array(directory.names.dropFirst(root.names.count))).isEmpty
     }
 
-    private func filesInDirectory() throws -> [ListedFile] {
-        let store = try store(at: root)
+    private func filesInDirectory(
+        except isKnown: (String, FileEntry) -> Bool
+    ) throws -> [ListedFile] {
+        let pool = try pool(at: root)
+        let (store, prefix) = (pool.shared, root.description + (root.names.isEmpty ? "" : "/"))
+        directories = []
         var (files, hasLog) = ([ListedFile](), false)
         try store.list { path, isDirectory in
             let names = path.pathNames
             if !isGlob { exists = true }
             if !isGlob, isDirectory, path == SinkLog.directory { hasLog = true }
             guard let name = names.last, !Self.isHidden(name) else { return false }
-            return matchingGlobs(names).contains { glob in
+            let isIncluded = matchingGlobs(names).contains { glob in
                 if names.count == glob.count { exists = true }
                 guard isDirectory else { return names.count >= glob.count }
                 return names.count <= glob.count || isRecursive || name.contains("=")
             }
+            if isIncluded, isDirectory, root.bucket == nil { directories.append(path) }
+            return isIncluded
         } visit: { entry in
+            guard !isKnown(prefix + entry.path, entry) else { return }
             let names = entry.path.pathNames
             let depth = matchingGlobs(names).map(\.count).filter { $0 <= names.count }.max() ?? 0
             files.append(
                 file(
-                    entry, in: store, at: root.replacing(names: root.names + names),
+                    entry, in: pool, at: root.replacing(names: root.names + names),
                     depth: names.count - depth))
         }
         hasSinkLog = hasLog
@@ -206,12 +246,12 @@ final class FileListing {
 
     /// - Parameter depth: How many of the address's names are below the path that was asked for.
     private func file(
-        _ entry: FileEntry, in store: any ManagedFileStore, at address: FileAddress, depth: Int
+        _ entry: FileEntry, in pool: StorePool, at address: FileAddress, depth: Int
     ) -> ListedFile {
         let below =
             base.map { address.names.dropFirst($0.names.count) } ?? address.names.suffix(depth)
         return ListedFile(
-            url: address.description, entry: entry, store: store,
+            url: address.description, entry: entry, store: pool.shared, pool: pool,
             partition: isRecursive ? [] : below.dropLast().compactMap(PartitionName.parse))
     }
 }

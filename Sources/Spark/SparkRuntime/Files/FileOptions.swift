@@ -11,7 +11,7 @@ package enum FileFormat: String, Sendable {
 /// The checked options of a file source or sink. Names are in lower case.
 struct FileOptions: Hashable, Sendable {
     private enum Rule {
-        case flag, count, text
+        case flag, count, text, duration, ratio
         case oneOf([String])
         case refused(advice: String)
     }
@@ -20,13 +20,14 @@ struct FileOptions: Hashable, Sendable {
         ("header multiLine inferSchema preferDate wholeText mergeSchema enforceSchema", .flag),
         ("recursiveFileLookup latestFirst ignoreMissingFiles columnPruning", .flag),
         ("ignoreCorruptFiles inferPartitionTypes inferTimestampNTZ exactStringParsing", .flag),
-        ("maxFilesPerTrigger maxBytesPerTrigger maxRecordsPerFile", .count),
+        ("maxFilesPerTrigger maxBytesPerTrigger maxRecordsPerFile maxCachedFiles", .count),
+        ("maxFileAge", .duration), ("discardCachedInputRatio", .ratio),
         ("pathGlobFilter basePath lineSep comment encoding charset compression codec", .text),
         ("caseSensitive", .flag),
         ("sourceArchiveDir", .text),
         // These have no effect on the rows.
         ("path checkpointLocation queryName samplingRatio maxColumns retention", .text),
-        ("maxCharsPerColumn inputBufferSize maxCachedFiles discardCachedInputRatio", .text),
+        ("maxCharsPerColumn inputBufferSize", .text),
         ("fileNameOnly binaryAsString", .oneOf(["false"])),
         ("cleanSource", .oneOf(["off", "archive", "delete"])),
         ("partitionOverwriteMode", .oneOf(["static", "dynamic"])),
@@ -34,7 +35,7 @@ struct FileOptions: Hashable, Sendable {
             "datetimeRebaseMode int96RebaseMode datetimeRebaseModeInWrite int96RebaseModeInWrite",
             .oneOf(["corrected", "exception", "legacy"])
         ),
-        ("modifiedBefore modifiedAfter maxFileAge", .refused(advice: "use pathGlobFilter")),
+        ("modifiedBefore modifiedAfter", .refused(advice: "use pathGlobFilter")),
         ("ignoredPathSegmentRegex archivePathFilter", .refused(advice: "use pathGlobFilter")),
         (
             "charToEscapeQuoteEscaping enableDateTimeParsingFallback extension timeFormat "
@@ -134,14 +135,31 @@ struct FileOptions: Hashable, Sendable {
         }
         switch rule {
         case .flag where Bool(value.lowercased()) == nil: throw invalid("true or false")
-        case .count where (Int(value) ?? -1) < (key == "maxrecordsperfile" ? 0 : 1):
+        case .count where (Int(value) ?? -1) < (key.hasSuffix("pertrigger") ? 1 : 0):
             throw invalid("a positive integer")
+        case .duration where milliseconds(in: value) == nil:
+            throw invalid("a number with the unit ms, s, min, h or d, such as 7d")
+        case .ratio where !(0...1).contains(Double(value) ?? -1): throw invalid("from 0 to 1")
         case .oneOf(let words) where !words.contains(value.lowercased()):
             throw .unsupported(
                 "the option \(name)=\(value)", instead: "use \(words.joined(separator: " or "))")
         case .refused(let advice): throw .unsupported("the option \(name)", instead: advice)
         default: break
         }
+    }
+
+    /// Parses a duration of Spark's settings.
+    static func milliseconds(in text: String) -> Int64? {
+        let units: [Substring: Int64] = [
+            "us": 1, "": 1000, "ms": 1000, "s": 1_000_000, "m": 60_000_000, "min": 60_000_000,
+            "h": 3_600_000_000, "d": 86_400_000_000,
+        ]
+        let word = text.lowercased().filter { $0 != " " }
+        let digits = word.prefix(while: \.isNumber)
+        guard let count = Int64(digits), let unit = units[word.dropFirst(digits.count)] else {
+            return nil
+        }
+        return Int64(clamping: Int128(count) * Int128(unit) / 1000)
     }
 
     subscript(name: String) -> String? { values[name] }
@@ -163,6 +181,11 @@ struct FileOptions: Hashable, Sendable {
                 isJSON: format == .json, options: values.filter { !Self.isEncoding($0.key) },
                 isRead: isRead, timeZone: timeZone, usesLegacyTimeParser: usesLegacyTimeParser)
         } catch { throw SparkError(.illegalArgument, error.message) }
+    }
+
+    /// Whether each file is one record.
+    var readsWholeFiles: Bool {
+        format == .json ? flag("multiline") : format == .text && flag("wholetext")
     }
 
     var isCaseSensitive: Bool { flag("casesensitive") }

@@ -10,8 +10,10 @@ package final class FileTable {
     let options: FileOptions
     let listings: [FileListing]
     let warn: @Sendable (String) -> Void
-    /// Whether a scan has warned of a malformed record. A stream does so once, not in each trigger.
-    var hasReportedMalformed = false
+    /// A stream warns of a malformed record once, not in each trigger.
+    let malformedWarning = ScanWarnings.Once()
+    /// The listing of `byteCount`, which the scans then read.
+    private var measured: [ListedFile]?
     /// The files that a batch DataFrame found when it was defined.
     private var snapshot: FileSnapshot?
 
@@ -102,9 +104,12 @@ package final class FileTable {
     }
 
     /// Lists the files. A stream may wait for the first match of a glob or a prefix.
-    func files(isStream: Bool) throws -> [ListedFile] {
+    /// - Parameter isKnown: As in `FileListing.files`.
+    func files(
+        isStream: Bool, except isKnown: (String, FileEntry) -> Bool = { _, _ in false }
+    ) throws -> [ListedFile] {
         let all = try listings.flatMap { listing in
-            let files = try listing.files()
+            let files = try listing.files(except: isKnown)
             guard listing.exists || isStream && (listing.isGlob || listing.address.bucket != nil)
             else {
                 throw SparkError(
@@ -112,8 +117,10 @@ package final class FileTable {
             }
             return files
         }
+        guard let snapshot else { return all }
         let found = Set(all.map(\.url) + listings.flatMap(\.emptyFiles))
-        guard let own = snapshot?.urls(orElse: { found }), own != found else { return all }
+        let own = snapshot.urls(orElse: { found })
+        guard own != found else { return all }
         for url in own.subtracting(found).sorted() { try skipMissing(url) }
         return all.filter { own.contains($0.url) }
     }
@@ -121,6 +128,12 @@ package final class FileTable {
 
 extension FileTable: BatchSource {
     func reader(columns: [[Int]]) throws -> any RowReader {
-        FileScan(try files(isStream: false), of: self, columns: columns)
+        FileScan(try measured ?? files(isStream: false), of: self, columns: columns)
+    }
+
+    func byteCount() throws -> Int? {
+        let all = try measured ?? files(isStream: false)
+        measured = all
+        return all.reduce(0) { $0 + $1.estimatedBytes(as: options.format) }
     }
 }

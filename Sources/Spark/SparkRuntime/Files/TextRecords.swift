@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
@@ -36,43 +37,69 @@ final class TextRecords {
         case wholeFile
     }
 
+    /// The length of a record, without and with its ending.
+    private typealias Extent = (length: Int, next: Int)
+
     private static let recordBytesMax = 256 << 20
 
     /// The number of the line, or with `multiLine` of the record, that was read last.
     private(set) var number = 0
-    private let file: ListedFile
-    private let text: FileText
+    private let url: String
+    /// Nil in the result of `detach`, which has its records in `detached`.
+    private let text: FileText?
+    private var detached: (bytes: ArraySlice<UInt8>, extents: ArraySlice<Extent>) = ([], [])
     private let framing: Framing
     /// Set if quotes can enclose the end of a line.
     private let quoting: (quote: UInt8?, escape: UInt8?, separator: [UInt8], trims: Bool)?
+    /// Set if the bytes before a quote show whether it starts a field.
+    private let simpleQuoting: (quote: UInt8, separator: UInt8, trims: Bool)?
     private let encoding: TextEncoding
     private let skipsBlanks: Bool
     private let comment: UInt8?
     private let warn: (String) -> Void
-    private var isFinished = false
     private var hasInvalidText = false
+    /// Why the window cannot grow. It is thrown after the records before it.
+    private var failure: (any Error)?
 
     init(_ file: ListedFile, options: FileOptions, warn: @escaping (String) -> Void) throws {
-        let (format, isMultiLine) = (options.format, options.flag("multiline"))
-        let isWhole = format == .json ? isMultiLine : format == .text && options.flag("wholetext")
+        let format = options.format
         framing =
-            isWhole ? .wholeFile : options["linesep"].map { .separated(Array($0.utf8)) } ?? .lines
-        quoting = format == .csv && isMultiLine ? try options.records(isRead: true)?.quoting : nil
-        (self.file, self.warn, encoding) = (file, warn, try options.encoding(isRead: true))
+            options.readsWholeFiles
+            ? .wholeFile : options["linesep"].map { .separated(Array($0.utf8)) } ?? .lines
+        quoting =
+            format == .csv && options.flag("multiline")
+            ? try options.records(isRead: true)?.quoting : nil
+        if let quoting, let quote = quoting.quote, quoting.separator.count == 1,
+            Set([quote, quoting.separator[0], 0x20, 0x0A, 0x0D]).count == 5
+        {
+            simpleQuoting = (quote, quoting.separator[0], quoting.trims)
+        } else {
+            simpleQuoting = nil
+        }
+        (url, self.warn, encoding) = (file.url, warn, try options.encoding(isRead: true))
         (skipsBlanks, comment) = (
             format != .text, format == .csv ? options["comment"]?.utf8.first : nil
         )
         text = try FileText(file.entry, in: file.store)
     }
 
+    private init(continuing other: TextRecords, warn: @escaping (String) -> Void) {
+        (number, url, text, framing) = (other.number, other.url, nil, other.framing)
+        (quoting, simpleQuoting, encoding) = (other.quoting, other.simpleQuoting, other.encoding)
+        (skipsBlanks, comment, self.warn) = (other.skipsBlanks, other.comment, warn)
+    }
+
+    var isFinished: Bool { text.map { $0.isAtEnd && $0.count == 0 } ?? detached.extents.isEmpty }
+
     /// Passes the next records to `body` as valid UTF-8.
     /// - Returns: false at the end of the file.
     func read(upTo limit: Int, _ body: (Bytes) throws -> Void) throws -> Bool {
-        guard !isFinished else { return false }
+        guard let text else { return try readDetached(upTo: limit, body) }
+        let isAtEnd = text.isAtEnd
         let used = try text.withWindow { window in
             var (offset, count) = (0, 0)
             while count < limit, offset < window.count,
-                let (length, next) = extent(in: Bytes(rebasing: window[offset...]))
+                let (length, next) = extent(in: Bytes(rebasing: window[offset...]), isAtEnd)
             {
                 number += 1
                 try emit(Bytes(rebasing: window[offset..<offset + length]), body)
@@ -81,29 +108,88 @@ final class TextRecords {
             return offset
         }
         text.consume(used)
-        isFinished = text.isAtEnd && text.count == 0
         guard used == 0, !isFinished else { return !isFinished }
         guard text.count <= Self.recordBytesMax else {
             throw BadFile(
                 "record \(number + 1) exceeds the limit of 256 MiB; check the options multiLine, "
                     + "quote and lineSep")
         }
-        // A long record is scanned again only after the window has doubled.
-        let wanted = text.count * 2
-        repeat { try text.fill() } while text.count <= wanted && !text.isAtEnd
+        if let failure { throw failure }
+        grow(text, after: 0)
         return true
     }
 
+    private func readDetached(upTo limit: Int, _ body: (Bytes) throws -> Void) throws -> Bool {
+        let (bytes, extents) = detached
+        let used = try bytes.withUnsafeBufferPointer { window in
+            var offset = 0
+            for (length, next) in extents.prefix(limit) {
+                number += 1
+                try emit(Bytes(rebasing: window[offset..<offset + length]), body)
+                offset += next
+            }
+            return offset
+        }
+        detached = (bytes.dropFirst(used), extents.dropFirst(limit))
+        return !isFinished
+    }
+
+    /// Moves past the records that start within the next `bytes` bytes.
+    /// - Returns: a reader of them for another thread, and whether all are blank or comments. Nil
+    ///   at the end, and before a failure, which `read` throws.
+    func detach(
+        bytes: Int, warn: @escaping (String) -> Void
+    ) -> (records: TextRecords, isBlank: Bool)? {
+        guard let text else { return nil }
+        var (extents, used, isBlank) = ([Extent](), 0, true)
+        while true {
+            let isAtEnd = text.isAtEnd
+            text.withWindow { window in
+                while used < min(bytes, window.count),
+                    let found = extent(in: Bytes(rebasing: window[used...]), isAtEnd)
+                {
+                    isBlank =
+                        isBlank && isSkipped(Bytes(rebasing: window[used..<used + found.length]))
+                    extents.append(found)
+                    used += found.next
+                }
+            }
+            guard used < bytes, !isAtEnd, failure == nil, text.count - used <= Self.recordBytesMax
+            else { break }
+            grow(text, after: used)
+        }
+        guard used > 0 else { return nil }
+        let piece = TextRecords(continuing: self, warn: warn)
+        piece.detached = (
+            text.withWindow { Array(Bytes(rebasing: $0[..<used])) }[...], extents[...]
+        )
+        text.consume(used)
+        number += extents.count
+        return (piece, isBlank)
+    }
+
+    /// Doubles the window after `start`, so that a long record is not scanned for every chunk.
+    private func grow(_ text: FileText, after start: Int) {
+        let wanted = text.count * 2 - start
+        do {
+            repeat { try text.fill() } while text.count <= wanted && !text.isAtEnd
+        } catch { failure = error }
+    }
+
+    private func isSkipped(_ record: Bytes) -> Bool {
+        skipsBlanks && (record.allSatisfy { $0 <= 0x20 } || record.first == comment)
+    }
+
     private func emit(_ record: Bytes, _ body: (Bytes) throws -> Void) throws {
-        if skipsBlanks, record.allSatisfy({ $0 <= 0x20 }) || record.first == comment { return }
+        if isSkipped(record) { return }
         if case .wholeFile = framing, skipsBlanks, Self.hasJSONLines(record) {
-            warn("only the first record of \(file.url) is read; remove the option multiLine")
+            warn("only the first record of \(url) is read; remove the option multiLine")
         }
         var changed = encoding.converted(record)
         if changed != nil, encoding == .unicode, !hasInvalidText {
             hasInvalidText = true
             warn(
-                "\(file.url) is not valid UTF-8, so characters are replaced; set the "
+                "\(url) is not valid UTF-8, so characters are replaced; set the "
                     + "option encoding"
             )
         }
@@ -122,14 +208,20 @@ final class TextRecords {
         }
     }
 
-    /// The length of the first record, without and with its ending; nil if it may continue.
-    private func extent(in window: Bytes) -> (length: Int, next: Int)? {
+    /// The first record of a window; nil if it may continue.
+    /// - Parameter isAtEnd: Whether the window reaches the end of the file.
+    private func extent(in window: Bytes, _ isAtEnd: Bool) -> Extent? {
+        let isQuoted = quoting != nil && window.first != comment
         var index = 0
-        if case .wholeFile = framing { index = window.count }
-        if case .lines = framing, quoting == nil {
-            index = window.firstIndex { $0 == 0x0A || $0 == 0x0D } ?? window.count
+        switch framing {
+        case .wholeFile: index = window.count
+        case .lines where quoting == nil: index = window.lineEnd(from: 0)
+        case .lines where isQuoted: index = unquotedLineEnd(in: window) ?? 0
+        case .separated(let ending) where quoting == nil:
+            index = window.position(of: ending[0], in: window.indices)
+        default: break
         }
-        var startsField = quoting != nil && window.first != comment
+        var startsField = isQuoted && index == 0
         while index < window.count {
             if let quoting {
                 if startsField { index = endOfQuotes(in: window, from: index) }
@@ -144,13 +236,28 @@ final class TextRecords {
                 return (index, index + 1)
             } else if window[index] == 0x0D {
                 guard index + 1 < window.count else {
-                    return text.isAtEnd ? (index, index + 1) : nil
+                    return isAtEnd ? (index, index + 1) : nil
                 }
                 return (index, index + (window[index + 1] == 0x0A ? 2 : 1))
             }
             index += 1
         }
-        return text.isAtEnd ? (window.count, window.count) : nil
+        return isAtEnd ? (window.count, window.count) : nil
+    }
+
+    /// The first line end outside quotes, or the window's end; nil without `simpleQuoting`.
+    private func unquotedLineEnd(in window: Bytes) -> Int? {
+        guard let (quote, separator, trims) = simpleQuoting else { return nil }
+        var (index, end) = (0, window.lineEnd(from: 0))
+        while true {
+            index = window.position(of: quote, in: index..<end)
+            guard index < end else { return end }
+            var start = index
+            while trims, start > 0, window[start - 1] == 0x20 { start -= 1 }
+            let startsField = start == 0 || window[start - 1] == separator
+            index = startsField ? endOfQuotes(in: window, from: index) : index + 1
+            if index > end { end = window.lineEnd(from: index) }
+        }
     }
 
     /// The position after a field's quoted part, or `start` if it has none.
@@ -171,5 +278,28 @@ final class TextRecords {
             }
         }
         return index
+    }
+}
+
+extension UnsafeBufferPointer<UInt8> {
+    /// The first position of a byte in a range, or the range's end.
+    fileprivate func position(of byte: UInt8, in range: Range<Int>) -> Int {
+        guard let base = baseAddress,
+            let found = memchr(base + range.lowerBound, Int32(byte), range.count)
+        else { return range.upperBound }
+        return UnsafeRawPointer(found) - UnsafeRawPointer(base)
+    }
+
+    /// The first position of LF or CR, or the end.
+    fileprivate func lineEnd(from start: Int) -> Int {
+        var start = start
+        while start < count {
+            // The limit keeps the search for LF short in a file that has only CR.
+            let limit = Swift.min(start + 1024, count)
+            let end = position(of: 0x0D, in: start..<position(of: 0x0A, in: start..<limit))
+            if end < limit { return end }
+            start = limit
+        }
+        return count
     }
 }

@@ -61,8 +61,8 @@ protocol StreamSource: AnyObject {
     func reader(from start: String, to end: String, columns: [[Int]]) throws -> any RowReader
     /// The rows up to the position are not requested again.
     func commit(_ position: String)
-    /// What the checkpoint must store with the trigger that `end` has planned.
-    func takeEntries() -> [String: String]
+    /// What the checkpoint must store with the trigger that `end` has planned. Nil deletes a key.
+    func takeEntries() -> [String: String?]
     func close()
 }
 
@@ -70,7 +70,7 @@ extension StreamSource {
     var pollInterval: Double { 1 }
     var waitsForData: Bool { false }
     func commit(_ position: String) {}
-    func takeEntries() -> [String: String] { [:] }
+    func takeEntries() -> [String: String?] { [:] }
     func close() {}
 }
 

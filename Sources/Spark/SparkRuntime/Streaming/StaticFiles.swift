@@ -12,34 +12,122 @@ final class StaticFiles: BatchSource {
         let entry: FileEntry
     }
 
-    /// Reads one file after the other.
-    private final class Reader: RowReader {
-        private let open: ([SQLType]) throws -> (any RowReader)?
-        private var current: (any RowReader)?
-        private var hasRows = false
+    /// The rows of one file, in the pieces in which the lanes have read them.
+    private final class CachedFile {
+        /// Only the lane that reads the piece sets its rows.
+        final class Piece { var rows: StoredRows? }
 
-        /// - Parameter open: Returns the reader of the next file.
-        init(open: @escaping ([SQLType]) throws -> (any RowReader)?) { self.open = open }
+        private var pieces: [Piece] = []
+        var hasAllPieces = false
+
+        /// Nil if a scan has ended early.
+        var rows: [StoredRows]? {
+            let found = pieces.compactMap(\.rows)
+            return hasAllPieces && found.count == pieces.count ? found : nil
+        }
+
+        func addPiece() -> Piece {
+            let piece = Piece()
+            pieces.append(piece)
+            return piece
+        }
+    }
+
+    /// Reads a file, or a piece of it, into the cache, and then from there.
+    private final class CachingReader: RowReader {
+        private var scan: (any RowReader)?
+        private let target: CachedFile
+        private let piece: CachedFile.Piece?
+        private let memoryBytes: Int
+        private let isCancelled: () -> Bool
+        private var stored: StoredRowReader?
+
+        init(
+            _ scan: any RowReader, into target: CachedFile, piece: CachedFile.Piece? = nil,
+            memoryBytes: Int, isCancelled: @escaping () -> Bool
+        ) {
+            (self.scan, self.target, self.piece) = (scan, target, piece)
+            (self.memoryBytes, self.isCancelled) = (memoryBytes, isCancelled)
+        }
 
         func read(into output: BatchBuilder) throws -> Bool {
-            if !hasRows { current = try open(output.columns.map(\.type)) }
-            guard let current else { return false }
-            hasRows = try current.read(into: output)
-            return true
+            if let scan = scan.take() {
+                let rows = try rows(of: scan, types: output.columns.map(\.type))
+                (piece ?? target.addPiece()).rows = rows
+                if piece == nil { target.hasAllPieces = true }
+                stored = StoredRowReader(all: rows)
+            }
+            return stored?.read(into: output) ?? false
+        }
+
+        func split(bytes: Int) throws -> RowSplit {
+            guard let scan else { return stored?.split(bytes: bytes) ?? .end }
+            let next = try scan.split(bytes: bytes)
+            if case .end = next { target.hasAllPieces = true }
+            guard case .piece(let part) = next else { return next }
+            return .piece(
+                CachingReader(
+                    part, into: target, piece: target.addPiece(), memoryBytes: memoryBytes,
+                    isCancelled: isCancelled))
+        }
+
+        private func rows(of scan: any RowReader, types: [SQLType]) throws -> StoredRows {
+            let builder = StoredRows.Builder(types: types, memoryBytes: memoryBytes)
+            let output = BatchBuilder(types) { builder.append($0) }
+            var hasRows = true
+            while hasRows {
+                guard !isCancelled() else { throw ShellError.interrupted }
+                hasRows = try scan.read(into: output)
+                withExtendedLifetime(scan, output.flush)
+            }
+            return try builder.finish()
+        }
+    }
+
+    /// Reads one reader after the other.
+    private final class Chain: RowReader {
+        /// The readers with their sizes. A finished one is released.
+        private var rest: [(reader: any RowReader, bytes: Int)]
+        /// The rows of the last `read` can point into its memory.
+        private var finished: (any RowReader)?
+
+        init(_ parts: [(reader: any RowReader, bytes: Int)]) { rest = parts.reversed() }
+
+        func read(into output: BatchBuilder) throws -> Bool {
+            guard let reader = rest.last?.reader else { return false }
+            if try !reader.read(into: output) { finished = rest.removeLast().reader }
+            return !rest.isEmpty
+        }
+
+        func split(bytes: Int) throws -> RowSplit {
+            var (parts, left) = ([(reader: any RowReader, bytes: Int)](), bytes)
+            while let (reader, size) = rest.last, parts.isEmpty || size <= left {
+                switch try reader.split(bytes: bytes) {
+                case .piece(let piece):
+                    parts.append((piece, size))
+                    left -= size
+                case .end: rest.removeLast()
+                case .indivisible: return parts.isEmpty ? .indivisible : .piece(Chain(parts))
+                }
+            }
+            return parts.isEmpty ? .end : .piece(Chain(parts))
         }
     }
 
     /// The size of the files that are cached for a side that only files can change.
     private static let rarelyReadBytesMax: Int64 = 256 << 20
-    /// The rest of a file's rows go to a temporary file.
-    private static let memoryBytesPerFile = 1 << 20
+    /// The rows of larger files, and of the files after the first `total` bytes, are cached in
+    /// temporary files.
+    private static let memoryBytes = (file: 1 << 20, total: 64 << 20)
+    /// Fewer rows do not justify a temporary file.
+    private static let memoryBytesMin = 64 << 10
 
     private let table: FileTable
     private let isCancelled: () -> Bool
     private var files: [ListedFile] = []
     private var cachedBytesMax: Int64 = 0
     /// The rows of each file, by the columns of their scan.
-    private var cache: [Key: [[[Int]]: StoredRows]] = [:]
+    private var cache: [Key: [[[Int]]: CachedFile]] = [:]
 
     init(_ table: TableDefinition, _ context: ScanContext) throws(SparkError) {
         (self.table, isCancelled) = (try FileTable(table, context), context.isCancelled)
@@ -65,36 +153,36 @@ final class StaticFiles: BatchSource {
         cachedBytesMax = isReadOften ? .max : isOnlyFile ? 0 : Self.rarelyReadBytesMax
     }
 
-    func byteCount() -> Int? { files.reduce(0) { $0 + Int($1.entry.size) } }
+    func byteCount() -> Int? {
+        files.reduce(0) { $0 + $1.estimatedBytes(as: table.options.format) }
+    }
 
     func reader(columns: [[Int]]) throws -> any RowReader {
         var (rest, bytes) = (files[...], Int64(0))
-        return Reader { [self] types in
-            guard let file = rest.popFirst() else { return nil }
-            bytes += file.entry.size
-            guard bytes <= cachedBytesMax else {
-                return FileScan([file], of: table, columns: columns)
+        var parts: [(reader: any RowReader, bytes: Int)] = []
+        while let file = rest.first, bytes + file.entry.size <= cachedBytesMax {
+            (rest, bytes) = (rest.dropFirst(), bytes + file.entry.size)
+            let key = Key(url: file.url, entry: file.entry)
+            if let pieces = cache[key]?[columns]?.rows {
+                for rows in pieces { parts.append((StoredRowReader(all: rows), rows.byteCount)) }
+                continue
             }
-            let cursor = StoredRows.Cursor(try rows(of: file, columns: columns, types: types))
-            return StoredRowReader(cursor, paths: types.indices.map { [$0] })
+            let (target, size) = (CachedFile(), file.estimatedBytes(as: table.options.format))
+            cache[key, default: [:]][columns] = target
+            let isSmall = size <= Self.memoryBytes.file && bytes <= Self.memoryBytes.total
+            let reader = CachingReader(
+                FileScan([file], of: table, columns: columns), into: target,
+                memoryBytes: isSmall ? Self.memoryBytes.file : Self.memoryBytesMin,
+                isCancelled: isCancelled)
+            parts.append((reader, size + file.openingBytes))
         }
+        parts.append((FileScan(Array(rest), of: table, columns: columns), .max))
+        return Chain(parts)
     }
+}
 
-    private func rows(of file: ListedFile, columns: [[Int]], types: [SQLType]) throws -> StoredRows
-    {
-        let key = Key(url: file.url, entry: file.entry)
-        if let rows = cache[key]?[columns] { return rows }
-        let builder = StoredRows.Builder(types: types, memoryBytes: Self.memoryBytesPerFile)
-        let output = BatchBuilder(types) { builder.append($0) }
-        let scan = FileScan([file], of: table, columns: columns)
-        var hasRows = true
-        while hasRows {
-            guard !isCancelled() else { throw ShellError.interrupted }
-            hasRows = try scan.read(into: output)
-            withExtendedLifetime(scan, output.flush)
-        }
-        let rows = try builder.finish()
-        cache[key, default: [:]][columns] = rows
-        return rows
+extension StoredRowReader {
+    fileprivate convenience init(all rows: StoredRows) {
+        self.init(StoredRows.Cursor(rows), paths: rows.types.indices.map { [$0] })
     }
 }

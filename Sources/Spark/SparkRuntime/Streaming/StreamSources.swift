@@ -76,7 +76,7 @@ final class StreamSources {
     }
 
     /// What the checkpoint must store with the planned trigger.
-    func takeEntries(_ log: TriggerLog) -> [(key: String, value: String)] {
+    func takeEntries(_ log: TriggerLog) -> [(key: String, value: String?)] {
         zip(others, log.positions).flatMap { table, position in
             table.source.takeEntries().map { (position.id + $0, $1) }
         }

@@ -73,6 +73,12 @@ package final class ParquetFile {
         }
     }
 
+    /// Opens the same file for another thread, without reading the footer again.
+    package init(_ other: ParquetFile, in store: any FileStore) {
+        (entry, self.store, checksum) = (other.entry, store, other.checksum)
+        (fields, rowGroups) = (other.fields, other.rowGroups)
+    }
+
     /// How much a column reader fetches at once. Each request to an object store is slow.
     var windowBytes: Int { store is LocalFileStore ? 256 << 10 : 8 << 20 }
 
