@@ -30,6 +30,7 @@ class Catalog:
 
     def task(self, name: str, command: list[str], lane: Lane, needs: str) -> Task:
         environment = {"MILLRACE_BIN": str(self.executables), **({"SLOW_TESTS": "1"} if self.tier == "slow" else {})}
+        environment["MILLRACE_STATE_DIR"] = str(ROOT / ".build/test-state" / re.sub(r"\W+", "_", name)[-200:])
         return Task(name, command, lane, (needs,), environment, is_test=True, expected=self.costs.get(name, Cost()))
 
     def pytest_tasks(self, needs: str) -> list[Task]:

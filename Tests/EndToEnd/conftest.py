@@ -85,6 +85,16 @@ def directory():
     shutil.rmtree(parent, ignore_errors=True)
 
 
+@pytest.fixture(autouse=True)
+def state_directory(monkeypatch):
+    """The test's own directory for local copies of state and for spill files, which other users can write to."""
+    path = Path(tempfile.mkdtemp(prefix="millrace-state-"))
+    path.chmod(0o1777)
+    monkeypatch.setenv("MILLRACE_STATE_DIR", str(path))
+    yield path
+    shutil.rmtree(path, ignore_errors=True)
+
+
 @pytest.fixture
 def cluster(millrace, directory):
     """Start a local cluster, with the arguments of `Cluster`. It is stopped after the test."""

@@ -25,14 +25,20 @@ NOT_RESUMABLE = {"progress", "memory_tables"}
 # These are slow, and the test with kills already compares their results.
 ONLY_WITH_KILLS = {"pandas_state"}
 TIMEOUT = 120
+# The spark.millrace.* settings. The input is small, so only tiny pieces divide it, and only a tiny budget spills its state.
+SETUPS = {"one-lane": "lanes=1",
+          "four-lanes": "lanes=4 threads=3 memory=16m splitBytes=64b",
+          "spilling": "lanes=4 threads=3 memory=1k splitBytes=64b",
+          "rocksdb": "lanes=4 threads=3 state=rocksdb splitBytes=64b"}
 
 
 class Host:
     """A `millrace spark submit` of program_host.py."""
 
-    def __init__(self, millrace, bootstrap, directory, lanes):
+    def __init__(self, millrace, bootstrap, directory, setup):
+        settings = [f"--conf=spark.millrace.{setting}" for setting in SETUPS[setup].split()]
         self.command = [millrace, "spark", "submit", "-b", bootstrap, "--python", ROOT / ".venv/spark/bin/python",
-                        "--conf", f"spark.millrace.lanes={lanes}", HERE / "program_host.py"]
+                        *settings, HERE / "program_host.py"]
         self.directory, self.process = directory, None
 
     def start(self):
@@ -128,10 +134,10 @@ def merged(killed, resumed):
     return start + "".join(before + after)
 
 
-def check(millrace, node, directory, lanes, programs, victims=()):
+def check(millrace, node, directory, setup, programs, victims=()):
     """Run the programs once for each round of input. Each victim is killed in one round, and then runs again."""
-    host, topics = Host(millrace, node.bootstrap, directory, lanes), Topics(node)
-    choose, results, seconds = random.Random(lanes), dict.fromkeys(programs, ""), {}
+    host, topics = Host(millrace, node.bootstrap, directory, setup), Topics(node)
+    choose, results, seconds = random.Random(setup), dict.fromkeys(programs, ""), {}
     kill_rounds = {program: choose.randrange(1, ROUNDS) for program in victims}
     try:
         for number in range(ROUNDS):
@@ -160,14 +166,15 @@ def check(millrace, node, directory, lanes, programs, victims=()):
         pytest.fail("\n".join(differences), pytrace=False)
 
 
-@pytest.mark.parametrize("lanes", [1, 3])
-def test_programs_give_the_results_of_spark(millrace, cluster, directory, lanes):
+@pytest.mark.parametrize("setup", ["one-lane", "four-lanes"])
+def test_programs_give_the_results_of_spark(millrace, cluster, directory, setup):
     only = os.environ.get("PROGRAMS")
-    check(millrace, cluster(), directory, lanes, only.split(",") if only else sorted(set(PROGRAMS) - ONLY_WITH_KILLS))
+    check(millrace, cluster(), directory, setup, only.split(",") if only else sorted(set(PROGRAMS) - ONLY_WITH_KILLS))
 
 
-@pytest.mark.parametrize("lanes, programs", [
-    (3, "interval_join pandas_state small_triggers upsert_with_pandas word_updates"), slow(1, "all"), slow(3, "all")])
-def test_programs_resume_after_kills(millrace, cluster, directory, lanes, programs):
+@pytest.mark.parametrize("setup, programs", [
+    ("spilling", "interval_join pandas_state small_triggers upsert_with_pandas word_updates"),
+    *(slow(setup, "all") for setup in SETUPS)])
+def test_programs_resume_after_kills(millrace, cluster, directory, setup, programs):
     names = sorted(set(PROGRAMS) - NOT_RESUMABLE) if programs == "all" else programs.split()
-    check(millrace, cluster(), directory, lanes, names, victims=names)
+    check(millrace, cluster(), directory, setup, names, victims=names)

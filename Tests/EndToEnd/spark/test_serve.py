@@ -20,6 +20,8 @@ def test_serve_runs_batch_queries_without_a_broker(millrace, directory, run):
         assert "groupByOrdinal" in run(*command, "--conf", "spark.sql.groupByOrdinal=false", status=64).stderr
 
         environment = {**os.environ, "TZ": "Asia/Tokyo", "TMPDIR": str(directory)}
+        # It takes precedence over TMPDIR.
+        del environment["MILLRACE_STATE_DIR"]
         with subprocess.Popen([*command, "--conf", "a.b=c=d"], stdout=subprocess.PIPE, text=True, env=environment) as server:
             try:
                 line = re.fullmatch(r"SPARK_REMOTE=(sc://localhost:\d+/;token=\w+)\n", server.stdout.readline())
