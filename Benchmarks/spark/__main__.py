@@ -5,43 +5,45 @@ triggers                        The median duration of stateless and stateful tr
 start                           The time from the command to the first result.
 udf                             The CPU time of a simple `udf` for each row, over that of the same expression in Spark SQL.
 chain                           The median time to define and collect a DataFrame with 500 `withColumn` calls.
+baseline                        The CPU time on one thread, over that of the build in --baseline.
+disk                            The CPU time with a budget of 16 MiB, or with RocksDB in SQL, over that in memory.
+threads                         The speedup of a second thread, and the cores that it keeps busy.
+lanes                           The triggers of 100 records with the default lanes.
+restart                         The time of a restart with a local copy of the state, over that of a full restore.
 
-Millrace reads and writes topics, and Spark reads and writes files with the same records. All runs have checkpoints and one
-lane or shuffle partition. CPU times exclude the broker, a warm-up run, and the fixed cost of a run with 100 records.
+Millrace reads and writes topics, and Spark reads and writes files with the same records. All runs have checkpoints. Up to
+`chain`, they have one lane or shuffle partition; the later sections use the default lanes and do not run Spark.
+CPU times exclude the broker, a warm-up run, and the fixed cost of a run with 100 records.
 The run fails if a result is wrong, but not if a target is missed.
 
-With --instructions, the sections compare the instructions of two builds' servers instead, and `chain` is left out.
-Use about 20,000 records.
+With --instructions, the sections compare the instructions of two builds' servers instead. `chain` and the later sections are
+left out. Use about 20,000 records.
 """
 import argparse
-import itertools
 import json
+import os
 import shutil
 import statistics
 import tempfile
 import time
-from collections.abc import Iterable
-from dataclasses import dataclass
 from pathlib import Path
 
 from Benchmarks.common.arguments import names, positive, suite_parser
 from Benchmarks.common.peers import FIXED_COST_RECORDS, WARM_UP_SHARE, Peer
-from Benchmarks.common.pool_jobs import run_job
-from Benchmarks.common.processes import BENCHMARKS, BUILT, MILLRACE, Node, run
+from Benchmarks.common.processes import MILLRACE, Node, run
 from Benchmarks.common.targets import Row, print_table
+from Benchmarks.spark import scaling
+from Benchmarks.spark.bench import CLIENT, ONE_LANE, PROGRAM, Bench
 from Benchmarks.spark.instructions import Profiles, compare
 from Benchmarks.spark.udf_runs import PROGRAM as UDF_PROGRAM
 from Benchmarks.spark.udf_runs import udf_cost
-from Benchmarks.spark.workloads import WORKLOADS, sql_script
-from Benchmarks.stream.workloads import RECORDS_PER_BATCH, Dataset, generate
+from Benchmarks.stream.workloads import RECORDS_PER_BATCH
 
-PROGRAM = Path(__file__).with_name("program.py")
-CLIENT = str(BENCHMARKS.parent / ".venv/spark/bin/python")
 # The least multiples of Spark's records per CPU-second.
 GOALS = {"join": 3, "sessions": 3, "words": 5, "windows": 5}
-SECTIONS = [*GOALS, "triggers", "start", "udf", "chain"]
+SCALING = ["baseline", "disk", "threads", "lanes", "restart"]
+SECTIONS = [*GOALS, "triggers", "start", "udf", "chain", *SCALING]
 SMALL_TRIGGER, SMALL_TRIGGERS = 100, 200
-DATASET_NUMBERS = itertools.count()
 
 
 def parse_options() -> argparse.Namespace:
@@ -49,69 +51,16 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--only", type=names("section", SECTIONS), default=SECTIONS, metavar="NAME,...", help="run only these sections")
     add("--records", type=positive, default=2_000_000, help="read this many records in each query (default: 2000000)")
+    add("--scaling-records", type=positive, default=500_000, metavar="RECORDS",
+        help="read this many records in baseline, disk, threads and restart (default: 500000)")
+    add("--baseline", type=Path, metavar="DIR", help="compare CPU times with the millrace and millrace-sql in DIR")
     add("--spark", metavar="PYTHON", help="also run Spark, with this interpreter, which has the full pyspark package")
     add("--instructions", type=Path, metavar="DIR",
         help="count instructions, beside the millrace and millrace-sql in DIR; the profiles are in .build/callgrind")
-    return parser.parse_args()
-
-
-@dataclass(frozen=True)
-class Bench:
-    """The node, and the systems that run the program."""
-
-    node: Node
-    worker: int
-    spark: str | None
-
-    @property
-    def systems(self) -> list[str]:
-        return ["Millrace", "Spark"] if self.spark else ["Millrace"]
-
-    def dataset(self, name: str, records: int, per_trigger: int = RECORDS_PER_BATCH) -> Dataset:
-        directory = self.node.work / f"{name}{next(DATASET_NUMBERS)}"
-        data = generate(WORKLOADS[name], records, directory, per_trigger)
-        for topic in data.workload.inputs:
-            self.node.fill(f"{directory.name}.{topic}", [directory / f"{topic}.json"])
-        return data
-
-    def program(self, system: str, name: str, per_trigger: int = RECORDS_PER_BATCH) -> Peer:
-        if system == "Spark" and self.spark:
-            return Peer(system, self.spark, name, 1, self.node.work, [self.spark, PROGRAM, "files", name, str(per_trigger)])
-        return Peer(system, CLIENT, name, 1, self.node.work, self.submit(PROGRAM, "topics", name, str(per_trigger)))
-
-    def submit(self, *program: str | Path, build: Path = BUILT) -> list[str | Path]:
-        return [build / "millrace", "spark", "submit", "--python", CLIENT, "-b", self.node.server, *program]
-
-    def check(self, system: str, data: Dataset, target: Path) -> None:
-        lines: Iterable[str]
-        if system != "Spark":
-            lines = self.node.take(target.name)
-        elif data.workload.name != "words":
-            lines = (line for part in target.glob("results/*.json") for line in part.read_text(encoding="ascii").splitlines())
-        else:
-            return
-        if data.workload.name == "words":
-            highest: dict[str, int] = {}
-            for row in map(json.loads, lines):
-                highest[row["word"]] = max(highest.get(row["word"], 0), row["n"])
-            lines = (json.dumps({"word": word, "n": count}) for word, count in highest.items())
-        data.check(system, lines)
-
-    def query(self, peer: Peer, data: Dataset) -> tuple[float, list[int]]:
-        """Return the CPU seconds of a query and the milliseconds of its last triggers."""
-        target = self.node.work / f"{data.directory.name}-{peer.name}"
-        cpu, _ = peer.run(data.directory, target)
-        self.check(peer.name, data, target)
-        return cpu, json.loads((target / "triggers.json").read_text(encoding="ascii"))
-
-    def sql_job(self, data: Dataset) -> float:
-        source = data.directory.name
-        script, target = self.node.work / f"{source}.sql", self.node.work / f"{source}-results"
-        script.write_text(sql_script(data.workload, source, target.name), encoding="ascii")
-        topics = tuple(f"{source}.{topic}" for topic in data.workload.inputs)
-        cpu = run_job(self.node, self.worker, f"job-{source}", topics, script, ["--lanes", "1"])
-        self.check("SQL", data, target)
-        return cpu
+    options = parser.parse_args()
+    if "baseline" in options.only and options.only is not SECTIONS and not options.baseline:
+        parser.error("the section baseline requires --baseline DIR")
+    return options
 
 
 def throughput(bench: Bench, name: str, records: int) -> list[Row]:
@@ -120,7 +69,7 @@ def throughput(bench: Bench, name: str, records: int) -> list[Row]:
     for system in bench.systems:
         with bench.program(system, name) as peer:
             peer.expect("ready")
-            _, fixed, total = (bench.query(peer, data)[0] for data in (warm_up, small, full))
+            _, fixed, total = (bench.query(peer, data).cpu for data in (warm_up, small, full))
             cpu[system] = total - fixed
     rates = {system: full.records / max(seconds, 0.01) for system, seconds in cpu.items()}
     line, own = SECTIONS.index(name) + 1, rates["Millrace"]
@@ -136,13 +85,13 @@ def latency_row(section: str, workload: str, figures: dict[str, float], target: 
     return Row(SECTIONS.index(section) + 1, workload, figures["Millrace"], target, unit, baseline)
 
 
-def triggers(bench: Bench, name: str, target: float) -> Row:
+def triggers(bench: Bench, name: str, target: float, section: str = "triggers", settings: str = ONE_LANE) -> Row:
     data, medians = bench.dataset(name, SMALL_TRIGGER * SMALL_TRIGGERS, SMALL_TRIGGER), {}
     for system in bench.systems:
-        with bench.program(system, name, SMALL_TRIGGER) as peer:
+        with bench.program(system, name, SMALL_TRIGGER, settings) as peer:
             peer.expect("ready")
-            medians[system] = float(statistics.median(bench.query(peer, data)[1]))
-    return latency_row("triggers", f"small trigger, {name}", medians, target, "ms")
+            medians[system] = float(statistics.median(bench.query(peer, data).triggers))
+    return latency_row(section, f"small trigger, {name}, {settings or 'default lanes'}", medians, target, "ms")
 
 
 def start(bench: Bench) -> Row:
@@ -199,11 +148,20 @@ def instructions(bench: Bench, section: str, records: int, baseline: Path) -> li
 
     if section == "udf":
         return compare(SECTIONS.index(section) + 1, section, baseline, count_udf)
-    if section == "chain":
+    if section in ("chain", *SCALING):
         return []
     small = dict.fromkeys(("stateless", "windows"), SMALL_TRIGGER * SMALL_TRIGGERS)
     queries = {"start": {"stateless": FIXED_COST_RECORDS}, "triggers": small}.get(section, {section: records})
     return [row for name, count in queries.items() for row in query_instructions(bench, section, name, count, baseline)]
+
+
+def scaling_section(bench: Bench, section: str, records: int, baseline: Path | None) -> list[Row]:
+    bench, line = Bench(bench.node, bench.worker, None), SECTIONS.index(section) + 1
+    if section == "lanes":
+        return [triggers(bench, name, 2, section, settings="") for name in ("stateless", "windows")]
+    if section == "baseline":
+        return [scaling.against_build(bench, line, name, records, baseline.absolute()) for name in GOALS] if baseline else []
+    return {"disk": scaling.disk, "threads": scaling.threads, "restart": scaling.restart}[section](bench, line, records)
 
 
 def main() -> None:
@@ -212,6 +170,7 @@ def main() -> None:
     work = Path(tempfile.mkdtemp(prefix="millrace-spark-"))
     # Under root, the worker runs jobs as another user.
     work.chmod(0o755)
+    os.environ["MILLRACE_STATE_DIR"] = str(work / "state")
     rows = []
     try:
         description = json.loads(run(MILLRACE, "local", "up", "--dir", work / "node", "--workers", "1", "-o", "json"))
@@ -222,6 +181,8 @@ def main() -> None:
                 rows += instructions(bench, name, options.records, options.instructions.absolute())
             elif name in GOALS:
                 rows += throughput(bench, name, options.records)
+            elif name in SCALING:
+                rows += scaling_section(bench, name, options.scaling_records, options.baseline)
             elif name == "chain":
                 rows += chain(bench)
             elif name == "udf":

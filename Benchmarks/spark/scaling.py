@@ -1,0 +1,90 @@
+"""Measure the cost of lanes and of state on disk, and the gain from threads and local copies."""
+import os
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from harness.large_queries import STATEFUL, LargeInput
+
+from Benchmarks.common.peers import FIXED_COST_RECORDS
+from Benchmarks.common.pool_jobs import run_job
+from Benchmarks.common.processes import BUILT, MILLRACE
+from Benchmarks.common.targets import Row
+from Benchmarks.spark.bench import Bench, Timing
+
+IN_MEMORY = "state=memory memory=16g"
+FIRST_ROWS = """SET 'state.backend.type' = '{backend}';
+CREATE TABLE e (id STRING, p AS PROCTIME()) WITH ('connector' = 'kafka', 'topic' = 'events', 'format' = 'json');
+INSERT INTO `{backend}` SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY id ORDER BY p) AS n FROM e) WHERE n = 1"""
+
+
+@contextmanager
+def large_input(bench: Bench, records: int) -> Iterator[Any]:
+    data = LargeInput(MILLRACE, bench.node.server, bench.node.work / "large", records)
+    yield data
+    data.delete()
+
+
+def ratio(line: int, name: str, own: float, other: float, target: float | None, unit: str, at_least: bool = False) -> Row:
+    return Row(line, name, own / max(other, 0.001), target, unit, f"{own:.2f} and {other:.2f} s", at_least)
+
+
+def timings(bench: Bench, name: str, records: int, variants: list[tuple[str, Path]]) -> list[tuple[Timing, list[Timing]]]:
+    """For each pair of settings and a build, time a query of 100 records, and two queries of all records."""
+    small, full, found = bench.dataset(name, FIXED_COST_RECORDS), bench.dataset(name, records), []
+    for settings, build in variants:
+        with bench.program("Millrace", name, settings=settings, build=build) as peer:
+            peer.expect("ready")
+            _, fixed, *runs = (bench.query(peer, data) for data in (small, small, full, full))
+        found.append((fixed, runs))
+    return found
+
+
+def against_build(bench: Bench, line: int, name: str, records: int, baseline: Path) -> Row:
+    # A build without `spark.millrace.threads` refuses the setting, and uses one thread.
+    own, other = (min(run.cpu for run in runs) - fixed.cpu
+                  for fixed, runs in timings(bench, name, records, [("threads=1", BUILT), ("", baseline)]))
+    return ratio(line, f"{name}, CPU on one thread", own, other, 1.1, "x baseline")
+
+
+def disk(bench: Bench, line: int, records: int) -> list[Row]:
+    def sql(backend: str) -> float:
+        script = bench.node.work / f"{backend}.sql"
+        script.write_text(FIRST_ROWS.format(backend=backend), encoding="ascii")
+        cpu = run_job(bench.node, bench.worker, f"first-{backend}", ("events",), script, ["--lanes", "1"])
+        data.check_topic(backend, {"id": "VARCHAR"}, "FROM events")
+        return cpu
+
+    with large_input(bench, records) as data:
+        cpu = {query: [data.measure(query, f"threads=1 {settings}").cpu for settings in ("memory=16m", IN_MEMORY)]
+               for query in STATEFUL}
+        cpu["SQL deduplication"] = [sql("rocksdb"), sql("hashmap")]
+    return [ratio(line, f"{query}, CPU on disk", own, other, 3, "x memory") for query, (own, other) in cpu.items()]
+
+
+def threads(bench: Bench, line: int, records: int) -> list[Row]:
+    variants = [f"threads={count} {IN_MEMORY}" for count in (1, 2)]
+    joins = timings(bench, "join", records, [(settings, BUILT) for settings in variants])
+    found: dict[str, list[Any]] = {"join": [min(runs, key=lambda run: run.seconds) for _, runs in joins]}
+    with large_input(bench, records) as data:
+        found |= {query: [data.measure(query, settings) for settings in variants] for query in ("batch_join", "udf")}
+    return [row for query, (one, two) in found.items() for row in (
+        ratio(line, f"{query}, two threads", one.seconds, two.seconds, 1.6, "x as fast", at_least=True),
+        Row(line, f"{query}, busy cores", two.cpu / two.seconds, None, "cores", f"One thread: {one.cpu / one.seconds:.2f}"))]
+
+
+def restart(bench: Bench, line: int, records: int) -> list[Row]:
+    def seconds(settings: str) -> float:
+        data.repeat(FIXED_COST_RECORDS)
+        return float(data.run("deduplication", settings).seconds)
+
+    with large_input(bench, records) as data:
+        data.run("deduplication", "state=rocksdb")
+        with_copy, into_memory = seconds("state=rocksdb"), seconds(IN_MEMORY)
+        shutil.rmtree(os.environ["MILLRACE_STATE_DIR"])
+        full = seconds("state=rocksdb")
+        data.check("deduplication")
+    return [ratio(line, "restart with a local copy", with_copy, full, 0.33, "x full restore"),
+            ratio(line, "restart with a local copy", with_copy, into_memory, None, "x restore into memory")]
