@@ -81,7 +81,7 @@ let targets: [Target] = [
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
     library("SQL/SQLConnectors", "@schemas MillraceStreams MillraceConnectors MillracePostgres MillraceAWS MillraceIceberg @sql"),
-    library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceRocksDB @sql SQLPython SQLConnectors"),
+    library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceGraph MillraceRocksDB @sql SQLPython SQLConnectors"),
 
     // Spark Connect
     library("Spark/SparkWire", "CMillrace CMillraceHTTP2 MillraceSchemas SQLValues", .directMetadata),

@@ -55,6 +55,29 @@ import Testing
         }
     }
 
+    @Test func failureHidesOnlyALagOfZero() throws {
+        func lag(_ report: LaneStatus, isFailing: Bool = false) -> Substring? {
+            let progress = JobProgress(lanes: [report], isRunning: true, isFailing: isFailing)
+            return progress.json.text(indented: false).firstMatch(of: /"lag": (\w+)/)?.1
+        }
+        #expect(lag(try lane(0), isFailing: true) == "4")
+        var report = LaneStatus(lane: 0)
+        #expect(lag(report) == "0" && lag(report, isFailing: true) == "null")
+        report.stoppedBy = "an error"
+        #expect(lag(report) == "null")
+        (report.stoppedBy, report.query) = (nil, .init(name: "q", checkpoint: nil, submitted: 0))
+        report.query?.hasPositions = false
+        #expect(lag(report) == "null")
+    }
+
+    @Test func jobThatHasJustRestartedIsNotHealthy() throws {
+        let lanes = [try lane(0)]
+        #expect(JobHealth(.running, lanes: lanes, nowMs: 9000).level == .good)
+        let health = JobHealth(.running, lanes: lanes, recentCrash: "out of memory", nowMs: 9000)
+        #expect(health.level == .warning)
+        #expect(health.concerns == ["restarted after a failure: out of memory"])
+    }
+
     @Test func watermarkIsTracedToAPartition() throws {
         let later = #"{"name":"b","reached":90,"slowestInput":{"name":"a","isOperator":true}}"#
         let unused = #"{"name":"u","isUnused":true}"#

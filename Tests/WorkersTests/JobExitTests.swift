@@ -8,7 +8,7 @@ struct ExitCauseTests {
     private func describe(_ output: String, _ exit: ProcessExit, memoryMax: Int = 0) -> String {
         var cause = ExitCause()
         for line in output.split(separator: "\n") { cause.read(String(line)) }
-        return cause.describe(exit, memoryMax: memoryMax)
+        return cause.describe(exit, in: .init(memoryMax: memoryMax))
     }
 
     @Test func crashNamesMessageJobFrameAndOffsets() {
@@ -49,6 +49,20 @@ struct ExitCauseTests {
         let text = describe(line, .signal(SIGABRT), memoryMax: 256 << 20)
         #expect(text.hasPrefix("out of memory") && text.contains("the limit of 256 MiB"))
         #expect(text.contains("millrace.worker.memory.max.bytes"))
+    }
+
+    @Test func programReportsItsOwnLackOfMemory() {
+        let output = "millrace: error: out of memory in query q: cause\nBrokenPipeError"
+        #expect(describe(output, .code(1)) == "out of memory in query q: cause")
+        var cause = ExitCause()
+        cause.read("  what():  std::bad_alloc")
+        let text = cause.describe(.signal(SIGABRT), in: .init(memoryMax: 1 << 30, isProgram: true))
+        #expect(text.contains("1024 MiB") && text.contains("toPandas") && !text.contains("RocksDB"))
+    }
+
+    @Test(arguments: [false, true]) func killIsALackOfMemoryIfTheKernelCountedOne(isCounted: Bool) {
+        let text = ExitCause().describe(.signal(SIGKILL), in: .init(hasKernelKilled: isCounted))
+        #expect(text.hasPrefix("out of memory") == isCounted && text.contains("SIGKILL"))
     }
 
     @Test func exitCodeIncludesLastMessage() {
@@ -107,12 +121,14 @@ struct JobLifecycleTests {
             worker.step(.ended(number, "out of memory"))
             worker.now = worker.core.deadline
             #expect(worker.step(.tick) == [.start(number + 1, record)])
+            #expect(worker.core.states["j"]?.hasCrashed == true)
         }
         #expect(worker.core.states["j"]?.isCrashLooping == true)
         #expect(worker.core.deadline == worker.now + .seconds(200))
         worker.now = worker.core.deadline
         worker.step(.tick)
         #expect(worker.core.states["j"]?.isCrashLooping == nil)
+        #expect(worker.core.states["j"]?.hasCrashed == nil)
     }
 
     @Test func upgradeWithTheSameExecutableRestartsProcesses() {

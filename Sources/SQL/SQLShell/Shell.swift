@@ -21,6 +21,9 @@ final class Shell {
     /// Runs the command line and ends the process.
     static func main(_ words: [String]) -> Never {
         signal(SIGPIPE, SIG_IGN)
+        // A write beyond the file size limit then fails as on a full disk.
+        signal(SIGXFSZ, SIG_IGN)
+        OutOfMemory.install(for: .sql)
         Interrupt.watch()
         do throws(ShellError) {
             let options = try ShellOptions(words)
@@ -84,6 +87,8 @@ final class Shell {
             try Console.write(text: plan.explanation, asJSON: options.writesJSON)
         case .query(let plan):
             plan.warnings.forEach(Console.warn)
+            let activity = OutOfMemory.Activity("the query of \(script.name)")
+            defer { activity.end() }
             let query: LocalQuery
             do {
                 query = try LocalQuery(

@@ -71,12 +71,17 @@ package enum SparkMode {
         let config = try options.sessionConfig()
         if options.program.isEmpty { Interrupt.watch() } else { Launcher.startProgram(options) }
         signal(SIGPIPE, SIG_IGN)
+        // A write beyond the file size limit then fails as on a full disk.
+        signal(SIGXFSZ, SIG_IGN)
+        OutOfMemory.install(for: .spark)
+        LaneResources.removeAbandonedCopies()
 
         let server = ServerContext(options: options, config: config)
         let listener: GRPCServer
         do {
             listener = try GRPCServer(
                 port: options.port, token: server.token, stackBytes: SQLLimits.stackBytes,
+                describeThreadFailure: { OutOfMemory.describeThreadFailure($0) },
                 handler: ConnectService(server: server).handle)
         } catch { throw ShellError(error.message) }
         server.listen(on: listener.port)

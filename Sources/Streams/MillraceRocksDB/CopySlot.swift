@@ -3,9 +3,9 @@ internal import MillraceStreams
 
 /// The exclusive right to one copy's directory.
 ///
-/// The lock is on the file `PATH.lock`, which is never deleted. That file also holds the copy's
-/// latest stamp, so other processes can read the offset without opening the database. An empty
-/// file marks the copy as damaged.
+/// The lock is on the file `PATH.lock`, which only `AbandonedCopies` deletes. That file also holds
+/// the copy's latest stamp, so other processes can read the offset without opening the database. An
+/// empty file marks the copy as damaged.
 final class CopySlot {
     /// Open file description locks also exclude other threads. Glibc does not export the names.
     private static let getLock: Int32 = 36
@@ -23,7 +23,12 @@ final class CopySlot {
         let file = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0o600)
         guard file >= 0 else { throw .system("cannot open \(path).lock", errno) }
         var request = wholeFile
-        guard fcntl(file, setLock, &request) != 0 else { return CopySlot(path: path, file: file) }
+        if fcntl(file, setLock, &request) == 0 {
+            var status = stat()
+            let slot = CopySlot(path: path, file: file)
+            // A lock on a deleted file excludes no other process.
+            return fstat(file, &status) == 0 && status.st_nlink == 0 ? nil : slot
+        }
         let code = errno
         close(file)
         guard code == EAGAIN || code == EACCES else {

@@ -48,11 +48,18 @@ extension StateCopyError {
     private static let fullDisk = [ENOSPC, EDQUOT, EFBIG]
     private static let exhaustion = [EMFILE, ENFILE, ENOMEM]
 
+    /// A worker chooses the state directories of its jobs.
+    private static var otherDirectory: String {
+        getenv("MILLRACE_WORKER").map {
+            "change millrace.worker.dir of worker \(String(cString: $0))"
+        } ?? "choose another --state-dir"
+    }
+
     static func system(_ failure: String, _ code: Int32) -> StateCopyError {
         let cause = "\(failure): \(String(cString: strerror(code)))"
         guard !fullDisk.contains(code) else { return diskFull(cause) }
         return StateCopyError(
-            description: "\(cause); fix this or choose another --state-dir", isDamage: false)
+            description: "\(cause); fix this or \(otherDirectory)", isDamage: false)
     }
 
     /// Classifies an error of RocksDB, whose C API reports only text. A lack of resources leaves
@@ -66,7 +73,7 @@ extension StateCopyError {
 
     private static func diskFull(_ cause: String) -> StateCopyError {
         StateCopyError(
-            description: "the state disk is full; free space or choose another --state-dir "
-                + "(\(cause))", isDamage: false)
+            description: "the state disk is full; free space or \(otherDirectory) (\(cause))",
+            isDamage: false)
     }
 }

@@ -12,11 +12,15 @@ package enum CrashReport {
     package static let readsPrefix = "crash: lane "
 
     /// Installs the signal handlers. Call it once, before any lane starts.
-    package static func install() {
-        guard let handler = Handler() else { return }
+    /// - Parameter onOutOfMemory: Ends the process from a signal handler, in the place of the
+    ///   report. It is for local queries, whose lanes have no thread and no partitions of their own.
+    package static func install(onOutOfMemory: (@Sendable () -> Void)? = nil) {
+        guard let handler = Handler(onOutOfMemory: onOutOfMemory) else { return }
         Handler.shared = handler
-        CurrentRead.observe { [key = handler.key] lane, fetched in
-            RecentReads.ofThisThread(key).note(lane: lane, fetched)
+        if onOutOfMemory == nil {
+            CurrentRead.observe { [key = handler.key] lane, fetched in
+                RecentReads.ofThisThread(key).note(lane: lane, fetched)
+            }
         }
         var action = sigaction()
         action.sa_flags = SA_SIGINFO | SA_ONSTACK
@@ -27,6 +31,14 @@ package enum CrashReport {
         for number in [SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE, SIGSEGV] {
             sigaction(number, &action, handler.previous + Int(number))
         }
+    }
+
+    /// Whether the process's limits leave this much memory. A signal handler can call it.
+    package static func canAllocate(_ bytes: Int) -> Bool {
+        let region = mmap(nil, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+        guard region != MAP_FAILED else { return false }
+        munmap(region, bytes)
+        return true
     }
 }
 
@@ -44,6 +56,7 @@ private final class Handler {
     let key: pthread_key_t
     /// The replaced actions, by signal number.
     let previous = UnsafeMutablePointer<sigaction>.allocate(capacity: Int(NSIG))
+    private let onOutOfMemory: (@Sendable () -> Void)?
     private let outOfMemory = Array(
         ("\n\(CrashReport.outOfMemory): the job's state and current batch do not fit in this "
             + "process\n").utf8)
@@ -53,13 +66,14 @@ private final class Handler {
     private let collect = dlsym(nil, "backtrace").map { unsafeBitCast($0, to: Collect.self) }
     private let print = dlsym(nil, "backtrace_symbols_fd").map { unsafeBitCast($0, to: Print.self) }
 
-    init?() {
+    init?(onOutOfMemory: (@Sendable () -> Void)?) {
         var key = pthread_key_t()
         let status = pthread_key_create(&key) { reads in
             if let reads { Unmanaged<RecentReads>.fromOpaque(reads).release() }
         }
         guard status == 0 else { return nil }
         self.key = key
+        self.onOutOfMemory = onOutOfMemory
         previous.initialize(repeating: sigaction(), count: Int(NSIG))
         // The first call loads the unwinder, which allocates.
         _ = collect?(frames, 1)
@@ -69,9 +83,13 @@ private final class Handler {
     ///   - isFault: An instruction raised the signal, and raises it again after the return.
     ///   - error: The `errno` of the interrupted code.
     func handle(_ number: Int32, isFault: Bool, error: Int32) {
+        // This comes first, because other threads are about to fail as well.
+        if error == ENOMEM || !CrashReport.canAllocate(1 << 20) {
+            onOutOfMemory?()
+            emit(outOfMemory)
+        }
         let before = previous + Int(number)
         sigaction(number, before, nil)
-        if error == ENOMEM { emit(outOfMemory) }
         if let reads = pthread_getspecific(key) {
             emit(Unmanaged<RecentReads>.fromOpaque(reads).takeUnretainedValue().line)
         }

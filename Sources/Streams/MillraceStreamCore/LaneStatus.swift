@@ -72,6 +72,12 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
         /// It remains after the query recovers.
         package var lastError: String?
         package var lastErrorAt: Timestamp?
+        /// The worker that runs all of its lanes.
+        package var worker: String?
+        /// By lane, as of the last commit.
+        package var loads: [LaneLoad]?
+        /// False until this run of the query knows its positions in the input.
+        package var hasPositions: Bool?
 
         package init(name: String, checkpoint: String?, submitted: Int64) {
             (self.name, self.checkpoint, self.submitted) = (name, checkpoint, submitted)
@@ -133,6 +139,10 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
             lag += Int128(source.end) - Int128(source.position)
         }
         return Int64(clamping: lag)
+    }
+    /// Nil instead of a lag of 0 that only means that the lane has not read its input.
+    package var knownLag: Int64? {
+        lag == 0 && (stoppedBy != nil || query?.hasPositions == false) ? nil : lag
     }
     /// How old the last record was that was read, if there are more.
     package var behindMs: Int64 { sources.map(\.behindMs).max() ?? 0 }

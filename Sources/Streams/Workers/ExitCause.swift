@@ -10,6 +10,21 @@ package enum ProcessExit: Equatable, Sendable {
 
 /// Collects the cause of a process's exit from its output.
 package struct ExitCause: Sendable {
+    /// What the worker knows of a process beyond its output.
+    package struct Context: Sendable {
+        /// The process's memory limit in bytes, or 0.
+        var memoryMax: Int
+        /// Whether it is a PySpark program.
+        var isProgram: Bool
+        /// Whether the kernel has killed a process for lack of memory while this one ran.
+        var hasKernelKilled: Bool
+
+        package init(memoryMax: Int = 0, isProgram: Bool = false, hasKernelKilled: Bool = false) {
+            (self.memoryMax, self.isProgram) = (memoryMax, isProgram)
+            self.hasKernelKilled = hasKernelKilled
+        }
+    }
+
     /// The fields of a JSON log line that explain an error.
     private struct LogLine: Decodable { var cause: String }
 
@@ -23,7 +38,11 @@ package struct ExitCause: Sendable {
         SIGFPE: "SIGFPE", SIGSEGV: "SIGSEGV", SIGTERM: "SIGTERM",
     ]
 
+    private static let errorPrefix = "millrace: error: "
+
     private var lastLine: String?
+    /// A PySpark job's own report that it has run out of memory.
+    private var memoryError: String?
     /// The Swift runtime's message.
     private var message: String?
     /// The innermost stack frame in the job's own source, and the innermost one in any source.
@@ -37,6 +56,21 @@ package struct ExitCause: Sendable {
 
     package init() {}
 
+    /// The number of processes that the kernel has killed for lack of memory, in this cgroup if
+    /// that is known.
+    static func kernelKills() -> Int {
+        for path in ["/sys/fs/cgroup/memory.events", "/proc/vmstat"] {
+            guard let file = fopen(path, "re") else { continue }
+            defer { fclose(file) }
+            var buffer = [CChar](repeating: 0, count: 128)
+            while fgets(&buffer, 128, file) != nil {
+                guard strncmp(buffer, "oom_kill ", 9) == 0 else { continue }
+                return atol(Array(buffer.dropFirst(9)))
+            }
+        }
+        return 0
+    }
+
     /// Examines one line of output.
     package mutating func read(_ line: String) {
         guard !line.allSatisfy(\.isWhitespace) else { return }
@@ -46,6 +80,8 @@ package struct ExitCause: Sendable {
             || line.hasSuffix("std::bad_alloc")
         {
             isOutOfMemory = true
+        } else if line.hasPrefix(Self.errorPrefix + "out of memory") {
+            memoryError = String(line.dropFirst(Self.errorPrefix.count))
         } else if line.hasPrefix(CrashReport.readsPrefix) {
             reads = String(line.drop { $0 != " " }.dropFirst())
         } else if isInStack {
@@ -83,17 +119,28 @@ package struct ExitCause: Sendable {
     }
 
     /// Describes the exit in one line.
-    /// - Parameter memoryMax: The process's memory limit in bytes, or 0.
-    package func describe(_ exit: ProcessExit, memoryMax: Int) -> String {
+    package func describe(_ exit: ProcessExit, in context: Context = Context()) -> String {
+        let memoryMax = context.memoryMax
         switch exit {
         case .notStarted(let why): return why
         case .code(0): return "exited with code 0"
         case .code(let code):
+            if let memoryError { return memoryError }
             guard let lastLine else { return "exited with code \(code)" }
             let logged: LogLine? = try? PoolJSON.read(Array(lastLine.utf8))
             return "exited with code \(code): \(logged?.cause ?? lastLine)"
+        case .signal(SIGKILL) where context.hasKernelKilled:
+            return "out of memory: killed by signal 9 (SIGKILL) when the worker's host or "
+                + "container had no memory left; give it more, or run fewer processes on it"
         case .signal(SIGKILL):
             return "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
+        case .signal where isOutOfMemory && context.isProgram:
+            let limit =
+                memoryMax > 0
+                ? "the limit of \(memoryMax >> 20) MiB (millrace.worker.memory.max.bytes)"
+                : "the host's limit"
+            return "out of memory in the Python program: \(limit) is reached. collect() and "
+                + "toPandas() hold all rows in the program; aggregate first, or raise the limit"
         case .signal where isOutOfMemory:
             let advice =
                 memoryMax > 0

@@ -13,4 +13,6 @@ package struct JobHere: Codable, Equatable, Sendable {
     package var finished: Int?
     /// True while the job's processes keep exiting unexpectedly.
     package var isCrashLooping: Bool?
+    /// True from an unexpected exit until the job has run stably.
+    package var hasCrashed: Bool?
 }

@@ -92,11 +92,15 @@ struct JobLauncher {
             plan.environment.merge(jobLogin.environment(tokenFile: file)) { $1 }
         }
         LaunchedProcess.refresh(secrets, of: record.key, log: log)
+        let kernelKills = ExitCause.kernelKills()
         let process = ChildProcess(plan, lines: { tail.add($0, of: number) }) { exit in
             token?.revoke()
             secrets?.remove()
             folder.remove()
-            let how = tail.end(of: number, exit, memoryMax: memoryMax)
+            let context = ExitCause.Context(
+                memoryMax: memoryMax, isProgram: record.isProgram,
+                hasKernelKilled: ExitCause.kernelKills() > kernelKills)
+            let how = tail.end(of: number, exit, in: context)
             log.info(
                 "job process exited",
                 ["job": "\(record.key)", "process": LogValue(number), "how": "\(how)"])
@@ -125,7 +129,7 @@ struct JobLauncher {
         var environment = [
             "PATH": "/usr/local/bin:/usr/bin:/bin", "LANG": "C.UTF-8", "HOME": folder.path,
             "TMPDIR": folder.path, "MILLRACE_BOOTSTRAP_SERVER": client.knownServers,
-            "SWIFT_BACKTRACE": ExitCause.backtraceSettings,
+            "SWIFT_BACKTRACE": ExitCause.backtraceSettings, "MILLRACE_WORKER": settings.name,
         ]
         let pythonAssets = "MILLRACE_PYTHON_ASSETS"
         environment[pythonAssets] = ProcessEnvironment.variables()[pythonAssets]

@@ -33,6 +33,10 @@ package struct JobPool: Sendable {
         /// What was last wrong with it.
         package var trouble: String? { reports.compactMap(\.state.trouble).first }
         package var isCrashLooping: Bool { reports.contains { $0.state.isCrashLooping == true } }
+        /// The cause of an unexpected exit after which the job has not run stably yet.
+        package var recentCrash: String? {
+            reports.first { $0.state.hasCrashed == true }?.state.trouble
+        }
         package var finished: Int { reports.sum { $0.state.finished ?? 0 } }
     }
 

@@ -55,13 +55,13 @@ final class LogTail: Sendable {
     }
 
     /// Appends a line that describes the exit of a process, and returns the description.
-    func end(of process: Int, _ exit: ProcessExit, memoryMax: Int) -> String {
+    func end(of process: Int, _ exit: ProcessExit, in context: ExitCause.Context) -> String {
         state.withLock { state in
             if let rest = state.pending.removeValue(forKey: process) {
                 take(rest, of: process, &state)
             }
             let cause = state.causes.removeValue(forKey: process) ?? ExitCause()
-            let how = cause.describe(exit, memoryMax: memoryMax)
+            let how = cause.describe(exit, in: context)
             Self.append("-- process \(process): \(how)", to: &state)
             return how
         }

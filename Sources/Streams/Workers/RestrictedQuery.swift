@@ -55,7 +55,7 @@ package struct RestrictedQuery: Sendable {
             case .exit(.code(0)): return .done
             case .exit(let exit):
                 if cause.isOutOfMemory { return .outOfMemory }
-                return .now >= deadline ? .timedOut : .crashed(cause.describe(exit, memoryMax: 0))
+                return .now >= deadline ? .timedOut : .crashed(cause.describe(exit))
             case .bytes(let bytes):
                 for text in Self.lines(in: bytes, continuing: &line) {
                     guard text.hasPrefix("@"), let space = text.utf8.firstIndex(of: 0x20) else {

@@ -327,7 +327,8 @@ package struct WorkerCore {
                     wanted: wanted, running: running, restarts: state.restarts,
                     trouble: state.trouble, isRefused: false,
                     finished: state.finished > 0 ? state.finished : nil,
-                    isCrashLooping: state.crashes >= Self.crashLoopLength ? true : nil)
+                    isCrashLooping: state.crashes >= Self.crashLoopLength ? true : nil,
+                    hasCrashed: state.crashes > 0 ? true : nil)
             }
         }
         return states

@@ -6,13 +6,15 @@ package import MillraceStreams
 package struct DiskSpace: SpillSpace {
     private static let heapRegionMax = 128 << 10
 
+    static var stateRoot: String { StateCopyLocation.defaultRoot }
+
     /// The state directory if it was chosen, else `TMPDIR`, else the default state directory. /tmp
     /// is the last choice, because it is often in memory.
     static var directory: String {
         if let chosen = environmentVariable("MILLRACE_STATE_DIR") ?? environmentVariable("TMPDIR") {
             return chosen
         }
-        let usual = StateCopyLocation.defaultRoot
+        let usual = stateRoot
         createDirectories(usual)
         return access(usual, W_OK | X_OK) == 0 ? usual : "/tmp"
     }
@@ -137,15 +139,19 @@ package final class TemporaryFile: SpillFile {
         )
     }
 
-    private static let advice =
-        "free space there, or choose another directory with --state-dir or MILLRACE_STATE_DIR"
+    private static var advice: String { "free space there, or \(otherDirectory)" }
+
+    private static var otherDirectory: String {
+        guard let worker = environmentVariable("MILLRACE_WORKER") else {
+            return "choose another directory with --state-dir or MILLRACE_STATE_DIR"
+        }
+        return "change millrace.worker.dir of worker \(worker)"
+    }
 
     private func failure(_ code: Int32) -> SpillError {
         let cause = "cannot spill to \(directory): \(String(cString: strerror(code)))"
         guard [ENOSPC, EDQUOT, EFBIG].contains(code) else {
-            return SpillError(
-                description: "\(cause); fix this, or choose another directory with --state-dir or "
-                    + "MILLRACE_STATE_DIR")
+            return SpillError(description: "\(cause); fix this, or \(Self.otherDirectory)")
         }
         return SpillError(description: "out of disk space: \(cause); \(Self.advice)")
     }

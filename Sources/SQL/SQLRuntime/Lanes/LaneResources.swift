@@ -12,9 +12,15 @@ package final class LaneResources: Sendable {
 
     package init() {}
 
+    /// Removes the local copies that no query has used for a week.
+    package static func removeAbandonedCopies() {
+        AbandonedCopies.remove(under: DiskSpace.stateRoot, now: Int(wallMilliseconds() / 1000))
+    }
+
     /// The options of a query's lanes. Its budget becomes that of the process.
     package func options(for settings: ResourceSettings, lanes: Int) -> DrivenLanes.Options {
         pool.limit = settings.memoryBytes
+        OutOfMemory.noteBudget(settings.memory)
         var options = DrivenLanes.Options(lanes: Int32(lanes), pool: pool)
         options.storage =
             switch settings.state {

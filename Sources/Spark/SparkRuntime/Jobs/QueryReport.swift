@@ -81,9 +81,13 @@ final class QueryReport: Sendable {
         let previous = progress?["batchId"]?.integer.flatMap { $0 > 0 ? $0 - 1 : nil }
         status.query?.batch = run.batch ?? previous
         status.query?.lanes = run.lanes
+        status.query?.worker = environmentVariable("MILLRACE_WORKER")
+        status.query?.loads = run.query?.laneLoads
+        status.query?.hasPositions = progress != nil || run.hasEnded && run.failure == nil
         let rows = run.query?.rows ?? RowTotals()
         (status.recordsIn, status.recordsOut) = (rows.input, rows.output)
         status.warnings = run.query?.warnings
+        if let warning = OutOfMemory.budgetWarning { status.warnings?.append(warning) }
         (status.batches, status.lateRecords) = (run.totals.batches, run.totals.late)
         if !run.hasEnded {
             let start =

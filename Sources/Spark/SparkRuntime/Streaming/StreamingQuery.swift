@@ -138,10 +138,13 @@ package final class StreamingQuery: Sendable {
         if let job { try replaceActiveRun(of: job, prepared.settings, environment.cluster) }
         if let report { submitted?.add(report, of: prepared, cluster: environment.cluster) }
         let isCheck = submitted?.isCheck == true
+        let label = prepared.identity.name ?? prepared.location?.name ?? prepared.identity.id
+        let activity = OutOfMemory.Activity("query \(label)")
         do {
             if isCheck { submitted?.noteCheck(try prepared.check(), of: report) }
             if !isCheck { try prepared.open() }
         } catch {
+            activity.end()
             prepared.closeConnectors()
             let failure = SparkError(running: error)
             report?.fail(failure.message)
@@ -161,11 +164,12 @@ package final class StreamingQuery: Sendable {
             state.update { $0.thread = pthread_self() }
             if isCheck { _ = state.wait(until: \.stopRequestedAt) }
             let failure = isCheck ? nil : run.take()?.runToEnd()
+            activity.end()
             query.terminate(job: job, failure, onEvent)
         }
         guard code != 0 else { return query }
-        let failure = SparkError(
-            .runtime, "cannot start a thread: \(String(cString: strerror(code)))")
+        let failure = SparkError(.runtime, OutOfMemory.describeThreadFailure(code))
+        activity.end()
         query.terminate(job: job, failure, onEvent)
         throw failure
     }

@@ -28,6 +28,7 @@ struct LocalTable {
 struct PlanExecution {
     /// An Arrow batch ends at the first row that reaches one of these limits.
     private static let batchMax = (rows: 10_000, bytes: 2 << 20)
+    private static let activityName = "a batch action"
 
     /// The commands that are refused.
     private static let refusals: [Proto.Command: (feature: String, advice: String)] = [
@@ -60,6 +61,8 @@ struct PlanExecution {
 
     private func dispatch(_ plan: ProtoMessage<Proto.Plan>) throws(SparkError) {
         if let relation = try plan.message(.root, as: Proto.Relation.self) {
+            let activity = OutOfMemory.Activity(Self.activityName)
+            defer { activity.end() }
             return try query(relation)
         }
         guard let command = try plan.message(.command, as: Proto.Command.self) else {
@@ -141,6 +144,9 @@ struct PlanExecution {
 
     private func execute(_ command: ProtoMessage<Proto.Command>) throws(SparkError) {
         let choice = try command.choice()
+        let readsRows = [.writeOperation, .sqlCommand, .checkpointCommand].contains(choice.field)
+        let activity = readsRows ? OutOfMemory.Activity(Self.activityName) : nil
+        defer { activity?.end() }
         switch choice.field {
         case .writeOperation where session.server.options.job?.isCheck == true:
             Console.note("a batch write is skipped")

@@ -1,5 +1,5 @@
-internal import Glibc
 internal import SQLLanguage
+internal import SQLRuntime
 internal import SparkPlans
 internal import SparkWire
 
@@ -59,8 +59,7 @@ final class Operation: Sendable {
         }
         let failure = startThread("spark-execute", stackBytes: SQLLimits.stackBytes, work)
         guard failure != 0 else { return }
-        let cause = String(cString: strerror(failure))
-        cancel(with: SparkError(.runtime, "cannot start a thread for the operation: \(cause)"))
+        cancel(with: SparkError(.runtime, OutOfMemory.describeThreadFailure(failure)))
     }
 
     /// Adds an ExecutePlanResponse with the fields that `build` writes. It waits for a slow client.

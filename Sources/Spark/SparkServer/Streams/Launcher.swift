@@ -74,6 +74,10 @@ enum Launcher {
             let bytes = link.receive(timeoutMilliseconds: options.job == nil ? -1 : 500)
             if bytes?.isEmpty == true { break }
             traceback += bytes ?? []
+            if traceback.first == 0 {
+                traceback.removeFirst()
+                OutOfMemory.observe { failed, killed in link.offer(fields: [failed, killed]) }
+            }
         }
         // SIGALRM ends the process if a query waits for an unreachable cluster.
         alarm(options.job == nil ? stopSeconds : jobStopSeconds)

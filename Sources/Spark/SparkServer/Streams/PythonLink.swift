@@ -73,6 +73,14 @@ struct PythonLink: Sendable {
 
     func send(list: [String]) { send(list.joined(separator: "\0").utf8) }
 
+    /// Sends a line that replaces the previous one. It is dropped if the process does not read.
+    func offer(fields: [String]) {
+        let (space, tab, newline) = (UInt8(ascii: " "), UInt8(ascii: "\t"), UInt8(ascii: "\n"))
+        let printable = fields.map { $0.utf8.map { max($0, space) } }
+        let line = Array(printable.joined(separator: [tab])) + [newline]
+        _ = Glibc.send(descriptor, line, line.count, Int32(MSG_DONTWAIT | MSG_NOSIGNAL))
+    }
+
     /// - Returns: nil after the timeout, and no bytes if the other side has closed the socket.
     func receive(timeoutMilliseconds: Int32) -> [UInt8]? {
         var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)

@@ -18,13 +18,17 @@ package final class GRPCServer: Sendable {
     private let hasStopped = Monitor(false)
 
     /// Starts the server. Port 0 picks a free port.
-    /// - Parameter handler: serves one call and returns its status.
+    /// - Parameters:
+    ///   - describeThreadFailure: explains the error number of a call's thread that cannot start.
+    ///   - handler: serves one call and returns its status.
     package init(
         port: Int, token: String, stackBytes: Int,
+        describeThreadFailure: @escaping @Sendable (Int32) -> String,
         handler: @escaping @Sendable (GRPCCall) -> GRPCStatus
     ) throws(SparkError) {
         authorization = Array("Bearer \(token)".utf8)
-        pool = HandlerPool(stackBytes: stackBytes, handler: handler)
+        pool = HandlerPool(
+            stackBytes: stackBytes, describeFailure: describeThreadFailure, handler: handler)
         wakeup = try Wakeup()
         (listeners, self.port) = try Loopback.listen(on: port)
         let error = startThread("spark-grpc", stackBytes: 1 << 20) { self.run() }

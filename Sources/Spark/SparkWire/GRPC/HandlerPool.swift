@@ -17,10 +17,15 @@ final class HandlerPool: Sendable {
 
     private let state = Monitor(State())
     private let stackBytes: Int
+    private let describeFailure: @Sendable (Int32) -> String
     private let handler: @Sendable (GRPCCall) -> GRPCStatus
 
-    init(stackBytes: Int, handler: @escaping @Sendable (GRPCCall) -> GRPCStatus) {
+    init(
+        stackBytes: Int, describeFailure: @escaping @Sendable (Int32) -> String,
+        handler: @escaping @Sendable (GRPCCall) -> GRPCStatus
+    ) {
         (self.stackBytes, self.handler) = (stackBytes, handler)
+        self.describeFailure = describeFailure
     }
 
     /// Starts the handler, or ends the call if no thread is available.
@@ -31,12 +36,15 @@ final class HandlerPool: Sendable {
                 state.calls.append(call)
                 return 0
             }
-            guard state.threads < Self.threadsMax else { return EAGAIN }
+            guard state.threads < Self.threadsMax else { return EBUSY }
             let error = startThread("spark-call", stackBytes: stackBytes) { self.work(call) }
             if error == 0 { state.threads += 1 }
             return error
         }
         guard error != 0 else { return }
+        guard error == EBUSY else {
+            return call.cancel(GRPCStatus(.resourceExhausted, describeFailure(error)))
+        }
         call.cancel(
             GRPCStatus(
                 .resourceExhausted,

@@ -13,7 +13,7 @@ enum JobProgressCommand {
             Works for any job, whether it runs on workers or was started directly. A lane is one
             parallel task of a job.
 
-              LAG         number of unread input records
+              LAG         number of unread input records; – if a failure hides it
               BEHIND      age of the last record read, if there is lag
               WATERMARK   event time up to which windows can close
               HELD BY     lane that holds back the watermark
@@ -21,7 +21,8 @@ enum JobProgressCommand {
               STOPPED BY  error that stopped the lane; the lane retries automatically
 
             The job's connectors, warnings, and what each paused lane is waiting for follow.
-            A PySpark job shows its streaming queries instead.
+            A PySpark job shows its streaming queries instead, and the worker, the rows and the
+            state bytes of each of their lanes.
 
               millrace job progress top-routes --watch
             """,
@@ -60,10 +61,15 @@ enum JobProgressCommand {
     }
 
     /// Prints the tables of lanes and connectors, warnings, and what lanes are waiting for.
-    static func show(_ lanes: [LaneStatus], _ invocation: Invocation) {
-        guard lanes.first?.query == nil else { return QueryView.show(lanes, invocation) }
+    /// - Parameter isFailing: Whether the job keeps failing, so that a lag of 0 means nothing.
+    static func show(_ lanes: [LaneStatus], _ invocation: Invocation, isFailing: Bool = false) {
+        guard lanes.first?.query == nil else {
+            return QueryView.show(lanes, invocation, isFailing: isFailing)
+        }
         let stale = StaleReports(lanes)
-        let rows = lanes.map { row($0, isStale: stale.lanes.contains($0.lane)) }
+        let rows = lanes.map {
+            row($0, isStale: stale.lanes.contains($0.lane), isFailing: isFailing)
+        }
         invocation.show(
             Listing(columns: laneColumns, rows: rows, json: .list(lanes.map(\.statusJSON))))
         guard invocation.output != .json, !invocation.has("no-headers") else { return }
@@ -87,9 +93,14 @@ enum JobProgressCommand {
         Column("RESTARTS", right: true), Column("REPORTED"), Column("STOPPED BY"),
     ]
 
-    private static func row(_ lane: LaneStatus, isStale: Bool) -> [String] {
+    static func lagText(of lane: LaneStatus, isFailing: Bool) -> String {
+        guard let lag = lane.knownLag, lag > 0 || !isFailing else { return "–" }
+        return "\(lag)"
+    }
+
+    private static func row(_ lane: LaneStatus, isStale: Bool, isFailing: Bool) -> [String] {
         return [
-            "\(lane.lane)", lane.process, "\(lane.lag)",
+            "\(lane.lane)", lane.process, lagText(of: lane, isFailing: isFailing),
             lane.lag == 0 ? "–" : "\(lane.behindMs / 1000) s",
             lane.slowest?.reached.map(\.rfc3339) ?? "–",
             lane.slowest?.heldBackBy.map { "\($0)" } ?? "–", "\(lane.stateKeys)",

@@ -69,7 +69,7 @@ enum JobView {
                 ], rows: rows, json: described.json))
         if invocation.output != .json, !described.lanes.isEmpty {
             Terminal.write("\n")
-            JobProgressCommand.show(described.lanes, invocation)
+            JobProgressCommand.show(described.lanes, invocation, isFailing: described.isFailing)
         }
         if invocation.output != .json, let source = described.source {
             let heading = "\(source.file)\(source.isTruncated ? " (truncated)" : ""):"

@@ -30,7 +30,7 @@ enum SQLCommand {
                 "secrets-dir", .directory,
                 "Read ${secret:NAME} from the file NAME in this directory (default: "
                     + "MILLRACE_SECRETS_DIR)"),
-            SharedFlags.schemaRegistry,
+            StateDirectoryFlag.flag, SharedFlags.schemaRegistry,
         ],
         isClient: true, hasOutput: false, run: run)
 
@@ -38,6 +38,7 @@ enum SQLCommand {
         guard !invocation.has("file") || invocation.arguments.isEmpty else {
             throw .usage("give either --file or a script, not both")
         }
+        try StateDirectoryFlag.apply(invocation)
         var words = try invocation.prepareSQLProgram()
         for name in ["file", "lanes", "output", "secrets-dir"] {
             if let value = invocation.text(name) { words += ["--\(name)", value] }

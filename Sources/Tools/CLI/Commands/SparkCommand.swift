@@ -49,7 +49,7 @@ enum SparkCommand {
 
     /// The flags of a program in `job submit` and `job upgrade`.
     static let jobFlags = flags(defaultName: "").filter {
-        !["name", "secrets-dir"].contains($0.name)
+        !["name", "secrets-dir", "state-dir"].contains($0.name)
     }
 
     private static func flags(defaultName: String) -> [Flag] {
@@ -65,6 +65,7 @@ enum SparkCommand {
                 "secrets-dir", .directory,
                 "Read ${secret:NAME} in options from the file NAME in this directory (default: "
                     + "MILLRACE_SECRETS_DIR)"),
+            StateDirectoryFlag.flag,
             Flag("properties-file", .file, "Read session settings from this file"),
             Flag(
                 "py-files", .text("PATH[,...]"),
@@ -120,7 +121,8 @@ enum SparkCommand {
     private static func arguments(
         of invocation: Invocation, defaultName: String
     ) throws(CLIError) -> [String] {
-        try invocation.sqlConnectionArguments(marksDefault: true)
+        try StateDirectoryFlag.apply(invocation)
+        return try invocation.sqlConnectionArguments(marksDefault: true)
             + ["--name", topicPrefix(invocation.text("name") ?? defaultName)]
             + programArguments(of: invocation)
     }

@@ -40,6 +40,12 @@ function problems({ errors, trouble, concerns: warnings }) {
   ].filter(Boolean);
 }
 
+function lagNote({ progress, caught_up: isCaughtUp }) {
+  if (progress.lag === null) return "Unknown";
+  if (progress.lag > 0) return `${duration(progress.behind_ms)} behind`;
+  return isCaughtUp ? "Caught up" : "At the last report";
+}
+
 function summary(job) {
   const progress = job.progress ?? {};
   const rate = (value) => (value === null || value === undefined ? MISSING : `${compact(value)}/s`);
@@ -54,7 +60,7 @@ function summary(job) {
       note: note(() => plural(progress.records_out, "record")),
     }),
     tile("Lag", number(progress.lag), {
-      note: note(() => (progress.lag > 0 ? `${duration(progress.behind_ms)} behind` : "Caught up")),
+      note: note(() => lagNote(job)),
     }),
     tile("Batch time", duration(job.progress && progress.process_ms + progress.commit_ms), {
       note: note(() => `${duration(progress.commit_ms)} to commit`),
@@ -153,8 +159,10 @@ export default function render(page) {
     fill(watermark, watermarkDetails(job.watermark, job.queries.length > 0));
     charts.update(job);
     graph.update(job.graph, job.watermark.operator);
-    lanes.update(job.lanes);
-    queries.update(job.lanes.filter((lane) => lane.query));
+    const isLagUnknown = job.progress?.lag === null;
+    const reports = job.lanes.map((lane) => ({ ...lane, isLagUnknown }));
+    lanes.update(reports);
+    queries.update(reports.filter((lane) => lane.query));
     graph.element.hidden = laneCard.hidden = job.queries.length > 0;
     queryCard.hidden = !laneCard.hidden;
     connectors.update(job.connectors);

@@ -19,7 +19,8 @@ export function message(title, read) {
 }
 
 function laneLag(lane) {
-  return lane.sources.reduce((sum, source) => sum + Math.max(0, source.end - source.position), 0);
+  const lag = lane.sources.reduce((sum, { end, position }) => sum + Math.max(0, end - position), 0);
+  return lag === 0 && (lane.isLagUnknown || lane.stopped_by) ? null : lag;
 }
 
 function laneWatermark(lane) {

@@ -51,6 +51,16 @@ package struct JobDescription: Sendable {
         }
     }
 
+    /// Whether the lanes' reports may be those of a process or a lane that has failed.
+    package var isFailing: Bool { state == .crashLooping || state == .failing }
+
+    /// Whether the job runs stably, and current reports say that it has read all of its input.
+    package var isCaughtUp: Bool {
+        let isStable = state == .running && job.recentCrash == nil || state == .finished
+        return isStable && !lanes.isEmpty && lanes.allSatisfy { $0.knownLag == 0 }
+            && StaleReports(lanes).lanes.isEmpty
+    }
+
     /// The error of a failing connector, else of a stopped lane, else the last one of a process.
     package var trouble: String? {
         if let definitionProblem { return definitionProblem }
@@ -76,7 +86,9 @@ package struct JobDescription: Sendable {
         }
     }
 
-    package var health: JobHealth { JobHealth(state, lanes: lanes, lanesError: lanesError) }
+    package var health: JobHealth {
+        JobHealth(state, lanes: lanes, lanesError: lanesError, recentCrash: job.recentCrash)
+    }
 
     private var kind: String? {
         record.map { $0.isProgram ? "pyspark" : $0.isBundle ? "sql" : "swift" }
@@ -96,13 +108,13 @@ package struct JobDescription: Sendable {
     }
 
     package var json: JSONValue {
-        let progress = JobProgress(lanes: lanes, isRunning: job.running > 0)
+        let progress = JobProgress(lanes: lanes, isRunning: job.running > 0, isFailing: isFailing)
         let details: [(String, JSONValue)] = [
             ("lanes", .list(lanes.map(\.statusJSON))), ("progress", progress.json),
             ("watermark", JobWatermark(lanes).json), ("graph", progress.graph),
             ("errors", .list(errors)), ("queries", .list(lanes.compactMap(\.queryJSON))),
             ("warnings", .list(LaneStatus.warnings(of: lanes).map { .text($0) })),
-            ("script", source?.json ?? .null),
+            ("script", source?.json ?? .null), ("caught_up", .boolean(isCaughtUp)),
         ]
         return .object(summary + details)
     }

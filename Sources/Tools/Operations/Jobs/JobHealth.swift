@@ -16,7 +16,7 @@ package struct JobHealth: Sendable {
     /// - Parameter nowMs: nil for this host's clock.
     package init(
         _ state: JobDescription.State, lanes: [LaneStatus], lanesError: String? = nil,
-        nowMs: Int64? = nil
+        recentCrash: String? = nil, nowMs: Int64? = nil
     ) {
         guard ![.finished, .halted, .cancelled].contains(state) else {
             level = .inactive
@@ -40,6 +40,9 @@ package struct JobHealth: Sendable {
             let silence =
                 lanes.isEmpty ? lanesError ?? "the job has not reported its progress yet" : nil
             concerns += [silence, StaleReports(lanes, nowMs: now).warning].compactMap(\.self)
+            if let recentCrash {
+                concerns.insert("restarted after a failure: \(recentCrash)", at: 0)
+            }
             level = concerns.isEmpty ? .good : .warning
         case .waiting, .starting, .halting: level = .warning
         default: level = .bad

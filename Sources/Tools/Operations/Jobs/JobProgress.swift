@@ -8,9 +8,17 @@ package struct JobProgress {
 
     private let lanes: [LaneStatus]
     private let isRunning: Bool
+    private let isFailing: Bool
 
-    package init(lanes: [LaneStatus], isRunning: Bool) {
-        (self.lanes, self.isRunning) = (lanes, isRunning)
+    /// - Parameter isFailing: Whether the reports may be those of a process that has failed.
+    package init(lanes: [LaneStatus], isRunning: Bool, isFailing: Bool = false) {
+        (self.lanes, self.isRunning, self.isFailing) = (lanes, isRunning, isFailing)
+    }
+
+    /// Nil if no lag is reported, but a failure or a start may be hiding one.
+    private var lag: Int64? {
+        let total = Int64(lanes.sum { Int($0.lag) })
+        return total == 0 && (isFailing || lanes.contains { $0.knownLag == nil }) ? nil : total
     }
 
     /// Null until a lane has reported.
@@ -34,7 +42,7 @@ package struct JobProgress {
         return .object([
             ("sampled_at", .integer(sampledAt)), ("input_rate", rate(\.inputRate)),
             ("output_rate", rate(\.outputRate)), ("records_in", reported(\.recordsIn)),
-            ("records_out", reported(\.recordsOut)), ("lag", total { Int($0.lag) }),
+            ("records_out", reported(\.recordsOut)), ("lag", JSONValue(lag)),
             ("behind_ms", .integer(lanes.map(\.behindMs).max() ?? 0)),
             ("batches", total(\.batches)), ("process_ms", .number(batch?.processMs ?? 0)),
             ("commit_ms", .number(batch?.commitMs ?? 0)), ("state_keys", total(\.stateKeys)),

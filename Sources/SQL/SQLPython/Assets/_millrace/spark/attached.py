@@ -95,6 +95,7 @@ class Attachment:
             raise
         self.server = server
         server.link.on_close(server.on_close)
+        server.link.request_memory_errors()
         return start
 
     def start(self) -> None:
@@ -104,8 +105,7 @@ class Attachment:
         classic("install").install(url, settings, paths)
         self.guard_builder()
         self.report_loss()
-        hook = sys.excepthook
-        sys.excepthook = lambda kind, error, _: hook(kind, classic("errors").as_uncaught(error), error.__traceback__)
+        classic("errors").install_excepthook()
 
     def restart(self) -> None:
         sessions = classic("sessions")
@@ -126,8 +126,9 @@ class Attachment:
         @wraps(SparkConnectClient, "_handle_error")
         def handle(original: Callable[..., Any], *values: Any, **options: Any) -> None:
             if self.server and self.server.is_lost:
-                raise SparkConnectException(f"Millrace's Spark Connect server {self.server.ending()}; create a new session with "
-                                            "SparkSession.builder.getOrCreate(), and start the queries again") from None
+                cause = self.server.memory_error() or f"Millrace's Spark Connect server {self.server.ending()}"
+                raise SparkConnectException(f"{cause}; create a new session with SparkSession.builder.getOrCreate(), and start "
+                                            "the queries again") from None
             original(*values, **options)
 
     def stop(self) -> None:

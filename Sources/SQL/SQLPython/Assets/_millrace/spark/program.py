@@ -10,6 +10,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import importlib
+import mmap
 import os
 import signal
 import socket
@@ -18,10 +19,14 @@ import threading
 import types
 from typing import Any, NoReturn
 
-from _millrace.spark import client
+from _millrace.spark import client, memory
 from _millrace.spark.link import Link, SetupError, exit_now
 
 JOB_FAILED = 3
+# The server's exit status after a failed allocation; see OutOfMemory.swift.
+OUT_OF_MEMORY = 4
+# Memory that is released to report a MemoryError.
+RESERVE_BYTES = 4 << 20
 
 
 class Server:
@@ -30,6 +35,7 @@ class Server:
     def __init__(self, link: Link, process: int, role: str) -> None:
         self.link, self.process, self.role, self.owner = link, process, role, os.getpid()
         self.lock, self.is_stopping, self.status = threading.RLock(), False, 0
+        self.kernel_kills = memory.kernel_kills()
 
     def stop(self) -> None:
         """Wait until the server has stopped its queries. A job fails with its server."""
@@ -49,7 +55,17 @@ class Server:
             return f"was killed by {signal.Signals(-self.status).name}"
         return "exited"
 
+    def memory_error(self) -> str | None:
+        """The error of a server that has ended for lack of memory."""
+        if self.status == OUT_OF_MEMORY:
+            return self.link.memory_errors[0]
+        if self.status == -signal.SIGKILL and memory.kernel_kills() > self.kernel_kills:
+            return self.link.memory_errors[-1]
+        return None
+
     def describe_loss(self) -> str:
+        if error := self.memory_error():
+            return f"\nmillrace: error: {error}\n"
         return f"millrace: error: the Spark Connect server {self.ending()}; run the program again to resume its queries\n"
 
     def on_close(self) -> None:
@@ -83,22 +99,24 @@ def run_program(link: Link, server: Server, main_module: types.ModuleType) -> No
 
     url, settings, paths = link.receive_start()
     link.on_close(server.on_close)
+    link.request_memory_errors()
     os.environ["SPARK_REMOTE"] = url
     install.install(url, settings, paths)
     if server.role != "program":
         prepare_job(server)
     path = main_module.__file__ = os.path.abspath(sys.argv[0])
     sys.path.insert(0, os.path.dirname(os.path.realpath(path)))
+    reserve = mmap.mmap(-1, RESERVE_BYTES, flags=mmap.MAP_PRIVATE)
     try:
         with open(path, "rb") as file:
             code = compile(file.read(), path, "exec", dont_inherit=True)
         exec(code, vars(main_module))
     except BaseException as failure:
+        reserve.close()
         if server.role != "program" and not isinstance(failure, SystemExit):
             with contextlib.suppress(OSError):
                 link.socket.sendall(errors.describe(failure).encode(errors="replace"))
-        hook = sys.excepthook
-        sys.excepthook = lambda kind, error, _: hook(kind, errors.as_uncaught(error), error.__traceback__)
+        errors.install_excepthook()
         raise
 
 

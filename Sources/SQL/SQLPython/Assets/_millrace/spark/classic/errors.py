@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import os
 import re
+import sys
 import threading
 import traceback
 from collections.abc import Callable
@@ -15,6 +16,7 @@ from pyspark.errors.exceptions.connect import SparkException, SparkRuntimeExcept
 from pyspark.sql.connect.client import core
 
 from _millrace import tracebacks
+from _millrace.spark import memory
 from _millrace.spark.classic.java import Throwable, error_class
 from _millrace.spark.classic.patching import wraps
 
@@ -42,10 +44,21 @@ def as_uncaught(error: BaseException) -> BaseException:
     return without_internal_frames(error)
 
 
+def install_excepthook() -> None:
+    previous = sys.excepthook
+
+    def hook(kind: type[BaseException], error: BaseException, _: object) -> None:
+        previous(kind, as_uncaught(error), error.__traceback__)
+        if cause := memory.explain(error):
+            print(f"millrace: error: {cause}", file=sys.stderr)
+
+    sys.excepthook = hook
+
+
 def describe(error: BaseException) -> str:
     """The innermost frames of the program, and the start of the message."""
     frames = "".join(traceback.format_tb(without_internal_frames(error).__traceback__))[-TRACEBACK_CHARACTERS:]
-    message = "".join(traceback.format_exception_only(type(error), error))[:TRACEBACK_CHARACTERS]
+    message = memory.explain(error) or "".join(traceback.format_exception_only(type(error), error))[:TRACEBACK_CHARACTERS]
     return f"Traceback (most recent call last):\n{frames}{message}".rstrip()
 
 
