@@ -67,6 +67,8 @@ final class ReplaySession: FrameEnvironment, PythonInterpreter {
 
     // MARK: FrameEnvironment
 
+    func isPersisted(_ relation: Relation) -> Bool { false }
+
     var settings: QuerySettings { state.withLock { $0.settings } }
     var function: FunctionRequest? { nil }
     var impliedANSI: Bool? { nil }

@@ -95,13 +95,18 @@ extension Analysis {
     func mapInPandas(_ body: ProtoMessage<Proto.MapPartitions>, _ input: Frame) throws -> Frame {
         let function = try PythonFunction(
             try body.child(.func), accepting: [.frameIterator], in: environment)
-        return try apply(function, to: input, keys: [])
+        let parts = partitions(of: input)
+        let result = try apply(
+            function, to: parts?.rows ?? input, keys: parts.map { [$0.number] } ?? [])
+        // The results do not show the keys of their partition.
+        return input.partitioning.key == nil ? result.with(input.partitioning) : result
     }
 
     func applyInPandas(_ body: ProtoMessage<Proto.GroupMap>, _ input: Frame) throws -> Frame {
         let function = try PythonFunction(
             try body.child(.func), accepting: [.group, .groupIterator], in: environment)
-        return try apply(function, to: input, keys: try body.messages(.groupingExpressions))
+        let keys = try translator(input).list(try body.messages(.groupingExpressions))
+        return try apply(function, to: input, keys: keys)
     }
 
     func applyInPandasWithState(
@@ -129,7 +134,7 @@ extension Analysis {
         }
         let fields = try Self.fields(
             of: try Parser.sparkType(body.string(.stateSchema) ?? "").type, "state")
-        let keys = try body.messages(.groupingExpressions, as: Proto.Expression.self)
+        let keys = try translator(input).list(try body.messages(.groupingExpressions))
         return try apply(function, to: input, keys: keys) { rows in
             let time = TimeMarks().of(rows).eventTime()
             guard time != nil || timeout != .eventTime else {
@@ -143,13 +148,11 @@ extension Analysis {
     }
 
     private func apply(
-        _ function: PythonFunction, to input: Frame,
-        keys messages: [ProtoMessage<Proto.Expression>],
+        _ function: PythonFunction, to input: Frame, keys: [ExpressionSyntax],
         state: (Relation) throws -> PythonGroupCall.State? = { _ in nil }
     ) throws -> Frame {
         var function = function
         function.results = try Self.fields(of: function.results[0].type, "output")
-        let keys = try translator(input).list(messages)
         let rows = try select(keys + input.visible.map { input.reference($0) }, over: input)
             .relation
         try Functions.refuseCalendarInterval(

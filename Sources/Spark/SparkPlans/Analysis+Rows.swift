@@ -14,7 +14,7 @@ extension Analysis {
         }
     }
 
-    /// A query has one partition, so `sortWithinPartitions` also sorts all rows.
+    /// `sortWithinPartitions` also sorts all rows, but keeps their partitioning.
     func sort(_ body: ProtoMessage<Proto.Sort>, _ input: Frame) throws -> Frame {
         let order = try body.messages(.order, as: Proto.Expression.SortOrder.self)
         return try rowStep(input) { wide in
@@ -24,6 +24,7 @@ extension Analysis {
                 syntax, order: try order.map(translator(source).order), over: source,
                 isAggregation: true)
         }
+        .following(input, sortsWithin: body.bool(.isGlobal) != true)
     }
 
     /// Applies a filter or a sort, whose expressions can also use the columns that earlier steps
@@ -61,10 +62,14 @@ extension Analysis {
         ).withStatefulNullability
     }
 
-    /// Only the hint with which classic/sessions.py marks a table from pandas has an effect.
+    /// Only two hints have an effect: classic/sessions.py marks a table from pandas, and
+    /// classic/frames.py requests the number of partitions.
     func hint(_ body: ProtoMessage<Proto.Hint>, _ input: Frame) throws -> Frame {
-        input.keepingColumns(
-            body.string(.name) == "millrace-local" ? input.relation.asLocalTable : input.relation)
+        switch body.string(.name) {
+        case "millrace-local": input.keepingColumns(input.relation.asLocalTable)
+        case "millrace-partitions": try partitionCount(of: input)
+        default: input.keepingColumns(input.relation)
+        }
     }
 
     func offset(_ body: ProtoMessage<Proto.Offset>, _ input: Frame) throws -> Frame {
@@ -108,18 +113,5 @@ extension Analysis {
         return input.keepingColumns(
             try input.relation.withWatermark(
                 column: column, delay: delay, stream: body.encoded.hashValue))
-    }
-
-    /// Partitioning has no effect, but its columns must exist.
-    func repartition(
-        _ body: ProtoMessage<Proto.RepartitionByExpression>, _ input: Frame
-    ) throws -> Frame {
-        let keys = try body.messages(.partitionExprs, as: Proto.Expression.self).map { key in
-            try key.message(.sortOrder, as: Proto.Expression.SortOrder.self)?.child(.child) ?? key
-        }
-        _ = try restoring(input, keysOnly: false) {
-            try select(try translator($0).list(keys), over: $0)
-        }
-        return input.keepingColumns(input.relation)
     }
 }

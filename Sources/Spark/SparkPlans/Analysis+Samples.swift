@@ -90,6 +90,7 @@ extension Analysis {
         }
         return input.keepingColumns(
             try input.relation.observed(as: name, planID: planID ?? 0, metrics: metrics),
-            isTransparent: false)
+            isTransparent: false
+        ).following(input)
     }
 }

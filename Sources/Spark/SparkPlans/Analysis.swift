@@ -120,7 +120,7 @@ final class Analysis {
         case .offset: unary(offset)
         case .deduplicate: unary(deduplicate)
         case .subqueryAlias: unary(alias)
-        case .repartition: ignoring(Proto.Repartition.self)
+        case .repartition: unary(repartition, keepsPartitions: false)
         case .hint: unary(hint)
         case .toDF: unary(renameAll)
         case .withColumnsRenamed: unary(rename)
@@ -129,7 +129,7 @@ final class Analysis {
         case .withColumns: unary(withColumns)
         case .unpivot: unary(unpivot)
         case .toSchema: unary(toSchema)
-        case .repartitionByExpression: unary(repartition)
+        case .repartitionByExpression: unary(repartitionByKeys, keepsPartitions: false)
         case .mapPartitions: unary(mapInPandas)
         case .groupMap: unary(applyInPandas)
         case .withWatermark: unary(withWatermark)
@@ -149,18 +149,18 @@ final class Analysis {
         }
     }
 
+    /// - Parameter keepsPartitions: Whether the input's partitioning applies, where the step's
+    ///   operators allow it.
     private func unary<Body: UnaryRelation>(
-        _ apply: @escaping (ProtoMessage<Body>, _ input: Frame) throws -> Frame
+        _ apply: @escaping (ProtoMessage<Body>, _ input: Frame) throws -> Frame,
+        keepsPartitions: Bool = true
     ) -> Step {
         { [self] choice in
             let body = choice.body(as: Body.self)
-            return try apply(body, try frame(try body.child(.input)))
+            let input = try frame(try body.child(.input))
+            let result = try apply(body, input)
+            return keepsPartitions ? result.following(input) : result
         }
-    }
-
-    /// A step that has no effect on the rows.
-    private func ignoring<Body: UnaryRelation>(_ type: Body.Type) -> Step {
-        unary { (_: ProtoMessage<Body>, input) in input.keepingColumns(input.relation) }
     }
 
     private static func refusal(_ choice: ProtoChoice<Proto.Relation>) -> SparkError {

@@ -10,6 +10,7 @@ package struct DataFrame: Sendable {
     package internal(set) var extended: Relation?
     /// The metadata of columns as JSON, by index.
     var metadata: [Int: String] = [:]
+    var partitioning = Partitioning()
 
     init(_ relation: Relation, schema: [SparkField]) {
         (self.relation, self.schema) = (relation, schema)
@@ -61,6 +62,8 @@ package protocol FrameEnvironment: AnyObject, Sendable {
     /// The table of a memory sink, whose scans read its latest rows; nil if there is none.
     /// - Parameter name: in lower case.
     func memoryTable(named name: String) -> DataFrame?
+    /// Whether the program has called `persist` on a DataFrame with these rows.
+    func isPersisted(_ relation: Relation) -> Bool
     /// Checks the options of a Kafka source.
     func check(_ table: TableDefinition) throws(SparkError)
     /// Requests the columns of a `jdbc` table from its database.

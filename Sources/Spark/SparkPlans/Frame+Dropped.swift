@@ -38,9 +38,7 @@ extension Relation {
     ///   - columns: the further columns.
     ///   - wide: replaces `original`, and starts with its columns.
     ///   - original: a relation that this one reads through its first inputs.
-    fileprivate func passing(_ columns: [Int], of wide: Relation, for original: Relation)
-        -> Relation?
-    {
+    func passing(_ columns: [Int], of wide: Relation, for original: Relation) -> Relation? {
         if self === original { return wide.selecting(Array(fields.indices) + columns) }
         guard inputs.count == 1, let input = inputs[0].passing(columns, of: wide, for: original)
         else { return nil }

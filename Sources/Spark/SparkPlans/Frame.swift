@@ -28,16 +28,18 @@ final class Frame: Sendable {
     let aggregation: SelectSyntax?
     /// Whether all columns are known to be visible, and to have the names of the relation's fields.
     let hasFieldNames: Bool
+    let partitioning: Partitioning
 
     init(
         _ relation: Relation, columns: [Column], inputs: [Frame] = [], planID: Int64? = nil,
-        isTransparent: Bool = false, aggregation: SelectSyntax? = nil, hasFieldNames: Bool = false
+        isTransparent: Bool = false, aggregation: SelectSyntax? = nil, hasFieldNames: Bool = false,
+        partitioning: Partitioning = Partitioning()
     ) {
         (self.relation, self.columns, self.inputs, self.planID) = (
             relation, columns, inputs, planID
         )
         (self.isTransparent, self.aggregation) = (isTransparent, aggregation)
-        self.hasFieldNames = hasFieldNames
+        (self.hasFieldNames, self.partitioning) = (hasFieldNames, partitioning)
     }
 
     convenience init(_ frame: DataFrame, qualifier: String? = nil) {
@@ -89,7 +91,23 @@ final class Frame: Sendable {
 
     /// The same step with another relation for its rows.
     func replacing(_ other: Relation) -> Frame {
-        other === relation ? self : Frame(other, columns: columns, inputs: inputs, planID: planID)
+        guard other !== relation else { return self }
+        return Frame(
+            other, columns: columns, inputs: inputs, planID: planID, partitioning: partitioning)
+    }
+
+    func with(_ partitioning: Partitioning) -> Frame {
+        Frame(
+            relation, columns: columns, inputs: inputs, planID: planID,
+            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames,
+            partitioning: partitioning)
+    }
+
+    /// The step with the partitioning that it keeps of its input.
+    func following(_ input: Frame, sortsWithin: Bool = false) -> Frame {
+        let kept = input.partitioning.passed(
+            from: input.relation, to: relation, sortsWithin: sortsWithin)
+        return kept.count > 1 ? with(kept) : self
     }
 
     /// The input and the column of it that a column copies.
@@ -118,11 +136,12 @@ final class Frame: Sendable {
     /// The step with the client's number.
     func identified(as planID: Int64?) -> Frame {
         guard self.planID == nil else {
-            return keepingColumns(relation).identified(as: planID)
+            return keepingColumns(relation).following(self).identified(as: planID)
         }
         return Frame(
             relation, columns: columns, inputs: inputs, planID: planID,
-            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames)
+            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames,
+            partitioning: partitioning)
     }
 
     var dataFrame: DataFrame {
@@ -138,6 +157,7 @@ final class Frame: Sendable {
         var frame = DataFrame(
             rows, schema: visible.map { SparkField(name($0), type($0), columns[$0].nullability) })
         if rows !== relation { frame.extended = relation }
+        frame.partitioning = partitioning.passed(from: relation, to: rows)
         for (index, column) in visible.enumerated() {
             frame.metadata[index] = columns[column].metadata
         }

@@ -1,6 +1,7 @@
 """PySpark programs read and write JSON, CSV, text and Parquet files, on this host and in S3."""
 from pathlib import Path
 
+import pytest
 from harness import ROOT
 
 HERE = Path(__file__).parent
@@ -22,6 +23,15 @@ def test_damaged_files_strings_and_restarts_match_spark(millrace, cluster, direc
     assert result.stdout.splitlines() == (HERE / "file_input_cases.txt").read_text().splitlines()
     for warning in ["skipping the rest of", "a restart gets a new checkpoint", "keeps the multipleWatermarkPolicy"]:
         assert warning in result.stderr
+
+
+@pytest.mark.parametrize("size", ["small", pytest.param("large", marks=pytest.mark.slow)])
+def test_partitions_and_threads_of_a_write(millrace, cluster, directory, run, size):
+    (directory / "work").mkdir()
+    lanes = ["--conf", "spark.millrace.splitBytes=64b", "--conf", "spark.millrace.threads=3"] if size == "small" else []
+    result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python", *lanes,
+                 HERE / "file_partitions.py", size, cwd=directory / "work", timeout=240)
+    assert result.stdout.splitlines() == ["ok"]
 
 
 def test_streams_buckets_and_refusals(cluster, script):

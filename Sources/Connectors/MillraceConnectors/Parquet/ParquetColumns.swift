@@ -51,6 +51,26 @@ final class ParquetColumns {
         try end.bytes.withBytes(output)
     }
 
+    /// Ends the last row group, and writes no footer.
+    func finishPiece(to output: FileOutput) throws -> ParquetPiece {
+        if group.rows > 0 { try finishRowGroup(to: output) }
+        return ParquetPiece(rowGroups: footer.rowGroups, byteCount: fileBytes - Self.magic.count)
+    }
+
+    /// Writes the footer of a file that has these pieces after its start.
+    func finish(joining pieces: [ParquetPiece], to output: FileOutput) throws {
+        var shift = 0
+        footer.rowGroups = []
+        for piece in pieces {
+            for var moved in piece.rowGroups {
+                for index in moved.chunks.indices { moved.chunks[index].offset += shift }
+                footer.rowGroups.append(moved)
+            }
+            shift += piece.byteCount
+        }
+        try finish(to: output)
+    }
+
     private func finishRowGroup(to output: FileOutput) throws {
         var chunks: [ParquetChunk] = []
         for index in footer.leaves.indices {

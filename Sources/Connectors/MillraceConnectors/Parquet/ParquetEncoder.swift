@@ -3,7 +3,7 @@ internal import MillraceStreams
 /// Encodes rows as Parquet files with optional columns.
 final class ParquetEncoder: FileEncoder {
     private let reader: RowReader
-    private let file: ParquetColumns
+    let file: ParquetColumns
     private let takesColumnBatches: Bool
     private let pageWriter: PageWriter
     /// The columns of each kind, with their indices in the reader's schema.

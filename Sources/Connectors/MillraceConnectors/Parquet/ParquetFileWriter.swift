@@ -1,6 +1,15 @@
 package import MillraceStreams
 
-/// Writes JSON rows as Parquet files, one file at a time, for callers that are not a file sink.
+/// Describes row groups that were encoded apart from their file.
+package struct ParquetPiece {
+    /// With the offsets that they would have at the start of a file.
+    let rowGroups: [(rows: Int, chunks: [ParquetChunk])]
+    let byteCount: Int
+}
+
+/// Writes JSON rows as pieces of Parquet files, for callers that are not a file sink. A file has
+/// the output of one `start`, of its pieces, and of `finish`. Each piece also begins with `start`,
+/// whose output is discarded.
 package final class ParquetFileWriter {
     private let reader: RowReader
     private let encoder: ParquetEncoder
@@ -17,5 +26,11 @@ package final class ParquetFileWriter {
         try encoder.add(json, to: output)
     }
 
-    package func finish(to output: FileOutput) throws { try encoder.finish(to: output) }
+    package func finishPiece(to output: FileOutput) throws -> ParquetPiece {
+        try encoder.file.finishPiece(to: output)
+    }
+
+    package func finish(joining pieces: [ParquetPiece], to output: FileOutput) throws {
+        try encoder.file.finish(joining: pieces, to: output)
+    }
 }

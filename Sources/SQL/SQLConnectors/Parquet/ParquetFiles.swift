@@ -91,15 +91,17 @@ package final class ParquetRowEncoder {
     }
 }
 
-/// Writes rows as Parquet files with native nested types, one file at a time.
+/// Writes rows with native nested types, as `ParquetFileWriter` describes.
 package final class ParquetRowWriter {
     private let encoder: ParquetRowEncoder
     private let writer: ParquetFileWriter
 
     package init(_ fields: [SQLField], compression: ParquetOptions.Compression) {
         encoder = ParquetRowEncoder(fields)
-        writer = ParquetFileWriter(
-            encoder.schema, options: ParquetOptions(compression: compression, nestedTypes: .native))
+        // A piece is one row group, unless its rows are much larger as JSON.
+        let options = ParquetOptions(
+            compression: compression, rowGroupBytes: 64 << 20, nestedTypes: .native)
+        writer = ParquetFileWriter(encoder.schema, options: options)
     }
 
     package func start(to output: FileOutput) throws { try writer.start(to: output) }
@@ -109,5 +111,11 @@ package final class ParquetRowWriter {
         try writer.add(encoder.json(of: row), to: output)
     }
 
-    package func finish(to output: FileOutput) throws { try writer.finish(to: output) }
+    package func finishPiece(to output: FileOutput) throws -> ParquetPiece {
+        try writer.finishPiece(to: output)
+    }
+
+    package func finish(joining pieces: [ParquetPiece], to output: FileOutput) throws {
+        try writer.finish(joining: pieces, to: output)
+    }
 }

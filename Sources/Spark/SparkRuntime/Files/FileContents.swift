@@ -4,10 +4,11 @@ internal import MillraceRecords
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
+internal import SQLRuntime
 internal import SQLValues
 internal import SparkWire
 
-/// Encodes rows as the contents of files, one file at a time.
+/// Encodes rows as the contents of files, one piece at a time. Pieces are joined to a file.
 final class FileContents {
     /// The end of the files' names, such as `.csv.gz`.
     let suffix: String
@@ -17,10 +18,14 @@ final class FileContents {
     private var header: [UInt8] = []
     private let ending: [UInt8]
     private let isGzip: Bool
+    private var reader: SpanReader
+    /// The latest piece, and the description of its row groups.
     private let buffer = ValueWriter()
+    private var rowGroups: ParquetPiece?
 
     init(_ fields: [SQLField], options: FileOptions) throws {
         let format = options.format
+        reader = SpanReader(columnCount: fields.count)
         let codec = (options["compression"] ?? options["codec"])?.lowercased()
         let isPlain = codec == "none" || codec == "uncompressed"
         (ending, isGzip) = (Array((options["linesep"] ?? "\n").utf8), codec == "gzip")
@@ -51,36 +56,61 @@ final class FileContents {
         header = Array(buffer.bytes) + ending
     }
 
-    /// - Parameter next: Returns a row in `ValueWriter`'s encoding, or nil at the end of the file.
-    func write(to output: FileOutput, next: () throws -> Bytes?) throws {
+    /// Writes one file. Its bytes do not depend on the number of encoders.
+    /// - Parameter encoders: One for each thread.
+    static func write(
+        _ pieces: [[RowSpan]], with encoders: [FileContents], to output: FileOutput,
+        isCancelled: () -> Bool
+    ) throws {
+        var rowGroups: [ParquetPiece] = []
+        try encoders[0].parquet?.start(to: output)
+        for first in stride(from: 0, to: pieces.count, by: encoders.count) {
+            if isCancelled() { throw ShellError.interrupted }
+            let count = min(encoders.count, pieces.count - first)
+            try LaneThreads.runEach(of: count) {
+                try encoders[$0].encode(pieces[first + $0], isFirst: first + $0 == 0)
+            }
+            for encoder in encoders.prefix(count) {
+                try output(UnsafeRawBufferPointer(encoder.buffer.bytes))
+                if let piece = encoder.rowGroups { rowGroups.append(piece) }
+            }
+        }
+        try encoders[0].parquet?.finish(joining: rowGroups, to: output)
+    }
+
+    private func encode(_ piece: [RowSpan], isFirst: Bool) throws {
+        let (buffer, records, ending, calendar) = (buffer, records, ending, calendar)
+        let output: FileOutput = { buffer.append(raw: $0.assumingMemoryBound(to: UInt8.self)) }
+        buffer.reset()
         if let parquet {
-            try parquet.start(to: output)
-            while let row = try next() {
-                try calendar?.check(row: row)
-                try parquet.add(row, to: output)
+            try parquet.start { _ in }
+            for span in piece {
+                try reader.forEachRow(in: span) { row in
+                    try calendar?.check(row: row)
+                    try parquet.add(row, to: output)
+                }
             }
-            return try parquet.finish(to: output)
+            rowGroups = try parquet.finishPiece(to: output)
+            return
         }
-        func flush() throws {
-            defer { buffer.reset() }
-            let bytes = UnsafeRawBufferPointer(buffer.bytes)
-            guard isGzip else { return try output(bytes) }
-            // A gzip file is a sequence of members.
-            var member = ByteWriter()
-            CodecContexts().compress(bytes, codec: .gzip, level: nil, into: &member)
-            try member.withBytes(output)
-        }
-        header.withUnsafeBufferPointer { buffer.reset().append(raw: $0) }
-        while let row = try next() {
-            if buffer.count >= 4 << 20 { try flush() }
-            if let records {
-                try records.append(row, to: buffer)
-            } else {
-                var reader = ValueReader(row)
-                buffer.append(raw: reader.bytes() ?? .empty)
+        if isFirst { try header.withUnsafeBytes(output) }
+        for span in piece {
+            try reader.forEachRow(in: span) { row in
+                if let records {
+                    try records.append(row, to: buffer)
+                } else {
+                    var reader = ValueReader(row)
+                    buffer.append(raw: reader.bytes() ?? .empty)
+                }
+                ending.withUnsafeBufferPointer { buffer.append(raw: $0) }
             }
-            ending.withUnsafeBufferPointer { buffer.append(raw: $0) }
         }
-        try flush()
+        guard isGzip else { return }
+        // A gzip file is a sequence of members.
+        var member = ByteWriter()
+        CodecContexts().compress(
+            UnsafeRawBufferPointer(buffer.bytes), codec: .gzip, level: nil, into: &member)
+        buffer.reset()
+        try member.withBytes(output)
     }
 }

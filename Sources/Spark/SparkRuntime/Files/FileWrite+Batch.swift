@@ -2,6 +2,7 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceConnectors
 package import SparkWire
+internal import Synchronization
 
 // `DataFrame.write`.
 extension FileWrite {
@@ -25,23 +26,21 @@ extension FileWrite {
                 !partitions.isEmpty && options["partitionoverwritemode"]?.lowercased() == "dynamic"
             let replacesAll = mode == .overwrite && !isDynamic
             if replacesAll { try checkReplaceable() } else { try checkAppendable(store) }
-            let rows = try compute()
-            defer { withExtendedLifetime(rows) {} }
-            let parts = parts(of: rows)
+            let parts = try parts(of: try compute(), isCancelled: isCancelled)
             if address.bucket == nil, replacesAll || address.localType == nil,
                 try replaceDirectory(with: parts, isCancelled)
             {
                 return
             }
-            let directories = Set(parts.map(\.directory))
+            let directories = Set(parts.map { Array($0.directory.utf8) })
             let old =
                 mode != .overwrite
                 ? []
                 : try paths(in: store) { path, isDirectory in
                     let directory = path.pathNames.dropLast().map { $0 + "/" }.joined()
-                    return isDirectory || replacesAll || directories.contains(directory)
+                    return isDirectory || replacesAll || directories.contains(Array(directory.utf8))
                 }
-            try add(parts, to: store, isCancelled)
+            try add(parts, to: store, at: address, isCancelled)
             try old.forEach(store.remove)
             try store.write(Self.marker, contents: [])
         } catch { throw SparkError(running: error) }
@@ -69,25 +68,29 @@ extension FileWrite {
 
     /// Writes files with new names. After a failure, it removes them again.
     private func add(
-        _ parts: [Part], to store: any ManagedFileStore, _ isCancelled: () -> Bool
+        _ parts: [FilePart], to store: any ManagedFileStore, at location: FileAddress,
+        _ isCancelled: () -> Bool
     ) throws {
-        let (contents, stem) = (try contents(), "part-00000-\(Uuid.random().standardText)")
-        var written: [String] = []
+        let (contents, id) = (try contents(), Uuid.random().standardText)
+        let files = parts.map { part in
+            let stem = "part-\(Self.padded(Int64(part.partition), 5))-\(id)"
+            return (path: Self.path(of: part, stem: stem, contents), part: part)
+        }
+        let written = Mutex<[String]>([])
         do {
-            for part in parts {
-                let path = Self.path(of: part, stem: stem, contents)
-                try write(part, as: path, contents, to: store, isCancelled: isCancelled)
-                written.append(path)
+            try write(files, to: store, at: location, isCancelled: isCancelled) { path in
+                written.withLock { $0.append(path) }
             }
         } catch {
-            for path in written { try? store.remove(path) }
+            for path in written.withLock({ $0 }) { try? store.remove(path) }
             throw error
         }
     }
 
     /// Fills a hidden directory beside the local one, and exchanges them in one step.
     /// - Returns: false if that is not possible there, as at a mount point.
-    private func replaceDirectory(with parts: [Part], _ isCancelled: () -> Bool) throws -> Bool {
+    private func replaceDirectory(with parts: [FilePart], _ isCancelled: () -> Bool) throws -> Bool
+    {
         let target = try FileAddress(FileAddress.resolved(address.path) ?? address.path)
         guard let name = target.names.last else { return false }
         let parent = target.replacing(names: target.names.dropLast())
@@ -106,7 +109,7 @@ extension FileWrite {
                 Self.removeTree(path)
             }
         }
-        try add(parts, to: store, isCancelled)
+        try add(parts, to: store, at: staging, isCancelled)
         try store.write(Self.marker, contents: [])
         let isMoved =
             target.localType == nil

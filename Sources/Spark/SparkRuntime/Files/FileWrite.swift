@@ -9,38 +9,31 @@ internal import Synchronization
 
 /// A checked `write` or `writeStream` of files. Each file appears only when it is complete.
 package struct FileWrite: Sendable {
-    /// The rows of one file.
-    struct Part {
-        /// Empty, or the partition directories with a slash at the end.
-        let directory: String
-        /// Counts the files of the directory.
-        let number: Int
-        /// They point into the `StoredRows`.
-        var rows: [Bytes] = []
-        var byteCount = 0
-    }
-
-    /// An object is uploaded from memory, in one request.
-    private static let objectBytesMax = 256 << 20
+    /// The partitions of the DataFrame. With `hasKey`, a further column has each row's partition,
+    /// modulo `count`. Otherwise they share the rows of each directory evenly.
+    package typealias Division = (count: Int, hasKey: Bool)
 
     let address: FileAddress
     let options: FileOptions
     /// The positions of the partition columns.
     let partitions: [Int]
-    private let fields: [SQLField]
+    let fields: [SQLField]
+    let division: Division
+    let threads: Int
     private let access: StoreAccess
     private let session: FileSession
 
     /// - Parameter options: With keys in lower case.
     package init(
         _ format: FileFormat, path: String?, options given: [String: String], fields: [SQLField],
-        partitionBy names: [String], in session: FileSession
+        partitionBy names: [String], division: Division, threads: Int, in session: FileSession
     ) throws(SparkError) {
         guard let path = path ?? given["path"] else {
             throw SparkError(
                 .illegalArgument, "writing \(format) files requires a path; set the option path")
         }
         (address, self.fields, self.session) = (try FileAddress(path), fields, session)
+        (self.division, self.threads) = (division, threads)
         if session.isJob, try FileAddress(".").contains(FileAddress(path)) {
             throw SparkError(
                 .illegalArgument,
@@ -76,9 +69,9 @@ package struct FileWrite: Sendable {
         do { _ = try contents() } catch { throw SparkError(running: error) }
     }
 
-    private var dataFields: [SQLField] {
-        fields.indices.filter { !partitions.contains($0) }.map { fields[$0] }
-    }
+    /// The positions of the columns that the files have.
+    var dataColumns: [Int] { fields.indices.filter { !partitions.contains($0) } }
+    private var dataFields: [SQLField] { dataColumns.map { fields[$0] } }
 
     func contents() throws -> FileContents { try FileContents(dataFields, options: options) }
 
@@ -109,76 +102,15 @@ package struct FileWrite: Sendable {
         return paths
     }
 
-    /// Assigns the rows to files. Without rows or partitions, there is one empty file.
-    func parts(of rows: StoredRows) -> [Part] {
-        let rowsMax = options.limit("maxrecordsperfile") ?? .max
-        let bytesMax = address.bucket == nil ? .max : Self.objectBytesMax
-        var parts = partitions.isEmpty ? [Part(directory: "", number: 0)] : []
-        var (latest, directories) = (partitions.isEmpty ? ["": 0] : [:], [[UInt8]: String]())
-        let cursor = StoredRows.Cursor(rows)
-        while cursor.advance() {
-            let key = partitions.flatMap { cursor.cells[$0] }
-            let directory = directories[key] ?? directory(of: cursor)
-            directories[key] = directory
-            let last = latest[directory]
-            if last.map({ parts[$0].rows.count >= rowsMax || parts[$0].byteCount >= bytesMax })
-                ?? true
-            {
-                latest[directory] = parts.count
-                parts.append(
-                    Part(directory: directory, number: last.map { parts[$0].number + 1 } ?? 0))
-            }
-            let index = latest[directory] ?? 0
-            parts[index].rows.append(cursor.row)
-            parts[index].byteCount += cursor.row.count
-        }
-        return parts
-    }
-
-    private func directory(of cursor: StoredRows.Cursor) -> String {
-        let text = SparkText(timeZone: options["timezone"] ?? options.timeZone)
-        return partitions.map { index in
-            var reader = ValueReader(cursor.cells[index])
-            let (field, value) = (fields[index], reader.value(fields[index].type))
-            return PartitionName.text(
-                field.name, value == .null ? nil : text.show(value, field.type))
-                + "/"
-        }.joined()
-    }
-
     /// The path of a part's file.
-    /// - Parameter stem: Is the same in all files of one write.
-    static func path(of part: Part, stem: String, _ contents: FileContents) -> String {
+    /// - Parameter stem: Differs for each partition and each write.
+    static func path(of part: FilePart, stem: String, _ contents: FileContents) -> String {
         let counter = (part.directory.isEmpty ? "-c" : ".c") + padded(Int64(part.number), 3)
         return part.directory + stem + counter + contents.suffix
     }
 
     static func padded(_ number: Int64, _ width: Int) -> String {
         String(repeating: "0", count: max(width - "\(number)".count, 0)) + "\(number)"
-    }
-
-    /// Writes one file. The rows of its `StoredRows` must still exist.
-    func write(
-        _ part: Part, as path: String, _ contents: FileContents, to store: any ManagedFileStore,
-        isCancelled: () -> Bool
-    ) throws {
-        var rest = part.rows[...]
-        let data = ValueWriter()
-        try store.write(path, expectedBytes: { part.byteCount }) { output in
-            try contents.write(to: output) {
-                if rest.count % 4096 == 0, isCancelled() { throw ShellError.interrupted }
-                guard let row = rest.popFirst() else { return nil }
-                guard !partitions.isEmpty else { return row }
-                var reader = ValueReader(row)
-                data.reset()
-                for index in fields.indices {
-                    let cell = reader.skip()
-                    if !partitions.contains(index) { data.append(raw: cell) }
-                }
-                return data.bytes
-            }
-        }
-        withExtendedLifetime(data) {}
     }
 }
 
@@ -209,24 +141,23 @@ package final class FileStreamSink: BatchSink {
         guard let context = context.withLock({ $0 }) else { return }
         let isFirst = batchID == context.nextBatchID
         guard rows.count > 0 || isFirst else { return }
-        defer { withExtendedLifetime(rows) {} }
         let (store, contents) = (try target.store(), try target.contents())
         let stem = "part-\(FileWrite.padded(batchID, 5))-\(context.checkpointID ?? context.queryID)"
-        let parts = rows.count > 0 ? target.parts(of: rows) : []
+        let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
+        let files = parts.map { part in
+            let own = part.partition == 0 ? "" : "-" + FileWrite.padded(Int64(part.partition), 5)
+            return (path: FileWrite.path(of: part, stem: stem + own, contents), part: part)
+        }
         if isFirst {
             // An earlier attempt can have divided the rows differently.
             let replaced = Set(
-                parts.filter { $0.number == 0 }.map { FileWrite.path(of: $0, stem: stem, contents) }
-            )
+                files.filter { $0.part.partition == 0 && $0.part.number == 0 }.map(\.path))
             let earlier = try target.paths(in: store) { path, isDirectory in
                 let name = path.pathNames.last ?? ""
                 return isDirectory ? name.contains("=") : name.hasPrefix(stem)
             }
             for path in earlier where !replaced.contains(path) { try store.remove(path) }
         }
-        for part in parts {
-            let path = FileWrite.path(of: part, stem: stem, contents)
-            try target.write(part, as: path, contents, to: store, isCancelled: isCancelled)
-        }
+        try target.write(files, to: store, at: target.address, isCancelled: isCancelled)
     }
 }

@@ -9,7 +9,7 @@ package final class StoredRows: FixedRows, Sequence {
     package let types: [SQLType]
     package let count: Int
     package let byteCount: Int
-    private let blocks: [RowBlock]
+    let blocks: [RowBlock]
 
     private init(types: [SQLType], blocks: [RowBlock]) {
         (self.types, self.blocks) = (types, blocks)

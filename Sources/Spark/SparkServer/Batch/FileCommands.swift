@@ -15,12 +15,14 @@ extension PlanExecution {
                 "bucketBy, sortBy and clusterBy",
                 instead: "use partitionBy, and orderBy before write")
         }
+        let (rows, count, hasKey) = frame.partitioned(in: session.data)
         let write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
-            partitionBy: request.strings(.partitioningColumns), in: session.data.fileSession)
+            partitionBy: request.strings(.partitioningColumns), division: (count, hasKey),
+            threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
         try write.run(
             mode: request.saveMode, isCancelled: { operation.isCancelled }
-        ) { () throws(SparkError) in try session.data.rows(of: frame, order: .rows) }
+        ) { () throws(SparkError) in try session.data.rows(of: rows, order: .rows) }
         let path = request.string(.path) ?? options["path"] ?? ""
         session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
     }
@@ -56,7 +58,9 @@ extension StreamingQuery.Sink {
         }
         let write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
-            partitionBy: request.strings(.partitioningColumnNames), in: session.data.fileSession)
+            partitionBy: request.strings(.partitioningColumnNames),
+            division: (frame.partitioned(in: session.data).count, false),
+            threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
         return .external(FileStreamSink(write))
     }
 }

@@ -103,6 +103,8 @@ final class SessionData: FrameEnvironment, Sendable {
     var python: any PythonInterpreter { pool }
     var pythonPaths: [String] { server.options.pythonFiles + artifacts.pythonPaths }
 
+    func isPersisted(_ relation: Relation) -> Bool { persisted.level(of: relation) != nil }
+
     func collect(_ frame: DataFrame) throws(SparkError) -> [[SQLValue]] {
         Array(try rows(of: frame))
     }

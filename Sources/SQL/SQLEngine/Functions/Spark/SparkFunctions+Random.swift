@@ -35,6 +35,16 @@ extension SparkFunctions {
             return Kernel(call.name, traits: [.nondeterministic, .random], row: rowNumbers).call(
                 [], .bigint)
         },
+        // Numbers the rows for `repartition`. Any even division will do, so each lane counts alone.
+        .rewrite("ROUND_ROBIN", isOperator: true, dialects: [.spark]) { call throws(ScriptError) in
+            Kernel(call.name, traits: [.nondeterministic, .neverFails]) { site in
+                var next = site.lane
+                return { row in
+                    row.set(integer: next)
+                    next += 1
+                }
+            }.call([], .bigint)
+        },
     ]
 
     @Sendable private static func fractions(_: FunctionFactory, seed: Int64) -> RowFunction {

@@ -17,13 +17,13 @@ class FrameRDD:
     """The methods of DataFrame.rdd that programs use to check a batch."""
 
     def __init__(self, frame: Any) -> None:
-        self.isEmpty, self.count, self.collect = frame.isEmpty, frame.count, frame.collect
+        self._frame, self.isEmpty, self.count, self.collect = frame, frame.isEmpty, frame.count, frame.collect
 
     def __getattr__(self, name: str) -> NoReturn:
         refuse_attribute(f"RDDs (DataFrame.rdd.{name})", RDDS)
 
     def getNumPartitions(self) -> int:
-        return 1
+        return int(self._frame.hint("millrace-partitions").collect()[0][0])
 
 
 class JSONLines:
