@@ -68,7 +68,7 @@ def check_even_partitions(source):
 def check_keys(source):
     # Spark puts the ids from 0 to 4 into these of 200 partitions.
     written(spark.range(5).repartition(200, "id"))
-    numbers = {part[0]["id"]: int(file.name[5:10]) for file, part in zip(files("out"), rows("out"))}
+    numbers = {part[0]["id"]: int(file.name[5:10]) for file, part in zip(files("out"), rows("out"), strict=True)}
     assert numbers == {0: 5, 1: 69, 2: 128, 3: 107, 4: 140}, numbers
 
     keyed = source.repartition(3, "k")
