@@ -5,71 +5,158 @@ internal import SQLLanguage
 /// Calls the pickled functions of one lane of a Spark query. _millrace/spark/udf/worker.py
 /// describes the requests.
 final class PickleHost: FunctionHost {
-    /// A function, and for a grouped one the rest of its call.
-    private struct Key: Hashable {
-        var function: PythonFunction
-        var groups: PythonGroupCall?
-    }
-
     private static let notSupported = PythonFailure(
         "Python table functions and aggregates are not supported in Spark queries")
 
+    private let query: PythonQuery
     private let isCancelled: () -> Bool
     private let timeZone: String
     private let batchRows: Int
-    private var loaded: [Key: (number: UInt32, pool: PythonPool)] = [:]
-    /// The iterator functions that wait for more input.
-    private var suspended: [Key] = []
+    private var callers: [PythonPool.Key: PickleCaller] = [:]
+    /// In the order of their first calls.
+    private var iterators: [(function: PythonFunction, caller: PickleCaller)] = []
     /// The lane stops at its first error, so later batches must not call Python again.
-    private var failure: PythonFailure?
-    private let request = ValueWriter()
+    private var failure: (any Error)?
 
-    init(timeZone: String, batchRows: Int, isCancelled: @escaping () -> Bool) {
-        (self.timeZone, self.batchRows, self.isCancelled) = (timeZone, batchRows, isCancelled)
+    init(_ query: PythonQuery, timeZone: String, batchRows: Int, isCancelled: @escaping () -> Bool)
+    {
+        (self.query, self.isCancelled) = (query, isCancelled)
+        (self.timeZone, self.batchRows) = (timeZone, batchRows)
     }
-
-    deinit { for (number, pool) in loaded.values { pool.removeFunction(number) } }
 
     func call(
         _ function: PythonFunction, arguments: [Column], rows: Selection, result: Column,
         reject: (_ row: Int, DataError) -> Void
     ) throws {
         for row in rows { result.nulls[row] = true }
-        let response = try send("C", Key(function: function)) {
-            request.append(fixed: UInt32(rows.count))
-            for column in arguments { request.appendForPython(column, rows) }
+        let caller = try caller(of: function)
+        let outcome = try reporting(function) {
+            try caller.run("C", count: rows.count) { items in
+                caller.request.append(fixed: UInt32(items.count))
+                let piece = Selection(rebasing: rows[items])
+                for column in arguments { caller.request.appendForPython(column, piece) }
+            }
         }
-        try response.withUnsafeBufferPointer { bytes in
-            var reader = ResponseReader(bytes)
-            _ = try reader.take(1)
-            let count = try reader.counts(1).sum
-            guard count <= rows.count else { throw PythonFailure.malformed }
-            var values = try ResultColumn(&reader, result.storage, count: count)
-            for row in rows.prefix(count) { values.read(into: result, at: row) }
-            guard count < rows.count else { return }
-            let cause = String(decoding: try reader.take(try reader.counts(1).sum), as: UTF8.self)
-            let error = DataError(stop(function, after: PythonFailure(cause)).description)
-            for row in rows.dropFirst(count) { reject(row, error) }
+        for (items, response) in outcome.pieces {
+            try response.withUnsafeBufferPointer { bytes in
+                var reader = ResponseReader(bytes)
+                _ = try reader.take(5)
+                if bytes[0] == UInt8(ascii: "X") { _ = try reader.take(try reader.counts(1).sum) }
+                var values = try ResultColumn(&reader, result.storage, count: items.count)
+                for row in rows[items] { values.read(into: result, at: row) }
+            }
         }
+        guard let (items, cause) = outcome.failure else { return }
+        var size: (rows: Int?, bytes: Int)?
+        if function.pickled?.evaluation == .aggregate, let groups = arguments.first {
+            size = (
+                nil, rows[items].map { groups.nulls[$0] ? 0 : groups.strings[$0].count }.max() ?? 0
+            )
+        }
+        let error = stop(function, after: cause, group: size)
+        guard cause.kind == .row else { throw error }
+        let rejection = DataError("\(error)")
+        for row in rows[items.lowerBound...] { reject(row, rejection) }
     }
 
     func callGroups(
-        _ call: PythonGroupCall, _ groups: inout [PythonGroup], time: Int64, watermark: Int64?,
+        _ call: PythonGroupCall, _ groups: [PythonGroup], time: Int64, watermark: Int64?,
         emit: (Bytes) -> Void
-    ) throws {
-        let response = try send("G", Key(function: call.function, groups: call)) {
-            for number in [time, watermark ?? -1, Int64(groups.count)] {
-                request.append(integer: number)
+    ) throws -> [PythonGroup.Stored] {
+        let caller = try caller(of: call.function, groups: call)
+        let outcome = try reporting(call.function) {
+            try caller.run("G", count: groups.count) { items in
+                Self.appendHeaders(groups[items], time, watermark, to: caller.request)
+                Self.appendRows(groups[items], of: call, to: caller.request)
             }
-            append(groups, types: call.input.map(\.type))
         }
+        if let (items, cause) = outcome.failure {
+            let largest = groups[items].max { $0.byteCount < $1.byteCount }
+            throw stop(
+                call.function, after: cause, group: largest.map { ($0.rowCount, $0.byteCount) })
+        }
+        return try outcome.pieces.flatMap { try Self.read($0.response, of: call, emit: emit) }
+    }
+
+    func streamGroup(
+        _ call: PythonGroupCall, _ group: PythonGroup, time: Int64, watermark: Int64?,
+        emit: (Bytes) -> Void
+    ) throws -> PythonStreamStep {
+        let caller = try caller(of: call.function, groups: call)
+        let isFirst = !caller.isStreaming
+        let response = try reporting(call.function, group: (group.rowCount, group.byteCount)) {
+            try caller.stream {
+                if isFirst { Self.appendHeaders([group], time, watermark, to: caller.request) }
+                caller.request.append(fixed: group.hasMoreRows)
+                Self.appendRows([group], of: call, to: caller.request)
+            }
+        }
+        guard let response else { return .postponed }
+        guard response[0] != UInt8(ascii: "I") else { return .needsRows }
+        let stored = try Self.read(response, of: call, emit: emit)
+        return stored.first.map { .ended($0) } ?? .hasResults
+    }
+
+    func endInput() throws {
+        guard failure == nil else { return }
+        for (function, caller) in iterators.reversed() where caller.isSuspended {
+            try reporting(function) { try caller.endInput() }
+        }
+    }
+
+    func callTable(
+        _ function: PythonFunction, arguments: [Column], rows: Selection,
+        emit: (_ row: Int, Bytes) -> Void, reject: (_ row: Int, DataError) -> Void
+    ) throws { throw Self.notSupported }
+
+    func fold(_ function: PythonFunction, log: Bytes, keepsAccumulator: Bool) throws -> FoldedGroup
+    { throw Self.notSupported }
+
+    private static func appendHeaders(
+        _ groups: ArraySlice<PythonGroup>, _ time: Int64, _ watermark: Int64?,
+        to request: ValueWriter
+    ) {
+        for number in [time, watermark ?? -1, Int64(groups.count)] {
+            request.append(integer: number)
+        }
+        for group in groups {
+            request.append(integer: group.hasTimedOut ? 0 : Int64(group.rowCount))
+            request.append(integer: group.stored.timeout ?? -1)
+            request.append(group.stored.state.map(SQLValue.bytes) ?? .null)
+        }
+    }
+
+    private static func appendRows(
+        _ groups: ArraySlice<PythonGroup>, of call: PythonGroupCall, to request: ValueWriter
+    ) {
+        let batches = BatchBuilder(call.input.map(\.type)) { batch in
+            request.append(fixed: UInt32(batch.rows.count))
+            for column in batch.columns { request.appendForPython(column, batch.rows) }
+        }
+        for group in groups {
+            group.rows.withUnsafeBufferPointer { bytes in
+                var reader = ValueReader(bytes)
+                for _ in 0..<group.rowCount {
+                    reader.read(into: batches.columns, at: batches.addRow(RowDetails()))
+                }
+            }
+        }
+        batches.flush()
+    }
+
+    /// Emits the rows of a response.
+    /// - Returns: the states of the groups that have ended.
+    private static func read(
+        _ response: [UInt8], of call: PythonGroupCall, emit: (Bytes) -> Void
+    ) throws -> [PythonGroup.Stored] {
         try response.withUnsafeBufferPointer { bytes in
             var reader = ResponseReader(bytes)
             _ = try reader.take(1)
+            let groupCount = try reader.counts(1).sum
             var states = ValueReader(try reader.take(try reader.counts(1).sum))
-            for index in groups.indices {
-                groups[index].timeout = states.integer()
-                groups[index].state = states.bytes().map { Array($0) }
+            let stored = (0..<groupCount).map { _ in
+                PythonGroup.Stored(
+                    timeout: states.integer(), state: states.bytes().map { Array($0) })
             }
             let encoded = ValueWriter()
             while !reader.isAtEnd {
@@ -83,85 +170,59 @@ final class PickleHost: FunctionHost {
                     emit(encoded.bytes)
                 }
             }
+            return stored
         }
     }
 
-    func endInput() throws {
-        guard failure == nil else { return }
-        while let key = suspended.popLast() { _ = try send("E", key) {} }
-    }
-
-    func callTable(
-        _ function: PythonFunction, arguments: [Column], rows: Selection,
-        emit: (_ row: Int, Bytes) -> Void, reject: (_ row: Int, DataError) -> Void
-    ) throws { throw Self.notSupported }
-
-    func fold(_ function: PythonFunction, log: Bytes, keepsAccumulator: Bool) throws -> FoldedGroup
-    { throw Self.notSupported }
-
-    private func append(_ groups: [PythonGroup], types: [SQLType]) {
-        for group in groups {
-            request.append(integer: group.hasTimedOut ? 0 : Int64(group.rows.count))
-            request.append(integer: group.timeout ?? -1)
-            request.append(group.state.map(SQLValue.bytes) ?? .null)
-        }
-        let batches = BatchBuilder(types) { [request] batch in
-            request.append(fixed: UInt32(batch.rows.count))
-            for column in batch.columns { request.appendForPython(column, batch.rows) }
-        }
-        for row in groups.lazy.flatMap(\.rows) {
-            row.withUnsafeBufferPointer { bytes in
-                var reader = ValueReader(bytes)
-                reader.read(into: batches.columns, at: batches.addRow(RowDetails()))
-            }
-        }
-        batches.flush()
-    }
-
-    /// Sends a request to a process of the function's session.
-    /// - Parameter body: appends the arguments to `request`.
-    private func send(
-        _ operation: Unicode.Scalar, _ key: Key, _ body: () -> Void
-    ) throws(PythonFailure) -> [UInt8] {
+    private func caller(
+        of function: PythonFunction, groups: PythonGroupCall? = nil
+    ) throws -> PickleCaller {
         if let failure { throw failure }
-        guard let pickled = key.function.pickled, let pool = pickled.interpreter as? PythonPool
+        let isIterator = function.pickled?.evaluation == .seriesIterator
+        let key = PythonPool.Key(
+            function: function, groups: groups, lane: isIterator ? ObjectIdentifier(self) : nil)
+        if let caller = callers[key] { return caller }
+        guard let pickled = function.pickled, let pool = pickled.interpreter as? PythonPool
         else { throw Self.notSupported }
-        let number = loaded[key]?.number ?? pool.addFunction()
-        loaded[key] = (number, pool)
-        do throws(PythonFailure) {
-            var worker = try pool.borrow(for: number)
-            worker.process.isCancelled = isCancelled
-            defer { pool.giveBack(worker) }
-            if !worker.loaded.contains(number) {
-                let unused = pool.unusedFunctions(of: worker)
-                describe(key, pickled, number: number, unloading: unused)
-                worker.loaded.subtract(unused)
-                _ = try worker.process.send(request)
-                worker.loaded.insert(number)
-            }
-            if operation == "E" {
-                worker.suspended.remove(number)
-            } else if pickled.evaluation == .seriesIterator {
-                worker.suspended.insert(number)
-                if !suspended.contains(key) { suspended.append(key) }
-            }
-            PythonProcess.begin(request, operation)
-            request.append(fixed: number)
-            body()
-            return try worker.process.send(request)
-        } catch { throw stop(key.function, after: error) }
+        let caller = PickleCaller(key, in: pool, query: query, isCancelled: isCancelled) {
+            [timeZone, batchRows] in
+            Self.describe(key, pickled, timeZone: timeZone, batchRows: batchRows, to: $0)
+        }
+        callers[key] = caller
+        if isIterator { iterators.append((function, caller)) }
+        return caller
     }
 
-    private func stop(_ function: PythonFunction, after error: PythonFailure) -> PythonFailure {
-        let text = "[PYTHON_EXCEPTION] The Python function '\(function.name)' failed: \(error)"
-        let described = isCancelled() ? .cancelled : PythonFailure(text)
+    /// Stops the lane if `body` fails.
+    private func reporting<Result>(
+        _ function: PythonFunction, group: (rows: Int?, bytes: Int)? = nil,
+        _ body: () throws -> Result
+    ) throws -> Result {
+        do { return try body() } catch let error as PythonFailure {
+            throw stop(function, after: error, group: group)
+        }
+    }
+
+    /// - Parameter group: the size of the largest group of the failed request.
+    private func stop(
+        _ function: PythonFunction, after error: PythonFailure, group: (rows: Int?, bytes: Int)?
+    ) -> any Error {
+        var described: any Error = PythonFailure(
+            "[PYTHON_EXCEPTION] The Python function '\(function.name)' failed: \(error)")
+        if isCancelled() {
+            described = PythonFailure.cancelled
+        } else if error.kind == .memory, let group {
+            described = PythonMemoryError(
+                function, cause: error.description, rows: group.rows, bytes: group.bytes)
+        }
         failure = described
         return described
     }
 
-    /// Writes the request that loads a function.
-    private func describe(
-        _ key: Key, _ pickled: PickledFunction, number: UInt32, unloading unused: Set<UInt32>
+    /// Appends the part of a load request that describes a function.
+    private static func describe(
+        _ key: PythonPool.Key, _ pickled: PickledFunction, timeZone: String, batchRows: Int,
+        to request: ValueWriter
     ) {
         let (function, groups) = (key.function, key.groups)
         let input = groups?.input ?? function.parameters.map { SQLField("", $0.type) }
@@ -171,9 +232,6 @@ final class PickleHost: FunctionHost {
         ]
         let types = [input, function.results, groups?.state?.fields ?? []]
             .flatMap { Self.tokens(.row($0)) }
-        PythonProcess.begin(request, "L")
-        request.append(fixed: number)
-        request.append(.list(unused.map { .integer(Int64($0)) }))
         for texts in [options, pickled.paths, pickled.keywords, types] {
             request.append(.list(texts.map(SQLValue.string)))
         }

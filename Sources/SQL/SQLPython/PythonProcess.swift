@@ -2,17 +2,23 @@ internal import CMillrace
 @preconcurrency internal import Glibc
 internal import MillraceStreams
 internal import SQLEngine
+internal import SQLValues
 
 /// A child process that serves function calls. _millrace/functions/channel.py describes the
 /// protocol.
 final class PythonProcess {
     private static let responseBytesMax = 5 << 28
+    /// Half of this process's memory.
+    private static let responseBytesFitting = 2 * QuerySettings().resources.memoryBytes
     private static let sqlTimeout =
         getenv("MILLRACE_PYTHON_TIMEOUT").flatMap { Int(String(cString: $0)) }
         .map { min(max($0, 1), 86_400) } ?? 60
 
     /// How many seconds one request may take. As in Spark, a pickled function has no limit.
     private let timeout: Int
+    private let isSpark: Bool
+    /// When the current request times out.
+    private var deadline = ContinuousClock.now
     /// Ends the wait for a response, and kills the process.
     var isCancelled: () -> Bool = { false }
     private let id: pid_t
@@ -38,6 +44,7 @@ final class PythonProcess {
             throw Self.describe(error, of: runtime)
         }
         (id, channel, lifeline) = (process, data[0], life[0])
+        isSpark = runtime.isSpark
         timeout = runtime.isSpark ? Int(Int32.max) : Self.sqlTimeout
     }
 
@@ -48,7 +55,21 @@ final class PythonProcess {
         close(lifeline)
     }
 
-    var isRunning: Bool { status == nil }
+    /// How the process has ended; nil while it runs.
+    var exitFailure: PythonFailure? { status.map { Self.describe(status: $0) } }
+
+    func kill() { stop(afterMilliseconds: 0) }
+
+    private static func describe(status: Int32) -> PythonFailure {
+        let signal = status & 0x7F
+        guard signal != 0 else {
+            return PythonFailure("the Python process exited with code \(status >> 8 & 0xFF)")
+        }
+        // The kernel kills a process at its cgroup's limit, and C++ aborts after a failed allocation.
+        return PythonFailure(
+            "the Python process was killed by signal \(signal)",
+            signal == SIGKILL || signal == SIGABRT ? .memory : .other)
+    }
 
     private static func describe(
         _ failure: PythonLauncher.Failure, of runtime: PythonRuntime
@@ -86,23 +107,49 @@ final class PythonProcess {
 
     /// Sends a request that `begin` has started, and waits for the response.
     func send(_ request: ValueWriter) throws(PythonFailure) -> [UInt8] {
+        try post(request)
+        return try receive()
+    }
+
+    /// Sends a request that `begin` has started.
+    func post(_ request: ValueWriter) throws(PythonFailure) {
         guard let length = UInt32(exactly: request.count - 4) else {
             throw PythonFailure("the arguments of one batch exceed 4 GiB")
         }
         UnsafeMutableRawPointer(mutating: request.bytes.baseAddress)?
             .storeBytes(of: length.littleEndian, as: UInt32.self)
-        let deadline = ContinuousClock.now + .seconds(timeout)
+        deadline = .now + .seconds(timeout)
         try write(request, until: deadline)
+    }
+
+    /// Waits for the response to the last request.
+    func receive() throws(PythonFailure) -> [UInt8] {
         let size = try read(4, until: deadline).reversed().reduce(0) { $0 << 8 | Int($1) }
         guard (1...Self.responseBytesMax).contains(size) else {
-            stop(afterMilliseconds: 0)
+            kill()
             throw .malformed
         }
-        let response = try read(size, until: deadline)
-        guard response[0] != UInt8(ascii: "F") else {
-            throw PythonFailure(String(decoding: response.dropFirst(), as: UTF8.self))
+        guard !isSpark || size <= Self.responseBytesFitting else {
+            kill()
+            throw PythonFailure("its results of \(size) bytes do not fit in the server", .memory)
         }
-        return response
+        let response = try read(size, until: deadline)
+        let lacksMemory = isSpark && response[0] == UInt8(ascii: "M")
+        guard lacksMemory || response[0] == UInt8(ascii: "F") else { return response }
+        if lacksMemory { kill() }
+        let message = String(decoding: response.dropFirst(), as: UTF8.self)
+        throw PythonFailure(message, lacksMemory ? .memory : .other)
+    }
+
+    /// Waits until one of several processes of a lane responds or ends.
+    /// - Returns: its index.
+    static func firstToRespond(_ processes: [PythonProcess]) throws(PythonFailure) -> Int {
+        var entries = processes.map { pollfd(fd: $0.channel, events: Int16(POLLIN), revents: 0) }
+        while !processes.contains(where: { $0.isCancelled() }) {
+            poll(&entries, nfds_t(processes.count), 250)
+            if let index = entries.firstIndex(where: { $0.revents != 0 }) { return index }
+        }
+        throw .cancelled
     }
 
     private func write(
@@ -135,11 +182,7 @@ final class PythonProcess {
         _ result: Int, for event: Int32, until deadline: ContinuousClock.Instant
     ) throws(PythonFailure) {
         guard result < 0, errno == EAGAIN || errno == EINTR else {
-            let status = stop(afterMilliseconds: 1000)
-            throw PythonFailure(
-                status & 0x7F == 0
-                    ? "the Python process exited with code \(status >> 8 & 0xFF)"
-                    : "the Python process was killed by signal \(status & 0x7F)")
+            throw Self.describe(status: stop(afterMilliseconds: 1000))
         }
         guard !isCancelled() else {
             stop(afterMilliseconds: 0)
@@ -163,7 +206,7 @@ final class PythonProcess {
         var entry = pollfd(fd: millrace_process_descriptor(id), events: Int16(POLLIN), revents: 0)
         poll(&entry, 1, grace)
         close(entry.fd)
-        kill(id, SIGKILL)
+        Glibc.kill(id, SIGKILL)
         let result = millrace_end_group(id)
         status = result
         return result

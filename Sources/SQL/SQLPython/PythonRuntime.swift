@@ -10,12 +10,14 @@ package struct PythonRuntime: Sendable {
     let isSpark: Bool
     private let timeZone: String
     private let batchRows: Int
+    private let query: PythonQuery
 
     /// - Parameter directory: relative paths in the settings start here, and so does the process.
     package init(directory: String, settings: QuerySettings) {
         self.directory = directory.isEmpty ? "." : directory
         (isSpark, timeZone) = (settings.dialect == .spark, settings.timeZone)
         batchRows = settings.pandasBatchRows
+        query = PythonQuery(processLimit: settings.resources.threadCount)
         let name = settings.pythonExecutable
         executable = name.contains("/") && !name.hasPrefix("/") ? "\(self.directory)/\(name)" : name
         files = settings.pythonFiles.filter { !$0.isEmpty }.map {
@@ -57,15 +59,26 @@ package struct PythonRuntime: Sendable {
     /// - Parameter isCancelled: interrupts a pickled function, which has no timeout.
     package func makeHost(isCancelled: @escaping () -> Bool = { false }) -> any FunctionHost {
         guard isSpark else { return PythonHost(self) }
-        return PickleHost(timeZone: timeZone, batchRows: batchRows, isCancelled: isCancelled)
+        return PickleHost(query, timeZone: timeZone, batchRows: batchRows, isCancelled: isCancelled)
     }
 }
 
-/// A failure of the Python process, as opposed to an exception for one row.
+/// Why a Python process has not returned results.
 struct PythonFailure: Error, CustomStringConvertible {
-    let description: String
+    enum Kind {
+        /// An exception for one row.
+        case row
+        /// A `MemoryError`, or an end of the process that a lack of memory causes.
+        case memory
+        case other
+    }
 
-    init(_ description: String) { self.description = description }
+    let description: String
+    let kind: Kind
+
+    init(_ description: String, _ kind: Kind = .other) {
+        (self.description, self.kind) = (description, kind)
+    }
 
     func loading(_ path: String) -> ScriptError {
         ScriptError("cannot load the Python function '\(path)': \(self)")

@@ -56,12 +56,20 @@ package protocol FunctionHost: AnyObject {
     /// Calls an aggregate function for the log of one group; see `PythonAccumulator`.
     func fold(_ function: PythonFunction, log: Bytes, keepsAccumulator: Bool) throws -> FoldedGroup
 
-    /// Calls a pandas function of a Spark query for each group. Times are Unix milliseconds.
+    /// Calls a pandas function of a Spark query for the first groups, or for all if their results
+    /// are small. Times are Unix milliseconds.
     /// - Parameter emit: gets the result rows, each as `ValueWriter` encodes its columns.
+    /// - Returns: the new state of each called group.
     func callGroups(
-        _ call: PythonGroupCall, _ groups: inout [PythonGroup], time: Int64, watermark: Int64?,
+        _ call: PythonGroupCall, _ groups: [PythonGroup], time: Int64, watermark: Int64?,
         emit: (Bytes) -> Void
-    ) throws
+    ) throws -> [PythonGroup.Stored]
+
+    /// Starts or continues a call for one group, whose rows and results pass in several requests.
+    func streamGroup(
+        _ call: PythonGroupCall, _ group: PythonGroup, time: Int64, watermark: Int64?,
+        emit: (Bytes) -> Void
+    ) throws -> PythonStreamStep
 
     /// Ends the input of the functions that take an iterator, so that they run to their end.
     func endInput() throws
@@ -71,9 +79,16 @@ extension FunctionHost {
     package func endInput() throws {}
 
     package func callGroups(
-        _: PythonGroupCall, _: inout [PythonGroup], time: Int64, watermark: Int64?,
-        emit: (Bytes) -> Void
-    ) throws { throw DataError("only Spark queries can call grouped pandas functions") }
+        _: PythonGroupCall, _: [PythonGroup], time: Int64, watermark: Int64?, emit: (Bytes) -> Void
+    ) throws -> [PythonGroup.Stored] { throw groupsNotSupported }
+
+    package func streamGroup(
+        _: PythonGroupCall, _: PythonGroup, time: Int64, watermark: Int64?, emit: (Bytes) -> Void
+    ) throws -> PythonStreamStep { throw groupsNotSupported }
+
+    private var groupsNotSupported: DataError {
+        DataError("only Spark queries can call grouped pandas functions")
+    }
 }
 
 /// What the operators of one lane share.

@@ -43,13 +43,61 @@ package struct PythonGroupCall: Hashable, Sendable {
     }
 }
 
-/// One call of a `PythonGroupCall`. The call replaces `state` and `timeout`.
+/// The arguments of one call of a `PythonGroupCall`.
 package struct PythonGroup {
+    /// What a call replaces.
+    package struct Stored: Equatable {
+        /// In Unix milliseconds.
+        package var timeout: Int64?
+        /// The encoded fields of the state.
+        package var state: [UInt8]?
+
+        package init(timeout: Int64?, state: [UInt8]?) {
+            (self.timeout, self.state) = (timeout, state)
+        }
+    }
+
+    let key: [UInt8]
     /// As `ValueWriter` encodes them. A group that has timed out has one row, with only its key.
-    package var rows: [[UInt8]]
+    package var rows: [UInt8] = []
+    package var rowCount = 0
+    /// Whether rows of a streamed group follow these.
+    package var hasMoreRows = false
     package var hasTimedOut = false
-    /// The encoded fields of the state.
-    package var state: [UInt8]?
-    /// In Unix milliseconds.
-    package var timeout: Int64?
+    package var stored = Stored(timeout: nil, state: nil)
+
+    package var byteCount: Int { rows.count + (stored.state?.count ?? 0) }
+}
+
+/// How a streamed call continues.
+package enum PythonStreamStep {
+    /// It has not started, because the streamed calls of other lanes use all processes.
+    case postponed
+    case needsRows
+    /// It has emitted results. The next request has no rows.
+    case hasResults
+    case ended(PythonGroup.Stored)
+}
+
+/// A group that does not fit in the memory of a Python process.
+package struct PythonMemoryError: Error, CustomStringConvertible {
+    private let function: PythonFunction
+    private let cause: String
+    /// The size of the group.
+    var rows: Int?
+    var bytes: Int
+
+    package init(_ function: PythonFunction, cause: String, rows: Int?, bytes: Int) {
+        (self.function, self.cause, self.rows, self.bytes) = (function, cause, rows, bytes)
+    }
+
+    package var description: String {
+        let isMap = function.pickled?.evaluation == .frameIterator
+        let size =
+            (rows.map { $0 == 1 ? "1 row and " : "\($0) rows and " } ?? "") + "\(bytes) bytes"
+        return "out of memory: the Python function '\(function.name)' failed on "
+            + (isMap ? "an input of \(size); keep" : "a group of \(size); use smaller groups, keep")
+            + " less data in the function, or raise the memory limit "
+            + "(millrace.worker.memory.max.bytes for a submitted job). Cause: \(cause)"
+    }
 }

@@ -4,10 +4,20 @@ internal import SQLValues
 /// Collects the rows of a trigger or a batch by key, and passes each group to a Python function.
 /// It then calls the function for the groups that have timed out.
 ///
+/// Small groups share a request. A large group and the rows of `mapInPandas` are streamed.
 /// The stored value of a group is its timeout in milliseconds and its state as a ROW.
 final class PythonGroupOperator {
+    /// A group whose rows are passed in several requests.
+    private struct Stream {
+        let number: Int64
+        /// With the rows of the next request.
+        var group: PythonGroup
+        /// Of all rows that have been read.
+        var size: (rows: Int, bytes: Int)
+    }
+
     /// One request to Python ends at the first group that reaches one of these limits.
-    private static let requestMax = (groups: 1000, rows: 10_000)
+    private static let requestMax = (groups: 1000, bytes: 4 << 20)
 
     private let context: OperatorContext
     private let call: PythonGroupCall
@@ -16,15 +26,16 @@ final class PythonGroupOperator {
     private let trigger: TriggerState?
     private let store: StateStore?
     private let value = ValueWriter()
-    /// The groups that wait for their call, in the order of their first rows.
-    private var keys: ArraySlice<[UInt8]> = []
-    private var rows: [[UInt8]: [[UInt8]]] = [:]
-    private var retracted: [[UInt8]: Int64] = [:]
-    /// The timeouts of the stored groups. They are rebuilt from the restored store.
-    private var timeouts: [[UInt8]: Int64] = [:]
-    /// No timeout is before this one.
-    private var earliest: Int64?
-    private var hasCheckedTimeouts = false
+    private let requestBytes: Int
+    private let rows: GroupedRows
+    /// The groups that have been read and wait for their call. They precede `stream`.
+    private var waiting: [PythonGroup] = []
+    private var stream: Stream?
+    /// Its keys are a timeout and the key of its group. It is rebuilt from the restored store.
+    private let timeouts: StateStore
+    private let timeoutKey = StoreKey()
+    /// The key in `timeouts` at which this trigger continues; nil after the last due one.
+    private var timeoutCursor: [UInt8]? = []
 
     init(
         _ context: OperatorContext, _ call: PythonGroupCall, _ trigger: TriggerState?,
@@ -33,9 +44,15 @@ final class PythonGroupOperator {
         (self.context, self.call, self.trigger) = (context, call, trigger)
         output = context.makeOutput(types)
         store = trigger.map { _ in context.wiring.stateStore(state) }
+        requestBytes = min(context.wiring.memory?.bufferBytes ?? .max, Self.requestMax.bytes)
+        rows = GroupedRows(context.wiring, chunkBytes: min(requestBytes, 64 << 10))
+        timeouts = context.wiring.scratchStore()
     }
 
     private var timestamp: Int64 { context.lane.triggers.times.timestamp }
+    private var watermark: Int64? {
+        call.state?.time == nil ? nil : trigger.map { $0.closing / 1000 }
+    }
 
     func install(state: String) {
         context.wiring.receive(
@@ -43,14 +60,9 @@ final class PythonGroupOperator {
         context.onInputEnd(finish)
         guard let store else { return }
         trigger?.stores = [store]
-        context.lane.triggers.starters.append { [self] in hasCheckedTimeouts = false }
-        context.wiring.afterRestore.append { [self] in
-            store.scan(from: .empty, to: nil) { key, value in
-                var reader = ValueReader(value)
-                setTimeout(reader.integer(), of: Array(key))
-                return true
-            }
-        }
+        context.lane.triggers.starters.append { [self] in timeoutCursor = [] }
+        guard call.state?.timeout != PythonGroupCall.Timeout.none else { return }
+        context.wiring.afterRestore.append { [self] in restoreTimeouts(from: store) }
     }
 
     private func receive(_ element: ExchangeElement) {
@@ -61,105 +73,193 @@ final class PythonGroupOperator {
         {
             return
         }
-        let (key, row) = (Array(element.key), Array(reader.rest))
-        guard weight > 0 else { return retracted[row, default: 0] -= weight }
-        if rows[key] == nil { keys.append(key) }
-        rows[key, default: []] += repeatElement(row, count: Int(weight))
+        rows.add(reader.rest, key: element.key, weight: weight)
     }
 
     /// - Returns: whether work is left.
     private func finish() -> Bool {
         defer { output.flush() }
-        while !keys.isEmpty || findTimedOutGroups() {
+        while !waiting.isEmpty || stream != nil || readGroups() || readTimedOutGroups() {
             guard context.wiring.hasBudget else { return true }
-            do { try callNextGroups() } catch {
+            do {
+                if !waiting.isEmpty {
+                    try callWaitingGroups()
+                } else if try !continueStream() {
+                    return true
+                }
+            } catch {
                 context.fail(error)
                 return false
             }
+            context.wiring.memory?.relieve()
+            if context.wiring.memory?.failure != nil { return false }
         }
-        keys = []
-        if call.state?.timeout == .processingTime { trigger?.nextTimeout = earliest }
+        if call.state?.timeout == .processingTime { trigger?.nextTimeout = earliestTimeout }
         return false
     }
 
-    /// Queues the groups that have timed out, once in each trigger.
-    private func findTimedOutGroups() -> Bool {
-        guard !hasCheckedTimeouts, let trigger else { return false }
-        hasCheckedTimeouts = true
-        let now = call.state?.timeout == .eventTime ? trigger.closing / 1000 : timestamp
-        guard earliest ?? now < now else { return false }
-        let due = timeouts.filter { $0.value < now }.keys
-        keys = due.sorted { $0.lexicographicallyPrecedes($1) }[...]
-        earliest = timeouts.values.lazy.filter { $0 >= now }.min()
-        return !keys.isEmpty
-    }
+    // MARK: Calls
 
-    private func callNextGroups() throws {
-        var (called, groups, count) = ([[UInt8]](), [PythonGroup](), 0)
-        while groups.count < Self.requestMax.groups, count < Self.requestMax.rows,
-            let key = keys.popFirst()
+    /// Reads the groups of the next request.
+    /// - Returns: false if none is left.
+    private func readGroups() -> Bool {
+        var bytes = 0
+        while waiting.count < Self.requestMax.groups, bytes < requestBytes, stream == nil,
+            let first = rows.peek()
         {
-            let group = takeGroup(key)
-            guard !group.rows.isEmpty else { continue }
-            called.append(key)
-            groups.append(group)
-            count += group.rows.count
-        }
-        guard !groups.isEmpty else { return }
-        let before = groups.map { ($0.state, $0.timeout) }
-        let (width, results) = (call.input.count, output.columns.dropFirst(call.input.count))
-        try context.functionHost.callGroups(
-            call, &groups, time: timestamp,
-            watermark: call.state?.time == nil ? nil : trigger.map { $0.closing / 1000 }
-        ) { bytes in
-            var reader = ValueReader(bytes)
-            let row = output.addRow(RowDetails())
-            for column in output.columns.prefix(width) { column.nulls[row] = true }
-            reader.read(into: results, at: row)
-            context.wiring.spend(bytes.count)
-        }
-        for (index, group) in groups.enumerated()
-        where before[index] != (group.state, group.timeout) {
-            save(group, key: called[index])
-        }
-    }
-
-    private func takeGroup(_ key: [UInt8]) -> PythonGroup {
-        let received = rows.removeValue(forKey: key)
-        var group = PythonGroup(rows: received ?? [key], hasTimedOut: received == nil)
-        if !retracted.isEmpty {
-            group.rows = group.rows.filter { row in
-                guard let count = retracted[row] else { return true }
-                retracted[row] = count > 1 ? count - 1 : nil
-                return false
+            var group = storedGroup(first.key)
+            readRows(of: first.group, into: &group)
+            if group.hasMoreRows || call.function.pickled?.evaluation == .frameIterator {
+                let size = (group.rowCount, group.rows.count)
+                stream = Stream(number: first.group, group: group, size: size)
+            } else {
+                waiting.append(group)
+                bytes += group.byteCount
             }
         }
+        guard waiting.isEmpty, stream == nil else { return true }
+        rows.removeAll()
+        return false
+    }
+
+    /// Replaces the group's rows by its next ones.
+    private func readRows(of number: Int64, into group: inout PythonGroup) {
+        (group.rows, group.rowCount) = ([], 0)
+        while group.rows.count < requestBytes, let chunk = rows.take(of: number) {
+            group.rows += chunk.rows
+            group.rowCount += chunk.count
+        }
+        group.hasMoreRows = rows.peek()?.group == number
+    }
+
+    private func callWaitingGroups() throws {
+        let results = try context.functionHost.callGroups(
+            call, waiting, time: timestamp, watermark: watermark, emit: emit)
+        for (group, result) in zip(waiting, results) { save(result, of: group) }
+        waiting.removeFirst(results.count)
+    }
+
+    /// - Returns: false if other lanes use all processes.
+    private func continueStream() throws -> Bool {
+        guard var open = stream.take() else { return true }
+        let step: PythonStreamStep
+        do {
+            step = try context.functionHost.streamGroup(
+                call, open.group, time: timestamp, watermark: watermark, emit: emit)
+        } catch var error as PythonMemoryError {
+            while let chunk = rows.take(of: open.number) {
+                open.size = (open.size.rows + chunk.count, open.size.bytes + chunk.rows.count)
+            }
+            (error.rows, error.bytes) = (open.size.rows, open.size.bytes)
+            throw error
+        }
+        switch step {
+        case .postponed:
+            stream = open
+            return false
+        case .hasResults: (open.group.rows, open.group.rowCount) = ([], 0)
+        case .needsRows:
+            readRows(of: open.number, into: &open.group)
+            open.size.rows += open.group.rowCount
+            open.size.bytes += open.group.rows.count
+        case .ended(let result):
+            // The function may have returned before the end of its input.
+            while rows.take(of: open.number) != nil {}
+            save(result, of: open.group)
+            return true
+        }
+        stream = open
+        return true
+    }
+
+    private func emit(_ bytes: Bytes) {
+        var reader = ValueReader(bytes)
+        let row = output.addRow(RowDetails())
+        for column in output.columns.prefix(call.input.count) { column.nulls[row] = true }
+        reader.read(into: output.columns.dropFirst(call.input.count), at: row)
+        context.wiring.spend(bytes.count)
+    }
+
+    // MARK: State
+
+    private func storedGroup(_ key: [UInt8]) -> PythonGroup {
+        var group = PythonGroup(key: key)
         key.withUnsafeBufferPointer { key in
             _ = store?.get(key) { stored in
                 var reader = ValueReader(stored)
-                group.timeout = reader.integer()
-                group.state = reader.bytes().map { Array($0) }
+                group.stored.timeout = reader.integer()
+                group.stored.state = reader.bytes().map { Array($0) }
             }
         }
         return group
     }
 
-    private func save(_ group: PythonGroup, key: [UInt8]) {
-        setTimeout(group.timeout, of: key)
-        guard group.state != nil || group.timeout != nil else {
-            key.withUnsafeBufferPointer { _ = store?.remove($0) }
-            trigger?.removed += 1
-            return
+    private func save(_ new: PythonGroup.Stored, of group: PythonGroup) {
+        guard new != group.stored else { return }
+        group.key.withUnsafeBufferPointer { key in
+            if let time = group.stored.timeout { timeouts.replace(entry(time, key), with: nil) }
+            if let time = new.timeout { timeouts.put(entry(time, key), .empty, isNew: true) }
+            guard new.state != nil || new.timeout != nil else {
+                store?.remove(key)
+                trigger?.removed += 1
+                return
+            }
+            value.reset().append(new.timeout.map(SQLValue.integer) ?? .null)
+            value.append(new.state.map(SQLValue.bytes) ?? .null)
+            store?.put(key, value.bytes)
+            trigger?.updated += 1
         }
-        value.reset().append(group.timeout.map(SQLValue.integer) ?? .null)
-        value.append(group.state.map(SQLValue.bytes) ?? .null)
-        key.withUnsafeBufferPointer { _ = store?.put($0, value.bytes) }
-        trigger?.updated += 1
     }
 
-    private func setTimeout(_ time: Int64?, of key: [UInt8]) {
-        timeouts[key] = time
-        if let time { earliest = min(time, earliest ?? time) }
-        if timeouts.isEmpty { earliest = nil }
+    // MARK: Timeouts
+
+    /// A key of `timeouts`, which is valid until the next call.
+    private func entry(_ time: Int64, _ key: Bytes) -> Bytes {
+        timeoutKey.reset().append(number: time).append(bytes: key).bytes
+    }
+
+    private var earliestTimeout: Int64? {
+        var time: Int64?
+        timeouts.scan(from: .empty, to: nil) { entry, _ in
+            var reader = StoreKeyReader(entry)
+            time = reader.number()
+            return false
+        }
+        return time
+    }
+
+    /// Reads the timed-out groups of the next request.
+    /// - Returns: false if none is left.
+    private func readTimedOutGroups() -> Bool {
+        guard let trigger, let start = timeoutCursor.take() else { return false }
+        let now = call.state?.timeout == .eventTime ? trigger.closing / 1000 : timestamp
+        var bytes = 0
+        start.withUnsafeBufferPointer { start in
+            timeouts.scan(from: start, to: entry(now, .empty)) { entry, _ in
+                guard waiting.count < Self.requestMax.groups, bytes < requestBytes else {
+                    timeoutCursor = Array(entry)
+                    return false
+                }
+                var group = storedGroup(Array(entry.dropFirst(8)))
+                (group.rows, group.rowCount, group.hasTimedOut) = (group.key, 1, true)
+                waiting.append(group)
+                bytes += group.byteCount
+                return true
+            }
+        }
+        return !waiting.isEmpty
+    }
+
+    private func restoreTimeouts(from store: StateStore) {
+        store.forEach { key, value in
+            var reader = ValueReader(value)
+            guard let time = reader.integer() else { return }
+            timeouts.put(entry(time, key), .empty)
+            // `relieve` could spill the store that is being read.
+            guard timeouts.memoryCount % 4096 == 0, let memory = context.wiring.memory,
+                timeouts.memoryBytes > memory.bufferBytes, memory.measure() > memory.pool.limit
+            else { return }
+            do { try timeouts.spill(with: memory) } catch { memory.fail(error) }
+        }
     }
 }

@@ -6,12 +6,14 @@ the request failed. The parent never writes to descriptor 4, and closes it when 
 from __future__ import annotations
 
 import fcntl
+import functools
 import os
 import select
 import signal
 import struct
 import sys
 from collections.abc import Callable
+from typing import BinaryIO
 
 from _millrace.functions.values import Reader
 
@@ -29,6 +31,28 @@ def exit_with_parent() -> None:
         sys.exit(1)
 
 
+@functools.cache
+def files() -> tuple[BinaryIO, BinaryIO]:
+    return open(CHANNEL, "rb", closefd=False), open(CHANNEL, "wb", closefd=False)
+
+
+def send(response: bytes | bytearray) -> None:
+    responses = files()[1]
+    sys.stderr.flush()
+    responses.write(struct.pack("<I", len(response)))
+    responses.write(response)
+    responses.flush()
+
+
+def exchange(response: bytes | bytearray) -> Reader:
+    """Respond in the middle of a call, and return the request that continues it."""
+    send(response)
+    requests = files()[0]
+    if not (header := requests.read(4)):
+        os._exit(0)
+    return Reader(requests.read(int.from_bytes(header, "little")))
+
+
 def serve(respond: Callable[[Reader], bytes | bytearray], explain: Callable[[Exception], str]) -> None:
     exit_with_parent()
     for descriptor in map(int, os.listdir("/proc/self/fd")):
@@ -38,13 +62,10 @@ def serve(respond: Callable[[Reader], bytes | bytearray], explain: Callable[[Exc
             os.set_inheritable(descriptor, False)
     sys.stdout = sys.stderr
     sys.dont_write_bytecode = True
-    requests, responses = open(CHANNEL, "rb", closefd=False), open(CHANNEL, "wb", closefd=False)
+    requests = files()[0]
     while header := requests.read(4):
         try:
             response = respond(Reader(requests.read(int.from_bytes(header, "little"))))
         except Exception as error:
             response = b"F" + explain(error).encode(errors="replace")
-        sys.stderr.flush()
-        responses.write(struct.pack("<I", len(response)))
-        responses.write(response)
-        responses.flush()
+        send(response)

@@ -7,6 +7,7 @@ from __future__ import annotations
 import functools
 import inspect
 import struct
+import time
 from array import array
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -15,12 +16,11 @@ import pandas
 import pyarrow
 from pyspark.sql import conversion, types
 from pyspark.sql.pandas import types as pandas_types
-from pyspark.sql.streaming.state import GroupState
 
-from _millrace.functions.values import BIGINT, BadValue, Reader
-from _millrace.spark.udf.values import from_python, raw_type, read_values, to_python
+from _millrace.functions.values import BadValue, Reader
+from _millrace.spark.udf.values import raw_type, read_values
 
-SERIES, SERIES_ITERATOR, GROUP, FRAME_ITERATOR, GROUP_WITH_STATE = 200, 204, 201, 205, 208
+SERIES, SERIES_ITERATOR, FRAME_ITERATOR = 200, 204, 205
 # Older clients always use UTC.
 ZONE: dict[str, Any] = {"timezone": "UTC"} if "timezone" in inspect.signature(pandas_types.to_arrow_type).parameters else {}
 
@@ -75,6 +75,8 @@ class Column:
                 return self.from_arrow(pyarrow.Array.from_pandas(converted, mask=mask, type=self.arrow))
             except pyarrow.ArrowInvalid:
                 return self.from_arrow(pyarrow.Array.from_pandas(converted, mask=mask))
+        except MemoryError:
+            raise
         except (pyarrow.ArrowException, TypeError, ValueError, OverflowError) as error:
             name = f" '{series.name}'" if isinstance(series.name, str) else ""
             raise BadValue(f"cannot convert the result{name} with dtype {series.dtype} to {self.kind.simpleString()}: {error}; "
@@ -209,68 +211,17 @@ class AggregateFunction:
 
     def __init__(self, spec: Any) -> None:
         kind = spec.inputs[0].dataType
-        self.function, self.groups = spec.function, raw_type(kind)
+        self.function, self.groups, self.pause_seconds = spec.function, raw_type(kind), spec.pause_seconds
         self.inputs = [Column(field.dataType, spec.zone) for field in kind.elementType]
         self.result = Column(spec.results[0].dataType, spec.zone)
 
     def run(self, reader: Reader) -> bytes:
-        count, results = reader.number(), []
-        for rows in read_values(self.groups, reader, count):
+        groups, results = read_values(self.groups, reader, reader.number()), []
+        deadline = time.monotonic() + self.pause_seconds
+        for rows in groups:
             results.append(self.function(*[column.to_series(column.to_arrow([row[index] for row in rows or ()]))
                                            for index, column in enumerate(self.inputs)]))
+            if time.monotonic() > deadline:
+                break
         values = self.result.from_series(pandas.Series(results, dtype=object))
-        return struct.pack("<cI", b"R", count) + self.result.raw.write_column(values)
-
-
-class GroupFunction:
-    """The function of `applyInPandas`, `applyInPandasWithState` or `mapInPandas`."""
-
-    def __init__(self, spec: Any) -> None:
-        self.spec, fields = spec, spec.inputs.fields
-        self.keys = [Column(field.dataType, spec.zone) for field in fields[:spec.key_count]]
-        self.input, self.result = Frame(fields[spec.key_count:], spec.zone), Frame(spec.results.fields, spec.zone)
-        self.state, self.load_state, self.store_state = raw_type(spec.state), to_python(spec.state), from_python(spec.state)
-
-    def run(self, reader: Reader) -> bytes:
-        time, watermark, count = (BIGINT.read_nested(reader, False) for _ in range(3))
-        groups = [[kind.read_nested(reader, True) for kind in (BIGINT, BIGINT, self.state)] for _ in range(count)]
-        arrays, start, states = self.read_columns(reader), 0, bytearray()
-        results: list[list[Any]] = [[] for _ in self.result.columns]
-        for size, timeout, stored in groups:
-            key = tuple(column.to_series(arrays[index].slice(start, 1))[0] for index, column in enumerate(self.keys))
-            state = GroupState(self.load_state(stored), time, watermark, self.spec.timeout, size == 0, watermark >= 0,
-                               stored is not None, False, False, GroupState.NO_TIMESTAMP, b"", self.spec.state)
-            state._old_timeout_timestamp = timeout
-            for frame in self.call(key, [values.slice(start, size) for values in arrays[len(key):]], size, state):
-                for index, values in enumerate(self.result.from_frame(frame, self.spec.evaluation)):
-                    results[index] += values
-            timeout = int(state._timeout_timestamp)
-            states += BIGINT.write_nested(None if timeout == GroupState.NO_TIMESTAMP else timeout)
-            states += self.state.write_nested(self.store_state(state.getOption))
-            start += max(size, 1)
-        columns = [column.raw.write_column(results[index]) for index, column in enumerate(self.result.columns)]
-        return b"".join([struct.pack("<cI", b"R", len(states)), states, struct.pack("<I", len(results[0])), *columns])
-
-    def read_columns(self, reader: Reader) -> list[Any]:
-        columns = self.keys + self.input.columns
-        parts: list[list[Any]] = [[] for _ in columns]
-        while reader.offset < len(reader.data):
-            count = reader.number()
-            for index, column in enumerate(columns):
-                parts[index].append(column.to_arrow(read_values(column.raw, reader, count)))
-        return list(map(pyarrow.concat_arrays, parts))
-
-    def call(self, key: tuple[Any, ...], arrays: list[Any], size: int, state: Any) -> Any:
-        function, evaluation, limit = self.spec.function, self.spec.evaluation, self.spec.batch_rows
-        frames = (self.input.to_frame([values[first:first + limit] for values in arrays])
-                  for first in range(0, max(size, 1), limit))
-        if evaluation == GROUP_WITH_STATE:
-            results = function(key, frames, state)
-        elif evaluation == FRAME_ITERATOR:
-            results = function(frames)
-        else:
-            keys = [key] if len(inspect.getfullargspec(function).args) == 2 else []
-            results = [function(*keys, self.input.to_frame(arrays))] if evaluation == GROUP else function(*keys, frames)
-        if isinstance(results, pandas.DataFrame) or not hasattr(results, "__iter__"):
-            raise BadValue(f"the result must be an iterable of pandas.DataFrame, not {type(results).__name__}; use yield")
-        return results
+        return struct.pack("<cI", b"R", len(results)) + self.result.raw.write_column(values)

@@ -4,10 +4,19 @@
               C function rows column...                               call a scalar function
               E function                                              end the input of an iterator function
               G function time watermark count group... batch...       call a grouped function
+              M function time watermark 1 group more batch...         start a streamed call for one group
+              M function more batch...                                continue it; `more` is 1 if further rows follow
     Response  S                                                       for L and E
               F message                                               the request failed
-              R rows column [length message]                          for C; the message is the next row's exception
-              R length (timeout state)... rows column...              for G
+              M message                                               it failed with a MemoryError
+              R rows column                                           for C
+              X rows length message column                            for C; the message is the next row's exception
+              R groups length (timeout state)... batch...             for G, and at the end of a streamed call
+              O 0 0 batch...                                          results of a streamed call that continues
+              I                                                       a streamed call needs its next rows
+
+A slow function responds to C and G with the results of only the first rows or groups. The server sends the others again, and can
+divide them among processes.
 
 The lists in L, and the numbers and states in G, are nested values. A group is its size, its timeout and its state. Size 0
 means that it has timed out; it then has one row, with its key. A batch is a number of rows and their columns.
@@ -26,7 +35,7 @@ import time
 import traceback
 import warnings
 from collections.abc import Callable
-from itertools import repeat, starmap
+from itertools import islice, repeat, starmap
 from typing import Any, NoReturn
 
 from _millrace import tracebacks
@@ -37,6 +46,8 @@ from _millrace.spark import shared
 from _millrace.spark.shared import AddedModules
 
 ROWS, ARROW_ROWS, SERIES, AGGREGATE, SERIES_ITERATOR = 100, 101, 200, 202, 204
+# A request returns its first results after this time.
+PAUSE_SECONDS = 0.05
 # The packages whose names differ from those of their modules.
 PACKAGES = {"pyspark": "pyspark-client", "sklearn": "scikit-learn", "skimage": "scikit-image", "cv2": "opencv-python",
             "PIL": "pillow", "yaml": "pyyaml", "bs4": "beautifulsoup4", "dotenv": "python-dotenv", "kafka": "kafka-python"}
@@ -107,6 +118,12 @@ def import_pandas_functions() -> Any:
     return pandas_functions
 
 
+def import_group_function() -> Any:
+    from _millrace.spark.udf.groups import GroupFunction
+
+    return GroupFunction
+
+
 def add_paths(paths: list[str]) -> None:
     for path in reversed([os.path.abspath(path) for path in paths if path not in added_paths]):
         if path.endswith(".py"):
@@ -148,6 +165,7 @@ class Spec:
         options, paths, keywords, tokens = (array_type(STRING, False).read_nested(reader, False) for _ in range(4))
         version, evaluation, self.zone, key_count, self.timeout, batch_rows = options
         self.evaluation, self.key_count = int(evaluation), int(key_count)
+        self.pause_seconds = PAUSE_SECONDS
         self.batch_rows = int(batch_rows) if int(batch_rows) > 0 else 1 << 31
         own = "{}.{}".format(*sys.version_info)
         if version != own:
@@ -178,14 +196,18 @@ class RowFunction:
             values = self.values.read_values(kind, reader, count)
             columns.append(values if convert is self.values.unchanged else map(convert, values))
         results: list[Any] = []
-        failure = b"the function raised StopIteration"
+        calls = map(self.function, *columns) if columns else starmap(self.function, repeat((), count))
+        failure, wanted, deadline = b"the function raised StopIteration", 0, time.monotonic() + PAUSE_SECONDS
         try:
-            results.extend(map(self.function, *columns) if columns else starmap(self.function, repeat((), count)))
+            while len(results) == wanted < count and (not wanted or time.monotonic() < deadline):
+                wanted = min(2 * wanted + 1, wanted + 64, count)
+                results.extend(islice(calls, wanted - len(results)))
         except Exception as error:
             failure = describe(error).encode(errors="replace")
         column: bytes = self.result.write_column(results if self.is_raw(results) else self.convert(results))
-        ending = struct.pack("<I", len(failure)) + failure if len(results) < count else b""
-        return struct.pack("<cI", b"R", len(results)) + column + ending
+        if len(results) < wanted:
+            return struct.pack("<cII", b"X", len(results), len(failure)) + failure + column
+        return struct.pack("<cI", b"R", len(results)) + column
 
 
 def load(spec: Spec) -> Any:
@@ -193,7 +215,7 @@ def load(spec: Spec) -> Any:
         return RowFunction(spec)
     module = import_pandas_functions()
     kinds = {SERIES: module.SeriesFunction, SERIES_ITERATOR: module.SeriesFunction, AGGREGATE: module.AggregateFunction}
-    return kinds.get(spec.evaluation, module.GroupFunction)(spec)
+    return kinds.get(spec.evaluation, import_group_function())(spec)
 
 
 def main(arguments: list[str]) -> None:
@@ -205,7 +227,11 @@ def main(arguments: list[str]) -> None:
             functions[number].end_input()
             return b"S"
         if operation != b"L":
-            return functions[number].run(reader)
+            try:
+                return functions[number].stream(reader) if operation == b"M" else functions[number].run(reader)
+            except MemoryError as error:
+                traceback.clear_frames(error.__traceback__)
+                return b"M" + describe(error).encode(errors="replace")
         for unused in array_type(BIGINT, False).read_nested(reader, False):
             del functions[unused]
         functions[number] = load(Spec(reader))
