@@ -2,31 +2,41 @@ internal import CMillraceRocksDB
 internal import Glibc
 internal import MillraceStreams
 
+/// An error text that RocksDB has allocated.
+typealias RocksDBMessage = UnsafeMutablePointer<CChar>
+
 /// An open RocksDB database without a write-ahead log. Releasing it flushes and closes it.
 final class Database {
-    private let path: String
+    let path: String
+    let options: OpaquePointer?
     private let handle: OpaquePointer
     private let readOptions = rocksdb_readoptions_create()
     private let writeOptions = rocksdb_writeoptions_create()
+    /// Forward cursors that no scan is using. They are reused until the next write, because
+    /// creating one costs more than a scan that finds nothing.
+    private var idleInGroup: [RangeCursor] = []
+    private var idleForward: [RangeCursor] = []
 
     init(
         _ path: String, _ budget: MemoryBudget, _ blockCache: OpaquePointer?, create: Bool
     ) throws(StateCopyError) {
         let options = Self.options(budget, blockCache)
-        defer { rocksdb_options_destroy(options) }
         rocksdb_options_set_create_if_missing(options, create ? 1 : 0)
         rocksdb_writeoptions_disable_WAL(writeOptions, 1)
-        var error: UnsafeMutablePointer<CChar>?
+        var error: RocksDBMessage?
         guard let handle = rocksdb_open(options, path, &error) else {
+            rocksdb_options_destroy(options)
             rocksdb_readoptions_destroy(readOptions)
             rocksdb_writeoptions_destroy(writeOptions)
             throw Self.failure(error, at: path)
         }
-        (self.path, self.handle) = (path, handle)
+        (self.path, self.options, self.handle) = (path, options, handle)
     }
 
     deinit {
+        dropCursors()
         rocksdb_close(handle)
+        rocksdb_options_destroy(options)
         rocksdb_readoptions_destroy(readOptions)
         rocksdb_writeoptions_destroy(writeOptions)
     }
@@ -49,6 +59,7 @@ final class Database {
 
         let options = rocksdb_options_create()
         rocksdb_options_set_block_based_table_factory(options, table)
+        rocksdb_options_set_prefix_extractor(options, KeyGroup.makeExtractor())
         rocksdb_options_set_compression(options, Int32(rocksdb_lz4_compression))
         rocksdb_options_set_write_buffer_size(options, budget.writeBuffer)
         rocksdb_options_set_max_write_buffer_number(options, 2)
@@ -73,18 +84,18 @@ final class Database {
     }
 
     private static func failure(
-        _ error: UnsafeMutablePointer<CChar>?, at path: String
+        _ error: RocksDBMessage?, at path: String
     ) -> StateCopyError {
         defer { rocksdb_free(error) }
         return .rocksDB(error.map { String(cString: $0) } ?? "no cause was given", at: path)
     }
 
-    private func check(_ error: UnsafeMutablePointer<CChar>?) throws(StateCopyError) {
+    func check(_ error: RocksDBMessage?) throws(StateCopyError) {
         if error != nil { throw Self.failure(error, at: path) }
     }
 
     func get(_ key: Bytes, _ body: (Bytes) -> Void) throws(StateCopyError) -> Bool {
-        var error: UnsafeMutablePointer<CChar>?
+        var error: RocksDBMessage?
         guard let slice = rocksdb_get_pinned(handle, readOptions, key.chars, key.count, &error)
         else {
             try check(error)
@@ -101,53 +112,58 @@ final class Database {
     func scan(
         from: Bytes, to: Bytes, reversed: Bool, _ body: (Bytes, Bytes) -> Bool
     ) throws(StateCopyError) {
-        guard from.lexicographicallyPrecedes(to) else { return }
-        // Bounds stop the iterator from skipping deleted entries outside the range. RocksDB keeps
-        // pointers to them, and `body` may reuse the caller's buffers.
-        let bounds = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: from.count + to.count)
-        defer { bounds.deallocate() }
-        _ = bounds[bounds.initialize(fromContentsOf: from)...].initialize(fromContentsOf: to)
-        let lower = Bytes(rebasing: bounds[..<from.count])
-        let upper = Bytes(rebasing: bounds[from.count...])
-        let options = rocksdb_readoptions_create()
-        defer { rocksdb_readoptions_destroy(options) }
-        rocksdb_readoptions_set_iterate_lower_bound(options, lower.chars, lower.count)
-        rocksdb_readoptions_set_iterate_upper_bound(options, upper.chars, upper.count)
-        let iterator = rocksdb_create_iterator(handle, options)
-        defer { rocksdb_iter_destroy(iterator) }
-        if reversed {
-            rocksdb_iter_seek_to_last(iterator)
-        } else {
-            rocksdb_iter_seek(iterator, lower.chars, lower.count)
+        guard compareBytes(from, to) < 0 else { return }
+        guard !reversed else {
+            return try check(RangeCursor(.reversed, of: handle).scan(from: from, to: to, body))
         }
-        while rocksdb_iter_valid(iterator) != 0 {
-            var (keyCount, valueCount) = (0, 0)
-            let key = rocksdb_iter_key(iterator, &keyCount)
-            let value = rocksdb_iter_value(iterator, &valueCount)
-            guard
-                body(
-                    Bytes(chars: key, count: keyCount), Bytes(chars: value, count: valueCount)
-                )
-            else { break }
-            if reversed { rocksdb_iter_prev(iterator) } else { rocksdb_iter_next(iterator) }
-        }
-        var error: UnsafeMutablePointer<CChar>?
-        rocksdb_iter_get_error(iterator, &error)
-        try check(error)
+        let isInGroup = KeyGroup.covers(from: from, to: to)
+        let cursor =
+            (isInGroup ? idleInGroup.popLast() : idleForward.popLast())
+            ?? RangeCursor(isInGroup ? .group : .forward, of: handle)
+        try check(cursor.scan(from: from, to: to, body))
+        if isInGroup { idleInGroup.append(cursor) } else { idleForward.append(cursor) }
+    }
+
+    private func dropCursors() {
+        idleInGroup.removeAll()
+        idleForward.removeAll()
+    }
+
+    /// The size of the current table files.
+    var diskBytes: Int {
+        var size: UInt64 = 0
+        _ = rocksdb_property_int(handle, "rocksdb.live-sst-files-size", &size)
+        return Int(clamping: size)
     }
 
     func write(_ batch: WriteBatch) throws(StateCopyError) {
-        var error: UnsafeMutablePointer<CChar>?
+        dropCursors()
+        var error: RocksDBMessage?
         rocksdb_write(handle, writeOptions, batch.handle, &error)
         try check(error)
     }
 
-    /// Starts writing the memtable to disk.
-    func startFlush() throws(StateCopyError) {
+    /// Moves table files whose keys do not overlap into the database, atomically and durably.
+    func ingest(_ files: [String]) throws(StateCopyError) {
+        dropCursors()
+        let options = rocksdb_ingestexternalfileoptions_create()
+        defer { rocksdb_ingestexternalfileoptions_destroy(options) }
+        rocksdb_ingestexternalfileoptions_set_move_files(options, 1)
+        let names = files.map { strdup($0) }
+        defer { for name in names { free(name) } }
+        var error: RocksDBMessage?
+        rocksdb_ingest_external_file(
+            handle, names.map { UnsafePointer($0) }, names.count, options, &error)
+        try check(error)
+    }
+
+    /// Writes the memtable to disk.
+    func flush(waits: Bool) throws(StateCopyError) {
+        dropCursors()
         let options = rocksdb_flushoptions_create()
         defer { rocksdb_flushoptions_destroy(options) }
-        rocksdb_flushoptions_set_wait(options, 0)
-        var error: UnsafeMutablePointer<CChar>?
+        rocksdb_flushoptions_set_wait(options, waits ? 1 : 0)
+        var error: RocksDBMessage?
         rocksdb_flush(handle, options, &error)
         try check(error)
     }
@@ -159,6 +175,8 @@ final class WriteBatch {
 
     deinit { rocksdb_writebatch_destroy(handle) }
 
+    var isEmpty: Bool { rocksdb_writebatch_count(handle) == 0 }
+
     /// A nil value deletes the key.
     func set(_ key: Bytes, _ value: Bytes?) {
         guard let value else { return rocksdb_writebatch_delete(handle, key.chars, key.count) }
@@ -167,12 +185,12 @@ final class WriteBatch {
 }
 
 extension Bytes {
-    fileprivate init(chars: UnsafePointer<CChar>?, count: Int) {
+    init(chars: UnsafePointer<CChar>?, count: Int) {
         self.init(start: UnsafeRawPointer(chars)?.assumingMemoryBound(to: UInt8.self), count: count)
     }
 
     /// Never nil: RocksDB asserts that a slice has an address.
-    fileprivate var chars: UnsafePointer<CChar> {
+    var chars: UnsafePointer<CChar> {
         UnsafeRawPointer(baseAddress ?? emptyBytes).assumingMemoryBound(to: CChar.self)
     }
 }

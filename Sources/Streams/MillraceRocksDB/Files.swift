@@ -35,6 +35,18 @@ enum Files {
         }
     }
 
+    /// Asks the kernel to read a file into the page cache.
+    static func prefetch(_ path: String) {
+        let file = open(path, O_RDONLY | O_CLOEXEC)
+        guard file >= 0 else { return }
+        defer { close(file) }
+        // One request reads no more than the device's readahead, which is 128 KiB by default.
+        let step = 128 << 10
+        for start in stride(from: 0, to: lseek(file, 0, SEEK_END), by: step) {
+            _ = posix_fadvise(file, start, step, POSIX_FADV_WILLNEED)
+        }
+    }
+
     /// Removes a file or a directory tree. Symbolic links are not followed.
     static func remove(_ path: String) throws(StateCopyError) {
         guard unlink(path) != 0, errno != ENOENT else { return }

@@ -4,13 +4,14 @@ internal import MillraceStreams
 ///
 /// Every write includes the changelog offset. There is no write-ahead log, so a crash loses whole
 /// writes only, and the database reopens at an earlier offset with exactly that offset's entries.
+/// A load is also one write, however large it is.
 final class RocksDBCopy: StateCopy {
     /// The key of the `CopyStamp`. No changelog record has an empty key.
     static var stampKey: Bytes { Bytes(start: nil, count: 0) }
     /// Seconds between flushes. Without them, a lane with few updates would lose all in a crash.
     private static let flushInterval: Int64 = 60
 
-    let cacheBytes: Int
+    private let budget: MemoryBudget
     private let slot: CopySlot
     private let now: () -> Int64
     private let recreate: () throws(StateCopyError) -> Database
@@ -27,12 +28,14 @@ final class RocksDBCopy: StateCopy {
     ) {
         (self.database, self.slot, self.stamp) = (database, slot, stamp)
         (self.now, self.recreate) = (now, recreate)
-        (cacheBytes, flushedAt) = (budget.decodedEntries, now())
+        (self.budget, flushedAt) = (budget, now())
     }
 
     deinit { close() }
 
     var offset: Int64 { stamp.offset }
+    var cacheBytes: Int { budget.decodedEntries }
+    var diskBytes: Int { database?.diskBytes ?? 0 }
 
     func get(_ key: Bytes, _ body: (Bytes) -> Void) throws -> Bool {
         guard !key.isEmpty else { return false }
@@ -60,11 +63,48 @@ final class RocksDBCopy: StateCopy {
             try slot.publish(next)
             guard abs(next.time - flushedAt) >= Self.flushInterval else { return }
             flushedAt = next.time
-            try database.startFlush()
+            try database.flush(waits: false)
         } catch { throw failed(error) }
     }
 
     func discardStaged() { staged = WriteBatch() }
+
+    func load(offset: Int64, _ changes: ((Bytes, Bytes?) throws -> Void) throws -> Void) throws {
+        if !staged.isEmpty { try commit(offset: stamp.offset) }
+        let next = CopyStamp(offset: offset, time: now(), topicID: stamp.topicID)
+        var buffer = ChangeBuffer()
+        var bulk: BulkLoad?
+        try changes { key, value in
+            do throws(StateCopyError) {
+                if let bulk { return try bulk.add(key, value) }
+                buffer.append(key, value)
+                guard buffer.byteCount > budget.bufferedLoadBytes else { return }
+                bulk = try startBulkLoad(next, with: buffer)
+                buffer = ChangeBuffer()
+            } catch { throw failed(error) }
+        }
+        guard let bulk else {
+            buffer.forEach(stage)
+            return try commit(offset: offset)
+        }
+        do {
+            try bulk.finish()
+            (stamp, flushedAt) = (next, next.time)
+            try slot.publish(next)
+        } catch { throw failed(error) }
+    }
+
+    /// The stamp has the lowest key, so it is in the load's first file.
+    private func startBulkLoad(
+        _ stamp: CopyStamp, with buffer: ChangeBuffer
+    ) throws(StateCopyError) -> BulkLoad {
+        let (bulk, text) = (try BulkLoad(into: usable(), budget), StoreKey())
+        stamp.bytes.withUnsafeBufferPointer { _ = text.append(bytes: $0) }
+        defer { withExtendedLifetime(text) {} }
+        try bulk.add(Self.stampKey, text.bytes)
+        try buffer.forEach(bulk.add)
+        return bulk
+    }
 
     func clear() throws {
         discardStaged()
@@ -96,5 +136,26 @@ final class RocksDBCopy: StateCopy {
         failure = error
         if error.isDamage { slot.markDamaged() }
         return error
+    }
+}
+
+/// The first changes of a load, until it is known whether the load is large.
+private struct ChangeBuffer {
+    private let encoded = StoreKey()
+
+    var byteCount: Int { encoded.bytes.count }
+
+    func append(_ key: Bytes, _ value: Bytes?) {
+        encoded.append(key: key).append(byte: value == nil ? 0 : 1)
+        if let value { encoded.append(key: value) }
+    }
+
+    func forEach<Failure>(_ body: (Bytes, Bytes?) throws(Failure) -> Void) throws(Failure) {
+        defer { withExtendedLifetime(encoded) {} }
+        var reader = StoreKeyReader(encoded.bytes)
+        while !reader.rest.isEmpty {
+            let key = reader.key()
+            try body(key, reader.byte() == 0 ? nil : reader.key())
+        }
     }
 }

@@ -90,6 +90,8 @@ package final class RocksDBStorage: StateCopyProvider {
             StateCopyError(description: "the state in \(slot.path) \(reason)", isDamage: true)
         }
         guard slot.published != nil else { throw unusable("was marked as damaged") }
+        let unfinished = BulkLoad.directory(in: slot.path)
+        if Files.exists(unfinished) { try Files.remove(unfinished) }
         // Debian builds RocksDB with assertions, which damaged files could trigger at every start.
         let database = try slot.suspecting { () throws(StateCopyError) in
             try Database(slot.path, budget, blockCache, create: false)
@@ -131,4 +133,11 @@ package struct MemoryBudget: Equatable, Sendable {
         writeBuffer = min(max(share / 2, 64 << 10), 64 << 20)
         decodedEntries = share
     }
+
+    /// A larger load bypasses the memtable. Smaller ones are not worth syncing files for.
+    var bufferedLoadBytes: Int { min(max(writeBuffer / 2, 256 << 10), 4 << 20) }
+
+    /// The uncompressed size of each file of a load. Its index and filter, about 3% of that, are in
+    /// memory until the file is complete, in place of the memtables.
+    var loadedFileBytes: Int { min(max(64 * writeBuffer, 32 << 20), 256 << 20) }
 }

@@ -26,6 +26,11 @@ final class RankOperator {
     private let isAppendOnly: Bool
     /// Whether the last of equal rows comes first, as in a deduplication that keeps the last row.
     private let prefersLatest: Bool
+    /// Whether a partition's first row is final when it arrives, as it is by processing time.
+    private let emitsOnArrival: Bool
+    /// With `emitsOnArrival`, whether rows that an older release stored still wait for their
+    /// timers; nil until it is needed.
+    private var hasWaitingRows: Bool?
     private let stored: RankedRows
     private let timers: TimerQueue
     /// With `.firstRow`, the partitions whose row was emitted.
@@ -52,6 +57,9 @@ final class RankOperator {
         (self.context, self.spec, isAppendOnly) = (context, spec, input.isAppendOnly)
         prefersLatest =
             spec.order.first.map { $0.isDescending && input.types[$0.column].isTimestamp } ?? false
+        emitsOnArrival =
+            spec.timing == .firstRow
+            && spec.order.first.map { input.fields[$0.column].clock } == .processing
         stored = RankedRows(context.wiring.stateStore(state))
         timers = context.wiring.timerQueue("\(state)/timers")
         finished = context.wiring.stateStore("\(state)/finished")
@@ -120,6 +128,7 @@ final class RankOperator {
         if spec.timing != .continuous, element.time < element.watermark {
             return context.wiring.lateCount.pointee += 1
         }
+        guard !emitsOnArrival else { return emitIfFirst(element) }
         if spec.timing == .firstRow, finished.get(element.key, { _ in }) {
             return expiry.touch(element.key)
         }
@@ -140,6 +149,16 @@ final class RankOperator {
         if spec.timing == .firstRow || spec.timing != .continuous && partition.rows.count <= 1 {
             timers.set(at: element.time, key: element.key)
         }
+    }
+
+    private func emitIfFirst(_ element: ExchangeElement) {
+        if hasWaitingRows == nil { hasWaitingRows = timers.next != nil }
+        if hasWaitingRows == true, !stored.first(of: element.key, by: spec).isEmpty { return }
+        expiry.touch(element.key)
+        guard finished.insert(element.key, .empty) else { return }
+        var reader = ValueReader(element.value ?? .empty)
+        _ = reader.integer()
+        emit(reader.rest, number: 1, weight: 1)
     }
 
     private func load(_ key: Bytes) -> Partition {
@@ -275,11 +294,13 @@ final class RankOperator {
 
     private func emitDue(before watermark: Int64) -> Int64 {
         storeChanges()
+        if hasWaitingRows == true { hasWaitingRows = nil }
         return timers.fire(before: watermark) { timer in
             let rows = stored.first(of: timer.key, by: spec)
             emitAll(rows)
-            stored.removeAll(of: timer.key)
-            guard spec.timing == .firstRow, !rows.isEmpty else { return }
+            guard spec.timing == .firstRow else { return stored.removeAll(of: timer.key) }
+            guard let row = rows.first else { return }
+            stored.set(row, in: timer.key, isPresent: false)
             finished.put(timer.key, .empty)
             expiry.touch(timer.key)
         }
@@ -301,13 +322,18 @@ final class RankOperator {
         let numbersCopies = spec.appendsNumber && spec.numbering == .rowNumber
         item.row.withRow { bytes in
             for copy in 0..<(numbersCopies ? item.count : 1) {
-                let row = output.addRow(
-                    RowDetails(weight: numbersCopies ? sign : sign * item.count))
-                var reader = ValueReader(bytes)
-                reader.read(into: rowColumns, at: row)
-                if spec.appendsNumber { output.columns.last?.set(row, integer: item.number + copy) }
-                context.wiring.spend(bytes.count)
+                emit(
+                    bytes, number: item.number + copy,
+                    weight: numbersCopies ? sign : sign * item.count)
             }
         }
+    }
+
+    private func emit(_ bytes: Bytes, number: Int64, weight: Int64) {
+        let row = output.addRow(RowDetails(weight: weight))
+        var reader = ValueReader(bytes)
+        reader.read(into: rowColumns, at: row)
+        if spec.appendsNumber { output.columns.last?.set(row, integer: number) }
+        context.wiring.spend(bytes.count)
     }
 }
