@@ -113,12 +113,6 @@ struct IntervalJoinTests {
                 join(variant, $0.joinEvents("a"), $0.joinEvents("b"), within: 20)
                     .to(.topic("out", as: .string))
             }
-            var state: [[UInt8]: [UInt8]] = [:]
-            run.onChanges = { records, _ in
-                for record in records {
-                    state[record.key.map { Array($0) } ?? []] = record.value.map { Array($0) }
-                }
-            }
             var random = SeededGenerator(seed: 3)
             return try (0..<20).map { batch in
                 // One key has several elements for each time, and the others few in a bucket.
@@ -128,7 +122,7 @@ struct IntervalJoinTests {
                 }
                 try run.send(batch % 2 == 0 ? "a" : "b", events)
                 try run.commit()
-                return state
+                return run.stateRecords
             }
         }
         #expect(histories[0] == histories[1])

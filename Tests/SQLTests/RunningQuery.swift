@@ -100,11 +100,7 @@ final class RunningQuery {
 
     /// Ends the input.
     func finish() throws {
-        try run.finishQuery { [run] () throws(ShellError) in
-            do throws(LaneFailure) { try run.commit() } catch {
-                throw ShellError(error, in: run.plan)
-            }
-        }
+        do { try run.finishQuery() } catch { throw ShellError(error, in: run.plan) }
     }
 
     /// The net changes since the last call, in the order in which their rows first appeared.

@@ -23,8 +23,8 @@ import Testing
             environment: RunningQuery.Environment(), settings: QuerySettings())
         let outcomes = try Parser.statements(in: Self.tables + script).map(session.execute)
         guard case .query(let query)? = outcomes.last else { throw ScriptError("no query") }
-        return try query.localPlan(directory: ".", defersResults: false, tables: SQLTables()) { _ in
-        }
+        return try query.localPlan(
+            directory: ".", defersResults: false, tables: SQLTables(), receive: { _ in })
     }
 
     /// - Returns: the refusal; nil if the edit is accepted.

@@ -104,8 +104,12 @@ final class TriggeredQuery {
     private(set) var reports: [TriggerReport] = []
 
     init(_ plan: QueryPlan, _ setup: Setup) throws {
-        job = try plan.localPlan(
-            directory: ".", defersResults: false, tables: SQLTables(), receive: sink.receive)
+        // The lanes run on the test's thread.
+        nonisolated(unsafe) let receive = sink.receive
+        job = try plan.localPlan(directory: ".", defersResults: false, tables: SQLTables()) {
+            rows, builder in
+            builder.addStep("select", input: rows, fields: [], role: .sink) { _ in receive }
+        }
         (self.setup, logs) = (setup, Array(repeating: [], count: Int(setup.lanes)))
         try restart()
     }

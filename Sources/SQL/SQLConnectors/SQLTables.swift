@@ -8,6 +8,9 @@ package import SQLLanguage
 
 /// Connects the tables of one query to topics and to the connectors of its job.
 package final class SQLTables: TableConnectors {
+    /// Returns the function that gets one lane's whole lines of `print` tables.
+    package typealias Printer = @Sendable (Wiring) -> (Bytes) -> Void
+
     /// The topics that `upsert-kafka` sinks write. They should be compacted.
     package internal(set) var compactedTopics: Set<String> = []
     /// The addresses that the tables name. A query uses only one cluster.
@@ -16,7 +19,11 @@ package final class SQLTables: TableConnectors {
     package private(set) var registries: [String?] = []
     /// Identifies the Python files of a job that has functions.
     package var codeDigest: String?
-    let print: (@Sendable (Bytes) -> Void)?
+    /// The topics that only lane 0 may read; see `RowOrder.serial`.
+    package private(set) var serialTopics: Set<String> = []
+    /// The journals whose records are `ParquetRange`s.
+    package private(set) var rangeTopics: Set<String> = []
+    let print: Printer?
     private let secrets: @Sendable (Secret) throws -> String?
     private let secretsPlace: String?
     /// The journal of each table that a source connector reads.
@@ -25,10 +32,10 @@ package final class SQLTables: TableConnectors {
     private var changeNodes: [TableDefinition: Int] = [:]
 
     /// - Parameters:
-    ///   - print: gets whole lines of `print` tables. With nil, they go to a `ConsoleSink`.
+    ///   - print: with nil, the lines of `print` tables go to a `ConsoleSink`.
     ///   - secrets: reads the passwords of lookup joins.
     package init(
-        print: (@Sendable (Bytes) -> Void)? = nil, secretsPlace: String? = nil,
+        print: Printer? = nil, secretsPlace: String? = nil,
         secrets: @escaping @Sendable (Secret) throws -> String? = { _ in nil }
     ) { (self.print, self.secretsPlace, self.secrets) = (print, secretsPlace, secrets) }
 
@@ -60,6 +67,12 @@ package final class SQLTables: TableConnectors {
         guard case .scan(let table, let columns) = relation.kind else {
             throw ScriptError("the relation is not a table")
         }
+        let first = builder.job.nextID
+        defer {
+            if builder.isSerial {
+                serialTopics.formUnion(builder.job.nodes[first...].compactMap(\.topic))
+            }
+        }
         func journal(of source: any SourceConnector, partitions: Int = 1) -> [String] {
             let name = Self.name(for: table, among: builder.job.connectors.sources.map(\.name))
             let topic =
@@ -80,6 +93,7 @@ package final class SQLTables: TableConnectors {
                 skipsBadRecords: builder.query.settings.keepsBadRecords)
             (topics, layout) = (journal(of: source, partitions: files.partitions), records)
             guard isDirect, files.format == nil else { break }
+            rangeTopics.insert(topics[0])
             let makeContext = contextMaker(for: builder)
             return builder.addParquetScan(
                 table, columns, fields: relation.fields, topic: topics[0],

@@ -9,13 +9,12 @@ struct ShellOptions {
     private static let names =
         ConnectionFlags.names + [
             "bootstrap-server", "timeout-ms", "file", "script", "lanes", "output", "secrets-dir",
-            "default-cluster",
+            "default-cluster", "memory-mb",
         ]
 
     private var values: [String: String] = [:]
     private var requiresTLS = false
     private(set) var isBounded = false
-    private var lanes = 1
     /// Replaces the SASL login of the flags and files.
     var login: (user: String, password: String)?
 
@@ -30,7 +29,9 @@ struct ShellOptions {
     var writesJSON: Bool { values["output"] == "json" }
     var query: LocalQuery.Options {
         LocalQuery.Options(
-            lanes: lanes, writesJSON: writesJSON, bootstrapServers: bootstrapServers,
+            lanes: values["lanes"].flatMap { Int($0) },
+            memoryBytes: values["memory-mb"].flatMap { Int($0) }.map { $0 << 20 },
+            writesJSON: writesJSON, bootstrapServers: bootstrapServers,
             secretsDirectory: secretsDirectory)
     }
 
@@ -50,9 +51,9 @@ struct ShellOptions {
             }
         }
         guard let count = Int(values["lanes"] ?? "1"), (1...256).contains(count),
+            let memory = Int(values["memory-mb"] ?? "1"), (1...16_000_000).contains(memory),
             !bootstrapServers.isEmpty
         else { throw misuse }
-        lanes = count
     }
 
     func clientSettings() throws(ShellError) -> ClientSettings {

@@ -1,8 +1,27 @@
 internal import MillraceBase
 internal import MillraceConnectors
-internal import MillraceStreams
+package import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
+internal import Synchronization
+
+/// Some consecutive rows of a row group.
+package struct ParquetRange {
+    let (group, first): (Int, Int)
+    package let count: Int
+    package let endsGroup: Bool
+    let entry: FileEntry
+
+    /// - Parameter record: of `ParquetRanges`.
+    package init(_ record: Bytes) {
+        var reader = ValueReader(record)
+        let numbers = (0..<5).map { _ in Int(reader.integer() ?? 0) }
+        let texts = (0..<2).map { _ in String(decoding: reader.bytes() ?? .empty, as: UTF8.self) }
+        (group, first, count) = (numbers[0], numbers[1], numbers[2])
+        endsGroup = numbers[1] + numbers[2] == numbers[3]
+        entry = FileEntry(path: texts[0], size: Int64(numbers[4]), version: texts[1])
+    }
+}
 
 /// Describes ranges of rows for a `ParquetScan`, one in each batch, without reading them.
 final class ParquetRanges: ParquetRecords {
@@ -17,7 +36,7 @@ final class ParquetRanges: ParquetRecords {
         let (rows, bytes) = (file.rowGroups[group].rows, file.rowGroups[group].bytes)
         let fitting = max(Self.limit.bytes / max(bytes / rows, 1), 1)
         let (count, range) = (min(rows - row, Self.limit.rows, fitting), ValueWriter())
-        for number in [group, row, count, Int(file.entry.size)] {
+        for number in [group, row, count, rows, Int(file.entry.size)] {
             range.append(integer: Int64(number))
         }
         for text in [file.entry.path, file.entry.version] { range.append(.string(text)) }
@@ -30,8 +49,14 @@ final class ParquetRanges: ParquetRecords {
 }
 
 /// Decodes the columns that a bounded query uses from Parquet files into batches. Its input has
-/// the records of `ParquetRanges`, in order.
-final class ParquetScan {
+/// some of the records of `ParquetRanges`, each at the offset of its last row.
+final class ParquetScan: WarningScan {
+    /// The columns that a lane has warned about.
+    final class Warned: Sendable {
+        let columns = Mutex<Set<String>>([])
+    }
+
+    private let warned: Warned
     private let context: OperatorContext
     private let table: TableDefinition
     private let location: FileLocation
@@ -49,11 +74,14 @@ final class ParquetScan {
     /// Numbers the rows of all files, as a journal would.
     private var origin: Origin
     private var hasFailed = false
+    private(set) var hasRead = false
 
     init(
         _ context: OperatorContext, table: TableDefinition, columns scanned: [ScanColumn],
-        types: [SQLType], topic: String, location: FileLocation, connector: ConnectorContext
+        types: [SQLType], topic: String, location: FileLocation, connector: ConnectorContext,
+        warned: Warned
     ) {
+        self.warned = warned
         (self.context, self.table, self.location, self.connector) = (
             context, table, location, connector
         )
@@ -78,7 +106,7 @@ final class ParquetScan {
     func install() {
         let wiring = context.wiring
         let clock = wiring.isTimed(context.node) ? wiring.clock(context.node) : nil
-        wiring.conditions.append { self.extras.warnings.map(self.prefixed) }
+        reportWarnings(to: context)
         wiring.source(context.node) { records in
             for index in 0..<records.count {
                 let record = records.start[index]
@@ -89,23 +117,28 @@ final class ParquetScan {
         }
     }
 
+    var warnings: [ScanWarning] { extras.warnings.map { $0.about(table: table.name.text) } }
+
     private func prefixed(_ text: String) -> String { "table \(table.name.text): \(text)" }
 
     private func read(_ record: RawRecord, _ recordDetails: RecordDetails) {
         guard let bytes = record.valueBytes, !hasFailed else { return }
-        var range = ValueReader(bytes)
-        let numbers = (0..<4).map { _ in Int(range.integer() ?? 0) }
-        let texts = (0..<2).map { _ in String(decoding: range.bytes() ?? .empty, as: UTF8.self) }
-        let entry = FileEntry(path: texts[0], size: Int64(numbers[3]), version: texts[1])
-        var (left, first) = (numbers[2], RowDetails(origin: origin))
+        let range = ParquetRange(bytes)
+        let entry = range.entry
+        (hasRead, origin.offset) = (true, recordDetails.offset + 1 - Int64(range.count))
+        var (left, first) = (range.count, RowDetails(origin: origin))
         first.recordTime = record.time
         details.initialize(repeating: first, count: min(left, Batch.capacity))
-        // The lane has counted the range as one record.
-        context.lane.directRecords += left - 1
         do {
             let known = rows.flatMap { $0.file.entry == entry ? $0 : nil }
             let rows = try known ?? open(entry, record, recordDetails)
-            if numbers[1] == 0 { try rows.begin(group: numbers[0]) }
+            if rows.position.group != range.group || rows.position.row > range.first {
+                try rows.begin(group: range.group)
+            }
+            // Other lanes have the rows in between.
+            while rows.position.row < range.first {
+                _ = try rows.read(upTo: range.first - rows.position.row)
+            }
             while left > 0 {
                 let count = try rows.read(upTo: left)
                 emit(count, of: rows)
@@ -125,7 +158,9 @@ final class ParquetScan {
         (self.store, rows) = (store, nil)
         let file = try ParquetFile(entry, in: store)
         let binder = ParquetBinder(file: file, table: table, zone: context.query.zone) {
-            self.connector.report($0, about: "column \($1)")
+            text, column in
+            guard self.warned.columns.withLock({ $0.insert(column).inserted }) else { return }
+            self.connector.report(text, about: "column \(column)")
         }
         let rows = try ParquetRows(binder, paths: stored.map(\.path))
         for (target, column) in zip(stored, rows.columns) { columns[target.position] = column }
@@ -170,14 +205,15 @@ extension QueryBuilder {
         location: FileLocation,
         makeContext: @escaping @Sendable (@escaping @Sendable (String) -> Void) -> ConnectorContext
     ) -> RowStream {
-        let (node, query) = (job.nextID, query)
+        let (node, query, warned) = (job.nextID, query, ParquetScan.Warned())
         job.add("source", topic: topic, types: "rows", role: .source) {
             // The store and the binder report only on the lane's thread.
             nonisolated(unsafe) let wiring = $0
             let connector = makeContext { wiring.warn("table \(table.name.text): \($0)") }
             ParquetScan(
                 OperatorContext(wiring, node: node, query: query), table: table, columns: columns,
-                types: fields.map(\.type), topic: topic, location: location, connector: connector
+                types: fields.map(\.type), topic: topic, location: location, connector: connector,
+                warned: warned
             ).install()
         }
         return RowStream(node: node, fields: fields)

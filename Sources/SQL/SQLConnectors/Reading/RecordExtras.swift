@@ -49,7 +49,11 @@ final class RecordExtras {
         }
     }
 
-    var warnings: [String] { absent.values.sorted() }
+    var warnings: [ScanWarning] {
+        absent.map { ScanWarning(subject: "directory \($0)", text: $1) }.sorted {
+            $0.text < $1.text
+        }
+    }
 
     func read(_ record: RawRecord, _ details: RecordDetails, into row: Int) throws(DataError) {
         // Kafka stores -1 for a record without a timestamp.

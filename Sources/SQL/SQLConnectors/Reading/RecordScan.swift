@@ -6,7 +6,7 @@ internal import SQLEngine
 internal import SQLLanguage
 
 /// Decodes the records of one topic into batches, which span the Kafka batches of a fetch.
-final class RecordScan {
+final class RecordScan: WarningScan {
     private let context: OperatorContext
     private let output: BatchBuilder
     private let (key, value): ((any RowDecoder)?, any RowDecoder)
@@ -28,6 +28,7 @@ final class RecordScan {
     private let readsTombstones: Bool
     /// The latest record time of each partition, if an operator needs it.
     private let clock: UnsafeMutablePointer<Int64>?
+    private(set) var hasRead = false
 
     /// - Parameters:
     ///   - types: of `columns`.
@@ -101,19 +102,26 @@ final class RecordScan {
     func install() {
         context.wiring.source(context.node) { self.read($0) }
         context.wiring.afterRead.append(output.flush)
-        context.wiring.conditions.append { self.warnings }
+        reportWarnings(to: context)
     }
 
-    private var warnings: [String] {
+    var warnings: [ScanWarning] {
         // Generated columns are not misspelled, although the records so far may lack them.
         let ofValue = value.warnings.filter {
             extras?.namesInPaths.contains($0.field) != true
                 && (newFields == nil || $0.field.isEmpty)
         }
+        func warning(_ found: (field: String, text: String), in part: String) -> ScanWarning {
+            let isAbsent = found.text.hasPrefix("no record so far")
+            return ScanWarning(
+                subject: "\(part) \(isAbsent) \(found.field)", text: part + found.text,
+                needsAllLanes: isAbsent)
+        }
         let all =
-            (key?.warnings ?? []).map { "in the keys, \($0.text)" } + ofValue.map(\.text)
-            + (extras?.warnings ?? [])
-        return all.map { "table \(tableName): \($0)" } + [newFieldsMessage].compactMap(\.self)
+            (key?.warnings ?? []).map { warning($0, in: "in the keys, ") }
+            + ofValue.map { warning($0, in: "") } + (extras?.warnings ?? [])
+        let new = newFieldsMessage.map { ScanWarning(subject: $0.filter(\.isLetter), text: $0) }
+        return all.map { $0.about(table: tableName) } + [new].compactMap(\.self)
     }
 
     private var newFieldsMessage: String? {
@@ -124,6 +132,7 @@ final class RecordScan {
 
     private func read(_ records: borrowing Records) {
         let (value, framed, hasChanges, newFields) = (value, framed, changes != nil, newFields)
+        hasRead = true
         for index in 0..<records.count {
             let (record, details) = (records.start[index], records.details?[index] ?? .none)
             guard record.value != nil || readsTombstones else { continue }

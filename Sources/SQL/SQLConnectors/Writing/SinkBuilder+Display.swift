@@ -6,12 +6,10 @@ internal import SQLLanguage
 
 // The sinks that show rows to people.
 extension SinkBuilder {
-    func addPrint(
-        identifier: String?, through print: (@Sendable (Bytes) -> Void)?
-    ) throws(ScriptError) {
+    func addPrint(identifier: String?, through printer: SQLTables.Printer?) throws(ScriptError) {
         let isBounded = builder.query.settings.isBounded
         let rows = isBounded ? try appends() : try builder.stream(of: relation)
-        guard let print else {
+        guard let printer else {
             return addWriter(rows, to: outbox(ConsoleSink(label: identifier)), checksNulls: false) {
                 _ in PrintedRows(rows.fields)
             }
@@ -19,7 +17,7 @@ extension SinkBuilder {
         let prefix = identifier.map { "\($0)> ".escapedForDisplay() } ?? ""
         builder.addStep("print", input: rows, fields: [], role: .sink) { context in
             let (encoder, lines) = (PrintedRows(rows.fields), ValueWriter())
-            let made = context.wiring.counter(context.node)
+            let (made, print) = (context.wiring.counter(context.node), printer(context.wiring))
             return { batch in
                 encoder.begin(batch.columns)
                 made.pointee += batch.rows.count

@@ -23,6 +23,8 @@ final class Upserts {
         /// The highest arrival number among the key's stored rows.
         var sequence: Int64 = 0
         var origin = Origin.none
+
+        var byteCount: Int { rows.reduce(48) { $0 + $1.bytes.count + 64 } }
     }
 
     private let context: OperatorContext
@@ -30,14 +32,21 @@ final class Upserts {
     private let output: BatchBuilder
     private let changes = KeyedTable<Change>()
     private let (keyBuffer, rowBuffer, entryKey) = (ValueWriter(), ValueWriter(), StoreKey())
+    /// About what the rows in `changes` take.
+    private var rowBytes = 0
+    /// The deferred changes that did not fit in memory. Those in `changes` replace them.
+    private var spilled: StateStore?
+    /// The lowest spilled key that may not have been emitted.
+    private var nextKey: [UInt8] = []
 
     init(_ context: OperatorContext, types: [SQLType], mode: Mode) {
         (self.context, self.mode, output) = (context, mode, context.makeOutput(types))
         if context.query.defersResults {
-            context.onInputEnd { [self] in
-                emitChanges()
-                return false
-            }
+            let store = context.wiring.scratchStore()
+            context.onInputEnd { [self] in finish() }
+            context.wiring.memory?.track(
+                bytes: { [unowned self] in changes.reservedBytes + rowBytes },
+                spill: { [unowned self] in spill(to: store) })
         } else {
             context.wiring.countWork { [changes] in changes.count }
         }
@@ -66,7 +75,10 @@ final class Upserts {
     }
 
     private func add(_ row: Bytes, key: Bytes, weight: Int64, _ origin: Origin) {
-        let entry = changes.entry(KeyBytes(key), initial: stored(key))
+        let known = changes.count
+        let entry = changes.entry(KeyBytes(key), initial: unspilled(key) ?? stored(key))
+        let before = entry.pointee.value.byteCount
+        defer { rowBytes += entry.pointee.value.byteCount - (changes.count > known ? 0 : before) }
         entry.pointee.value.origin = origin
         switch mode {
         case .latest where entry.pointee.value.rows.isEmpty:
@@ -139,24 +151,93 @@ final class Upserts {
         return change
     }
 
+    private func emit(_ change: Change, of key: Bytes) {
+        var result = change.rows.last { $0.weight > 0 } ?? change.rows.first
+        if case .live = mode {
+            let current = stored(key).rows.first
+            guard current?.bytes != result?.bytes else { return }
+            result = current ?? result.map { ($0.bytes, -1) }
+        }
+        guard let result else { return }
+        let row = output.addRow(RowDetails(weight: result.weight.signum(), origin: change.origin))
+        result.bytes.withUnsafeBufferPointer { bytes in
+            var reader = ValueReader(bytes)
+            reader.read(into: output.columns, at: row)
+        }
+    }
+
     private func emitChanges() {
         guard changes.count > 0 else { return }
-        changes.takeTouched { key, change in
-            var result = change.rows.last { $0.weight > 0 } ?? change.rows.first
-            if case .live = mode {
-                let current = stored(key.bytes).rows.first
-                guard current?.bytes != result?.bytes else { return }
-                result = current ?? result.map { ($0.bytes, -1) }
-            }
-            guard let result else { return }
-            let row = output.addRow(
-                RowDetails(weight: result.weight.signum(), origin: change.origin))
-            result.bytes.withUnsafeBufferPointer { bytes in
-                var reader = ValueReader(bytes)
-                reader.read(into: output.columns, at: row)
-            }
-        }
+        changes.takeTouched { emit($1, of: $0.bytes) }
+        rowBytes = 0
         changes.removeAllKeepingCapacity()
         output.flush()
+    }
+}
+
+// Deferred changes that do not fit in memory.
+extension Upserts {
+    private func spill(to store: StateStore) {
+        guard changes.count > 0 else { return }
+        let value = ValueWriter()
+        changes.takeTouched { key, change in
+            let origin = change.origin
+            value.reset()
+            for number in [
+                change.sequence, Int64(origin.topic), Int64(origin.partition), origin.offset,
+            ] { value.append(integer: number) }
+            for row in change.rows {
+                value.append(integer: row.weight)
+                row.bytes.withUnsafeBufferPointer { value.append(bytes: $0) }
+            }
+            store.put(key.bytes, value.bytes)
+        }
+        changes.removeAll()
+        (spilled, rowBytes) = (store, 0)
+        context.wiring.memory?.relieve()
+    }
+
+    private func unspilled(_ key: Bytes) -> Change? {
+        var change: Change?
+        spilled?.get(key) { change = Self.decode($0) }
+        return change
+    }
+
+    private static func decode(_ value: Bytes) -> Change {
+        var reader = ValueReader(value)
+        let numbers = (0..<4).map { _ in reader.integer() ?? 0 }
+        var change = Change(sequence: numbers[0])
+        change.origin = Origin(
+            topic: UInt32(numbers[1]), partition: Int32(numbers[2]), offset: numbers[3])
+        while !reader.isAtEnd {
+            let weight = reader.integer() ?? 0
+            change.rows.append((Array(reader.bytes() ?? .empty), weight))
+        }
+        return change
+    }
+
+    /// - Returns: whether changes are left to emit.
+    private func finish() -> Bool {
+        guard let spilled else {
+            emitChanges()
+            return false
+        }
+        spill(to: spilled)
+        var hasMore = false
+        Array(nextKey).withUnsafeBufferPointer { start in
+            spilled.scan(from: start, to: nil) { key, value in
+                emit(Self.decode(value), of: key)
+                context.wiring.spend(key.count + value.count)
+                hasMore = !context.wiring.hasBudget
+                if hasMore { nextKey = Array(key) + [0] }
+                return !hasMore
+            }
+        }
+        output.flush()
+        if !hasMore {
+            spilled.clear()
+            self.spilled = nil
+        }
+        return hasMore
     }
 }

@@ -9,10 +9,21 @@ internal import Synchronization
 final class InputQueues: Sendable {
     /// What a partition has next.
     enum Item {
-        case records(FetchedRecords)
+        case records(FetchedRecords, Extent)
         /// The partition was read up to where it ended when the query started.
         case caughtUp
         case end
+
+        static func records(_ fetched: FetchedRecords) -> Item {
+            .records(fetched, Extent(bytes: fetched.bytes.count))
+        }
+    }
+
+    /// How much input records stand for.
+    struct Extent {
+        var bytes: Int
+        /// Whether they end inside a Parquet row group.
+        var continuesRowGroup = false
     }
 
     /// Whether a partition can be read.
@@ -37,16 +48,30 @@ final class InputQueues: Sendable {
         var isClosed = false
         var isWaiting = false
         var hasNews = false
+        /// What the queues may hold at least.
+        var reserved = 0
+        /// The extent of all records so far.
+        var addedBytes = 0
+        var endedPartitions = 0
     }
 
     private let state = Mutex(State())
     private let arrival = DispatchSemaphore(value: 0)
     /// The size of one fetch. A queue holds about four.
     let fetchBytes: Int
-    private var capacity: Int { 4 * fetchBytes }
+    /// How much of a shared partition a lane reads in one round.
+    let pieceBytes: Int
+    private let partitions: Int
 
-    init(partitions: Int) {
-        fetchBytes = min(max((16 << 20) / max(partitions, 1), 64 << 10), 1 << 20)
+    /// - Parameter memoryBytes: the query's budget.
+    init(partitions: Int, memoryBytes: Int) {
+        self.partitions = partitions
+        pieceBytes = min(memoryBytes / 32, 768 << 10)
+        fetchBytes = min(max((16 << 20) / max(partitions, 1), 64 << 10), 1 << 20, 2 * pieceBytes)
+    }
+
+    private func capacity(_ state: State) -> Int {
+        max(4 * fetchBytes, state.reserved / max(partitions, 1))
     }
 
     // MARK: Readers
@@ -55,11 +80,11 @@ final class InputQueues: Sendable {
     var isClosed: Bool { state.withLock { $0.isClosed } }
 
     func hasRoom(for partition: NamedPartition) -> Bool {
-        state.withLock { $0.queues[partition]?.bytes ?? 0 } < capacity
+        state.withLock { $0.queues[partition]?.bytes ?? 0 < capacity($0) }
     }
 
     var fullPartitions: Set<NamedPartition> {
-        state.withLock { Set($0.queues.filter { $1.bytes >= capacity }.keys) }
+        state.withLock { state in Set(state.queues.filter { $1.bytes >= capacity(state) }.keys) }
     }
 
     /// - Parameter isBehind: the partition has more records than these.
@@ -68,6 +93,8 @@ final class InputQueues: Sendable {
             for item in items {
                 state.queues[partition, default: Queue()].items.append(item)
                 state.queues[partition]?.bytes += Self.size(of: item)
+                if case .records(_, let extent) = item { state.addedBytes += extent.bytes }
+                if case .end = item { state.endedPartitions += 1 }
             }
             state.queues[partition, default: Queue()].isBehind = isBehind
         }
@@ -87,10 +114,21 @@ final class InputQueues: Sendable {
     }
 
     private static func size(of item: Item) -> Int {
-        if case .records(let fetched) = item { fetched.bytes.count + 1024 } else { 0 }
+        if case .records(let fetched, _) = item { fetched.bytes.count + 1024 } else { 0 }
     }
 
     // MARK: The query
+
+    /// Lets the readers fetch the pieces of a round while the lanes work on the last one.
+    func reserve(lanes: Int) { state.withLock { $0.reserved = 2 * lanes * pieceBytes } }
+
+    /// Whether bounded input has more than one piece; nil while that is unknown. Call it before
+    /// taking any.
+    var isLarge: Bool? {
+        let (bytes, ended) = state.withLock { ($0.addedBytes, $0.endedPartitions) }
+        if bytes > pieceBytes * 4 / 3 { return true }
+        return ended == partitions ? false : fullPartitions.isEmpty ? nil : true
+    }
 
     func availability(of partitions: [NamedPartition]) -> [Availability] {
         state.withLock { state in

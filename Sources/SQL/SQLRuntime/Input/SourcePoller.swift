@@ -5,16 +5,21 @@ internal import MillraceClientCore
 internal import MillraceRecords
 internal import MillraceStreamCore
 internal import MillraceStreams
+internal import SQLConnectors
 
 /// Polls a source connector into an input queue, which takes the place of its journal topic.
 struct SourcePoller: Sendable {
     /// Small enough to stay in the processor's cache.
     private static let batchBytes = 512 << 10
+    /// What a row of a Parquet file is assumed to take.
+    private static let parquetRowBytes = 32
     private static let rowsBeforeRejection = 1024
 
     let source: PlannedSource
     let context: ConnectorContext
     let isBounded: Bool
+    /// Whether the records are `ParquetRange`s.
+    let hasRanges: Bool
     let queues: InputQueues
 
     private var partition: NamedPartition { NamedPartition(source.topic, 0) }
@@ -40,13 +45,13 @@ struct SourcePoller: Sendable {
                 usleep(2000)
                 continue
             }
-            var batch = SourceBatch(bytesMax: Self.batchBytes)
+            var batch = SourceBatch(bytesMax: min(Self.batchBytes, queues.pieceBytes))
             let status = try reader.poll(into: &batch, timeout: .milliseconds(50))
             if !batch.checkpoint.isEmpty { reader.didCommit(batch.checkpoint) }
             var items: [InputQueues.Item] = []
             if batch.count > 0 {
-                let fetched = journal(batch, from: offset)
-                items.append(.records(fetched))
+                let (fetched, extent) = journal(batch, from: offset)
+                items.append(.records(fetched, extent))
                 offset = fetched.next
             }
             if status != .more, !hasCaughtUp { items.append(.caughtUp) }
@@ -61,13 +66,16 @@ struct SourcePoller: Sendable {
     }
 
     /// The records of a batch, as a broker would return them from the journal.
-    private func journal(_ batch: SourceBatch, from offset: Offset) -> FetchedRecords {
+    private func journal(
+        _ batch: SourceBatch, from offset: Offset
+    ) -> (FetchedRecords, InputQueues.Extent) {
         var builder = BatchBuilder(baseOffset: offset, capacity: batch.byteCount + 1024)
         let (now, rejections) = (Timestamp(wallMilliseconds()), batch.rejections)
         let headerName = Array("source".utf8)
         let copies = rejections.isEmpty ? [] : batch.records
         let hasRuns = (source.connector as? FileSource)?.makesRuns == true
         var (finished, base, rows) = ([UInt8](), offset, 0)
+        var extent = InputQueues.Extent(bytes: 0)
         batch.withRecords { parts in
             for (index, (key, value, location, time)) in parts.enumerated() {
                 rows += 1
@@ -85,9 +93,16 @@ struct SourcePoller: Sendable {
                         headers: record.headers)
                     continue
                 }
-                if hasRuns, let run = CSVRun.rows(in: value.assumingMemoryBound(to: UInt8.self)) {
+                let bytes = value.assumingMemoryBound(to: UInt8.self)
+                var run = hasRuns ? CSVRun.rows(in: bytes)?.count : nil
+                if hasRanges {
+                    let range = ParquetRange(bytes)
+                    (run, extent.continuesRowGroup) = (range.count, !range.endsGroup)
+                    extent.bytes += range.count * Self.parquetRowBytes
+                }
+                if let run {
                     // Each row keeps an offset of its own, for error messages and counts.
-                    rows += run.count - 1
+                    rows += run - 1
                     builder.append(
                         timestamp: now, key: nil, value: value,
                         headers: [RecordHeader(key: "source", value: location.map { Array($0) })],
@@ -105,9 +120,10 @@ struct SourcePoller: Sendable {
         }
         let next = base + Int64(rows)
         let last = builder.finish()
-        return FetchedRecords(
-            partition: partition, from: offset, next: next,
-            bytes: finished.isEmpty ? last : finished + last,
-            highWatermark: next)
+        let bytes = finished.isEmpty ? last : finished + last
+        extent.bytes += bytes.count
+        let fetched = FetchedRecords(
+            partition: partition, from: offset, next: next, bytes: bytes, highWatermark: next)
+        return (fetched, extent)
     }
 }

@@ -4,7 +4,7 @@ internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
 
-/// Standard output and standard error. Only the shell's thread uses them.
+/// Standard output and standard error. Only one thread at a time may use them.
 package enum Console {
     private static let bufferBytes = 1 << 20
 

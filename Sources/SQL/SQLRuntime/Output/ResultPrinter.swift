@@ -8,7 +8,11 @@ protocol ResultOutput: AnyObject {
     var changes: Int { get }
     /// How many rows the result has now.
     var rowCount: Int { get }
+    /// Whether the lanes may print rows as JSON objects themselves, instead of passing them on.
+    var takesJSONLines: Bool { get }
     func receive(_ batch: Batch)
+    /// Counts rows that the lanes have printed.
+    func didPrint(rows: Int)
     func didCommit()
     /// Is called between the steps of the query.
     func refresh() throws(ShellError)
@@ -39,15 +43,19 @@ final class ResultPrinter: ResultOutput {
     private(set) var changes = 0
     private(set) var rowCount = 0
 
-    init(_ relation: Relation, isBounded: Bool, asJSON: Bool) {
+    init(_ relation: Relation, isBounded: Bool, asJSON: Bool, pool: MemoryPool) {
         let (fields, isUpdating) = (relation.fields, !relation.isAppendOnly)
         let materializes = isUpdating && (isBounded || !asJSON && Console.isTerminal)
         self.isBounded = isBounded
         (encoder, formatter) = (asJSON ? JSONRowEncoder(fields) : nil, CellFormatter(fields))
-        materialized = materializes ? MaterializedRows(relation) : nil
+        materialized = materializes ? MaterializedRows(relation, pool: pool) : nil
         showsChanges = asJSON ? !isBounded : isUpdating && !materializes
         table = TextTable((showsChanges ? [SQLField("op", .string)] : []) + fields)
     }
+
+    var takesJSONLines: Bool { encoder != nil && materialized == nil && !showsChanges }
+
+    func didPrint(rows: Int) { (changes, rowCount) = (changes + rows, rowCount &+ rows) }
 
     func receive(_ batch: Batch) {
         changes += batch.rows.count
@@ -93,6 +101,7 @@ final class ResultPrinter: ResultOutput {
 
     /// Redraws the live table if it has changed. Drawing takes at most a tenth of the time.
     func refresh() throws(ShellError) {
+        try materialized?.check()
         let start = ContinuousClock.now
         guard !isBounded, let materialized, start >= nextRedraw,
             changes != drawnChanges || !Console.showsLiveTable
@@ -123,11 +132,13 @@ final class ResultPrinter: ResultOutput {
             return Console.keepLiveTable()
         }
         Console.removeLiveTable()
+        try materialized?.check()
         guard materialized?.hasNegativeWeight != true else {
             throw ShellError(
                 "the query retracted a row that it had not added; report this bug with the script")
         }
         materialized?.forEach { print($0, at: 0) }
+        try materialized?.check()
         if encoder == nil { printBlock() }
     }
 }

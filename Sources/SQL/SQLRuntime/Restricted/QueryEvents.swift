@@ -36,7 +36,7 @@ final class QueryEvents: ResultOutput {
     init(_ relation: Relation, isBounded: Bool, rowsMax: Int) {
         (self.isBounded, self.rowsMax) = (isBounded, rowsMax)
         encoder = JSONRowEncoder(relation.fields)
-        materialized = relation.isAppendOnly ? nil : MaterializedRows(relation)
+        materialized = relation.isAppendOnly ? nil : MaterializedRows(relation, pool: nil)
         Self.send(columns: relation.fields, isUpdating: materialized != nil)
     }
 
@@ -61,6 +61,10 @@ final class QueryEvents: ResultOutput {
         Console.buffer(line: "@\(name) \(String(decoding: json, as: UTF8.self))")
         do { try Console.flush() } catch { _exit(error.exitCode) }
     }
+
+    var takesJSONLines: Bool { false }
+
+    func didPrint(rows: Int) {}
 
     func receive(_ batch: Batch) {
         changes += batch.rows.count

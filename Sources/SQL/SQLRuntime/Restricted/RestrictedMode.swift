@@ -81,6 +81,8 @@ package struct RestrictedMode {
         case .query(let plan):
             plan.warnings.forEach(Console.warn)
             var options = options
+            // The console's limits apply to one lane that keeps its state in memory.
+            (options.resources.lanes, options.resources.state) = (1, .memory)
             options.output = plan.outputs.first { $0.table == nil }.map {
                 QueryEvents($0.relation, isBounded: plan.settings.isBounded, rowsMax: rowsMax)
             }

@@ -13,13 +13,15 @@ struct InputScheduler {
         var isLoading: Bool
         var lastTurn = 0
         var emptySince: ContinuousClock.Instant?
+        /// Its watermark before its last turn.
+        var previousMark = Int64.min
     }
 
     /// How long a query that follows its input waits for the fetch of the slowest partition.
     private static let fetchWait = Duration.milliseconds(500)
 
     private let queues: InputQueues
-    private let lanes: LocalRun
+    private let lanes: LocalLanes
     private let isBounded: Bool
     /// The partitions that have not ended.
     private var inputs: [Input]
@@ -27,7 +29,7 @@ struct InputScheduler {
     private var waitingSince: ContinuousClock.Instant?
     private var idle: Set<NamedPartition> = []
 
-    init(_ partitions: [NamedPartition], queues: InputQueues, lanes: LocalRun, isBounded: Bool) {
+    init(_ partitions: [NamedPartition], queues: InputQueues, lanes: LocalLanes, isBounded: Bool) {
         (self.queues, self.lanes, self.isBounded) = (queues, lanes, isBounded)
         inputs = partitions.map {
             Input(partition: $0, isLoading: lanes.plan.tableTopics.contains($0.topic))
@@ -42,8 +44,8 @@ struct InputScheduler {
     mutating func endUnneededPartitions() {
         let topics = lanes.unneededTopics
         for input in inputs where topics.contains(input.partition.topic) {
-            if input.isLoading { lanes.didCatchUp(input.partition) }
-            lanes.didEnd(input.partition)
+            if input.isLoading { lanes.note(.caughtUp, of: input.partition) }
+            lanes.note(.end, of: input.partition)
         }
         inputs.removeAll { topics.contains($0.partition.topic) }
     }
@@ -83,11 +85,44 @@ struct InputScheduler {
         return take(index)
     }
 
+    /// Takes the next item, and one for each other lane whose partition is ready. A partition may
+    /// be as far ahead of the slowest as that advances in one turn.
+    mutating func nextForLanes() -> LocalLanes.Piece {
+        guard lanes.count > 1 else { return next().map { [$0] } ?? [] }
+        let (marks, onlyTables) = (
+            inputs.map { lanes.watermark(of: $0.partition) }, isLoadingTables
+        )
+        let paused = isBounded || onlyTables ? [] : lanes.pausedPartitions
+        let timed = zip(marks, inputs).compactMap { mark, input in
+            idle.contains(input.partition) ? nil : mark.map { ($0, input.previousMark) }
+        }
+        let limit = timed.min(by: <).map { mark, previous in
+            previous == .min ? mark : Int64(clamping: 2 * Int128(mark) - Int128(previous))
+        }
+        let others = zip(marks, inputs).filter { mark, input in
+            mark ?? .min <= limit ?? .max && (input.isLoading || !onlyTables)
+                && !paused.contains(input.partition)
+        }.sorted { ($0.0 ?? .min, $0.1.lastTurn) < ($1.0 ?? .min, $1.1.lastTurn) }
+        guard let first = next() else { return [] }
+        var (items, busy): (LocalLanes.Piece, Set<Int?>) = ([first], [lanes.owners[first.0]])
+        for partition in others.map(\.1.partition) where !busy.contains(lanes.owners[partition]) {
+            guard
+                let item = inputs.firstIndex(where: { $0.partition == partition }).flatMap({
+                    take($0)
+                })
+            else { continue }
+            items.append(item)
+            busy.insert(lanes.owners[partition])
+        }
+        return items
+    }
+
     private mutating func take(_ index: Int) -> (NamedPartition, InputQueues.Item)? {
         let partition = inputs[index].partition
         guard let item = queues.take(from: partition) else { return nil }
         turn += 1
         inputs[index].lastTurn = turn
+        inputs[index].previousMark = lanes.watermark(of: partition) ?? .min
         switch item {
         case .records: if idle.contains(partition) { wake(partition) }
         case .caughtUp: inputs[index].isLoading = false

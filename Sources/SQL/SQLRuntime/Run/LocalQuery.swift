@@ -13,26 +13,33 @@ package import SQLLanguage
 package final class LocalQuery {
     /// What the command line sets.
     package struct Options {
-        let lanes: Int
+        var resources = ResourceSettings()
         let writesJSON: Bool
         let bootstrapServers: String
         let secretsDirectory: String?
         /// Replaces the printed result.
         var output: (any ResultOutput)?
 
+        /// - Parameter lanes: nil chooses their number for each query.
         package init(
-            lanes: Int, writesJSON: Bool, bootstrapServers: String, secretsDirectory: String?
+            lanes: Int?, memoryBytes: Int?, writesJSON: Bool, bootstrapServers: String,
+            secretsDirectory: String?
         ) {
-            (self.lanes, self.writesJSON) = (lanes, writesJSON)
+            (resources.lanes, resources.memory, self.writesJSON) = (lanes, memoryBytes, writesJSON)
             (self.bootstrapServers, self.secretsDirectory) = (bootstrapServers, secretsDirectory)
         }
     }
+
+    /// How long a source with its own pace may take to show that it is worth several lanes.
+    private static let sizeWait = Duration.milliseconds(200)
 
     private let query: QueryPlan
     private let options: Options
     private let cluster: Cluster
     private let plan: Plan
     private let tables: SQLTables
+    private let placement: LanePlacement
+    private let resources = LaneResources()
     private let printer: (any ResultOutput)?
     private let started = ContinuousClock.now
     private var warned: Set<String>
@@ -42,21 +49,26 @@ package final class LocalQuery {
     ) throws(ScriptError) {
         (self.query, self.options, self.cluster) = (query, options, cluster)
         warned = Set(query.warnings)
-        let printer = query.outputs.first { $0.table == nil }.map {
+        printer = query.outputs.first { $0.table == nil }.map { [resources] in
             options.output
                 ?? ResultPrinter(
-                    $0.relation, isBounded: query.settings.isBounded, asJSON: options.writesJSON)
+                    $0.relation, isBounded: query.settings.isBounded, asJSON: options.writesJSON,
+                    pool: resources.pool)
         }
-        self.printer = printer
         let secrets = SecretFiles(directory: options.secretsDirectory)
         tables = SQLTables(
-            print: Console.buffer, secretsPlace: secrets.place,
+            print: { LaneOutput.of($0).print }, secretsPlace: secrets.place,
             secrets: { try secrets.value(of: $0) })
-        let isReplay = environmentVariable("MILLRACE_SQL_REPLAY") != nil
+        let isBatch = query.settings.isBounded && environmentVariable("MILLRACE_SQL_REPLAY") == nil
         plan = try query.localPlan(
-            directory: directory, defersResults: query.settings.isBounded && !isReplay,
-            tables: tables
-        ) { printer?.receive($0) }
+            directory: directory, defersResults: isBatch, tables: tables,
+            order: isBatch ? .rows : nil
+        ) { rows, builder in
+            builder.addStep("select", input: rows, fields: [], role: .sink) {
+                LaneOutput.of($0.wiring).receiver(of: rows.fields)
+            }
+        }
+        placement = LanePlacement(query, plan, serialTopics: tables.serialTopics, isBatch: isBatch)
     }
 
     private var isBounded: Bool { query.settings.isBounded }
@@ -71,7 +83,8 @@ package final class LocalQuery {
         warn(blockingTransactions(in: Array(cursors.keys)))
         let partitions =
             cursors.keys.sorted() + plan.connectors.sources.map { NamedPartition($0.topic, 0) }
-        let queues = InputQueues(partitions: partitions.count)
+        let queues = InputQueues(
+            partitions: partitions.count, memoryBytes: options.resources.memoryBytes)
         var contexts: [ConnectorContext] = []
         defer {
             queues.close()
@@ -83,7 +96,8 @@ package final class LocalQuery {
         for source in plan.connectors.sources {
             let poller = SourcePoller(
                 source: source, context: context(source.name, warn: queues.warn),
-                isBounded: isBounded, queues: queues)
+                isBounded: isBounded, hasRanges: tables.rangeTopics.contains(source.topic),
+                queues: queues)
             contexts.append(poller.context)
             do { try WorkerThread.detached(name: "source", poller.run) } catch {
                 throw ShellError("cannot start the reader of table \(source.name): \(error)")
@@ -93,23 +107,47 @@ package final class LocalQuery {
             context($0.name, schema: $0.schema, warn: queues.warn)
         }
         defer { sinks.close() }
-        let lanes: LocalRun
+        let count = try laneCount(for: queues)
+        var laneOptions = resources.options(for: options.resources, lanes: count)
+        (laneOptions.outputLimits, laneOptions.returnsLog) = (sinks.limits, replay != nil)
+        laneOptions.wait = RegistryWait().pause
+        queues.reserve(lanes: count)
+        let lanes: LocalLanes
         do {
-            lanes = try LocalRun(
-                plan, lanes: Int32(options.lanes), inputs: partitions, outputLimits: sinks.limits,
-                isRestartable: replay != nil, wallTime: Timestamp(wallMilliseconds()),
-                seed: .random(in: 0 ... .max))
-        } catch { throw ShellError(error, in: plan) }
-        lanes.onOutput = sinks.collect
+            lanes = try LocalLanes(
+                plan, laneOptions, partitions: partitions,
+                owners: placement.owners(of: partitions, lanes: count)
+            ) { [printer] driven in
+                driven.onOutput = sinks.collect
+                guard let printer else { return }
+                for task in driven.tasks { LaneOutput.of(task.wiring).connect(to: printer) }
+            }
+        } catch { throw ShellError(running: error, in: plan) }
         let loop = QueryLoop(
-            lanes, partitions: partitions, queues: queues, isBounded: isBounded, replay: replay
-        ) { [printer] results throws(ShellError) in
+            lanes, placement, partitions: partitions, queues: queues, isBounded: isBounded,
+            replay: replay
+        ) { [printer] results in
+            for task in lanes.driven.tasks { try LaneOutput.of(task.wiring).drain() }
             try sinks.add(results)
             printer?.didCommit()
             try Console.flush()
         }
         try drive(loop, lanes, sinks)
         try queues.takeWarnings().forEach(Console.warn)
+    }
+
+    /// Unless the command line sets the number, small input gets one lane, which is faster.
+    private func laneCount(for queues: InputQueues) throws(ShellError) -> Int {
+        let count = placement.laneCount(options.resources)
+        let deadline = ContinuousClock.now + Self.sizeWait
+        guard count > 1, options.resources.lanes == nil else { return count }
+        while true {
+            if let isLarge = queues.isLarge { return isLarge ? count : 1 }
+            if placement.isPaced, deadline <= .now { return 1 }
+            try Interrupt.check()
+            try queues.takeWarnings().forEach(Console.warn)
+            queues.wait()
+        }
     }
 
     /// The diagnosis is optional, so a failure is not reported.
@@ -120,15 +158,15 @@ package final class LocalQuery {
     }
 
     private func drive(
-        _ loop: consuming QueryLoop, _ lanes: LocalRun, _ sinks: LocalSinks
+        _ loop: QueryLoop, _ lanes: LocalLanes, _ sinks: LocalSinks
     ) throws(ShellError) {
         var notice = WatermarkNotice()
         var stop: ShellError?
-        do throws(ShellError) {
+        do {
             try loop.run { inputs throws(ShellError) in
                 try sinks.writeDue()
                 try printer?.refresh()
-                warn(lanes.operatorWarnings)
+                warn(lanes.operatorWarnings())
                 guard !isBounded else { return }
                 warn(lanes.conditions)
                 let results = (printer?.changes ?? 0) + sinks.records + Console.bufferedBlocks
@@ -137,11 +175,11 @@ package final class LocalQuery {
                 }
                 try Console.checkReader()
             }
-        } catch { stop = error }
+        } catch { stop = ShellError(running: error, in: plan) }
         if let stop, stop.exitCode != ShellError.interrupted.exitCode {
             Console.discard()
             // They may explain the error.
-            warn(lanes.operatorWarnings + lanes.conditions)
+            warn(lanes.operatorWarnings() + lanes.conditions)
             // The other sinks of a statement set are incomplete.
             let isIncomplete = stop.message.isEmpty && query.outputs.count > 1
             throw isIncomplete ? ShellError("standard output was closed; the query stopped") : stop
@@ -149,8 +187,8 @@ package final class LocalQuery {
         try sinks.finish()
         try printer?.finish(isComplete: stop == nil)
         try Console.flush()
-        warn(lanes.operatorWarnings + lanes.conditions)
-        Console.note(summary(loop.counts, sinks, isComplete: stop == nil))
+        warn(lanes.operatorWarnings() + lanes.conditions)
+        Console.note(summary(lanes.counts, sinks, isComplete: stop == nil))
         if let stop { throw stop }
     }
 
@@ -181,7 +219,7 @@ package final class LocalQuery {
     }
 
     private func summary(
-        _ counts: QueryLoop.Counts, _ sinks: LocalSinks, isComplete: Bool
+        _ counts: LocalLanes.Counts, _ sinks: LocalSinks, isComplete: Bool
     ) -> String {
         let hundredths = Int((ContinuousClock.now - started) / .milliseconds(10))
         let seconds = "\(hundredths / 100).\(hundredths / 10 % 10)\(hundredths % 10)"

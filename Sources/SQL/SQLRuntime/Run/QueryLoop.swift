@@ -1,12 +1,11 @@
-internal import Glibc
 internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import SQLEngine
 
-/// Feeds the lanes and commits them, until the input ends or an error or Ctrl-C stops the query.
-struct QueryLoop {
+/// Feeds the lanes and runs their rounds, until the input ends or an error or Ctrl-C stops the
+/// query. A *batch* is the input between two rounds.
+final class QueryLoop {
     /// The test mode `MILLRACE_SQL_REPLAY=RECORDS,COMMITS`: small transactions, and restarts.
     struct Replay {
         let records: Int
@@ -22,159 +21,154 @@ struct QueryLoop {
         }
     }
 
-    /// What the lanes have done, over all restarts.
-    struct Counts {
-        var records = 0
-        var late = 0
-        /// Records that were skipped or would have been dead letters.
-        var bad = 0
-    }
+    /// Is called between the steps, with the partitions that have not ended.
+    typealias Tick = ([NamedPartition]) throws(ShellError) -> Void
 
-    /// A transaction ends after this much input, or after `interval`.
+    /// Where partitions are not shared, a batch ends after this much input for each lane that
+    /// reads, or after `interval`.
     private static let batchBytes = 4 << 20
     private static let interval = Duration.milliseconds(100)
+    /// How long the pieces of a round wait for a source that should be fast.
+    private static let pieceWait = Duration.seconds(2)
+    /// A lane reads at most this much more to finish a Parquet row group.
+    private static let rowGroupBytes = 32 << 20
 
-    private let lanes: LocalRun
+    private let lanes: LocalLanes
+    private let placement: LanePlacement
     private let queues: InputQueues
     private let replay: Replay?
     private let isBounded: Bool
-    private let onCommit: ([ProducerRecord]) throws(ShellError) -> Void
+    private let onRound: ([ProducerRecord]) throws -> Void
     private var scheduler: InputScheduler
-    private var commits = 0
-    /// What was read since the last commit.
-    private var pending = (items: 0, bytes: 0)
-    private var committedRecords = 0
-    private var lastCommit = ContinuousClock.now
-    /// What the lanes' counts lack: the time before a restart, and rows that share a record.
-    private var uncounted = Counts()
+    private var batches = 0
+    private var batchStart = ContinuousClock.now
+    /// In the replay mode: the Kafka batches of a fetch that were not read yet.
+    private var unread: ArraySlice<FetchedRecords> = []
 
-    /// - Parameter onCommit: gets the records of sinks and the dead letters of each transaction.
+    /// - Parameter onRound: gets the records of sinks and the dead letters of each round.
     init(
-        _ lanes: LocalRun, partitions: [NamedPartition], queues: InputQueues, isBounded: Bool,
-        replay: Replay?, onCommit: @escaping ([ProducerRecord]) throws(ShellError) -> Void
+        _ lanes: LocalLanes, _ placement: LanePlacement, partitions: [NamedPartition],
+        queues: InputQueues, isBounded: Bool, replay: Replay?,
+        onRound: @escaping ([ProducerRecord]) throws -> Void
     ) {
-        self.onCommit = onCommit
+        (self.placement, self.onRound) = (placement, onRound)
         (self.lanes, self.queues, self.isBounded, self.replay) = (lanes, queues, isBounded, replay)
         scheduler = InputScheduler(partitions, queues: queues, lanes: lanes, isBounded: isBounded)
     }
 
-    var counts: Counts {
-        lanes.tasks.reduce(into: uncounted) { sum, task in
-            sum.records += task.counts.recordsIn + QueryLane.of(task.wiring).directRecords
-            sum.late += task.counts.late
-            sum.bad += task.counts.bad + QueryLane.of(task.wiring).skippedRecords
-        }
-    }
-
-    /// - Parameter tick: is called between the steps, with the partitions that have not ended.
-    mutating func run(tick: ([NamedPartition]) throws(ShellError) -> Void) throws(ShellError) {
-        scheduler.endUnneededPartitions()
-        lanes.pause = Self.registryPause()
-        try awaitSchemas()
-        while !scheduler.hasEnded {
-            try Interrupt.check()
-            try queues.takeWarnings().forEach(Console.warn)
-            let wasLoading = scheduler.isLoadingTables
-            if let (partition, item) = scheduler.next() {
-                if pending.items == 0 { advanceClocks() }
-                try process(item, of: partition)
-                // Streams must find the tables' rows in the lanes that own their keys.
-                let hasLoaded = wasLoading && !scheduler.isLoadingTables
-                if hasLoaded || replay == nil && isCommitDue { try commit() }
-            } else if !isBounded, pending.items > 0 || lanes.needsCommit(at: now) {
-                try commit()
-            } else if scheduler.updateIdlePartitions() {
-                try commit()
-            } else {
-                queues.wait()
-            }
-            try tick(scheduler.openPartitions)
-        }
-        try lanes.finishQuery(commit: commitUntilSettled)
-    }
-
-    private func awaitSchemas() throws(ShellError) {
-        do { try lanes.awaitPrerequisites() } catch { throw ShellError(error, in: lanes.plan) }
-    }
-
-    /// Waits for an unreachable schema registry for about 30 s, with one warning.
-    private static func registryPause() -> (Obstacle, Int) -> String? {
-        var failures = 0
-        return { obstacle, earlierCalls in
-            if earlierCalls == 0 { failures = 0 }
-            if case .retrying(let cause) = obstacle {
-                if failures == 0 { Console.warn("\(cause); retrying") }
-                failures += 1
-                if failures > 600 { return cause }
-            }
-            usleep(obstacle == .pending ? 1000 : 50_000)
-            return Interrupt.isSet ? "interrupted" : nil
-        }
-    }
-
-    private var now: Timestamp { Timestamp(wallMilliseconds()) }
-
-    private func advanceClocks() { lanes.setWallTime(now) }
-
-    private var isCommitDue: Bool {
-        commits == 0 || pending.bytes >= Self.batchBytes || lanes.isBatchFull
-            || .now - lastCommit >= Self.interval
-    }
-
-    private mutating func process(
-        _ item: InputQueues.Item, of partition: NamedPartition
-    ) throws(ShellError) {
-        pending.items += 1
-        switch item {
-        case .caughtUp: lanes.didCatchUp(partition)
-        case .end: lanes.didEnd(partition)
-        case .records(let fetched):
-            pending.bytes += fetched.bytes.count
-            guard let replay else { return try read(fetched) }
-            for batch in fetched.split() {
-                try read(batch)
-                pending.items += 1
-                if counts.records - committedRecords >= replay.records { try commit() }
-            }
-        }
-    }
-
-    private mutating func commit() throws(ShellError) {
-        if pending.items == 0 { advanceClocks() }
-        _ = scheduler.updateIdlePartitions()
-        try commitUntilSettled()
-        scheduler.endUnneededPartitions()
-        (pending, lastCommit) = ((0, 0), .now)
-        commits += 1
-        guard let replay else { return }
-        committedRecords = counts.records
-        guard commits.isMultiple(of: replay.commits) else { return }
-        // The number of late records is part of the state.
-        uncounted = Counts(records: counts.records, bad: counts.bad)
-        advanceClocks()
-        do { try lanes.restart() } catch { throw ShellError(error, in: lanes.plan) }
-        try awaitSchemas()
-    }
-
-    private mutating func read(_ fetched: FetchedRecords) throws(ShellError) {
-        let before = lanes.counts.recordsIn
-        do { try lanes.read(fetched) } catch { throw ShellError(error, in: lanes.plan) }
-        guard lanes.plan.connectors.source(of: fetched.partition.topic) != nil else { return }
-        uncounted.records += Int(fetched.next - fetched.from) - (lanes.counts.recordsIn - before)
-    }
-
-    /// Ends the batch in all lanes, and repeats that until no lane has work left.
-    private func commitUntilSettled() throws(ShellError) {
+    func run(tick: Tick) throws {
+        try lanes.awaitPrerequisites()
+        // A query that follows its input can end too, as at a LIMIT.
+        var (driver, event) = (lanes.driven.makeDriver(.bounded), TriggerDriver.Event.performed)
         while true {
-            var results: [ProducerRecord] = []
-            let hasShuffled: Bool
-            do throws(LaneFailure) {
-                hasShuffled = try lanes.commitOnce(into: &results)
-                try lanes.notifySinks()
-            } catch { throw ShellError(error, in: lanes.plan) }
-            try onCommit(results)
-            guard hasShuffled || lanes.tasks.contains(where: \.wantsCommit) else { return }
-            try Interrupt.check()
+            switch driver.step(event) {
+            case .finished: return
+            case .read: event = .read(hasInput: try readBatch(tick))
+            case .run(let round):
+                let (result, records) = try lanes.run(round)
+                try onRound(records)
+                try Interrupt.check()
+                event = result
+            case .perform:
+                try lanes.endFunctionInput()
+                event = .performed
+            }
         }
+    }
+
+    /// - Returns: false if the input has ended.
+    private func readBatch(_ tick: Tick) throws -> Bool {
+        scheduler.endUnneededPartitions()
+        if let replay, batches > 0, batches.isMultiple(of: replay.commits) {
+            try lanes.restart()
+            try lanes.awaitPrerequisites()
+        }
+        guard !scheduler.hasEnded || !unread.isEmpty else { return false }
+        batchStart = .now
+        if placement.sharesPartitions { try readPieces(tick) } else { try readPartitions(tick) }
+        _ = scheduler.updateIdlePartitions()
+        batches += 1
+        return true
+    }
+
+    private func beginStep(_ tick: Tick) throws(ShellError) {
+        try tick(scheduler.openPartitions)
+        try Interrupt.check()
+        try queues.takeWarnings().forEach(Console.warn)
+    }
+
+    /// Gives the lanes consecutive pieces of the input. A piece does not depend on the number of
+    /// lanes, because it decides how sums are rounded.
+    private func readPieces(_ tick: Tick) throws {
+        // A LIMIT may need little input, and an error in the rest must not stop its query.
+        let wanted = placement.stopsEarly ? min(lanes.count, 1 << min(batches, 8)) : lanes.count
+        let wasLoading = scheduler.isLoadingTables
+        var pieces = Array(repeating: LocalLanes.Piece(), count: wanted)
+        var (sizes, current) = (Array(repeating: 0, count: wanted), 0)
+        var deadline: ContinuousClock.Instant?
+        while current < wanted, !scheduler.hasEnded, wasLoading == scheduler.isLoadingTables {
+            try beginStep(tick)
+            guard let (partition, item) = scheduler.next() else {
+                if let deadline, deadline <= .now { break }
+                queues.wait()
+                continue
+            }
+            deadline = .now + (placement.isPaced ? .zero : Self.pieceWait)
+            let lane = lanes.owners[partition] ?? current
+            pieces[lane].append((partition, item))
+            guard case .records(_, let extent) = item else { continue }
+            sizes[lane] += extent.bytes
+            let continues = placement.keepsRowGroups && extent.continuesRowGroup
+            guard !continues || sizes[lane] >= Self.rowGroupBytes else { continue }
+            // The first results should not wait for other small tables.
+            if batches == 0, placement.stopsEarly || extent.bytes < queues.pieceBytes / 2 { break }
+            guard sizes[lane] >= queues.pieceBytes else { continue }
+            current = lanes.owners[partition] == nil ? current + 1 : wanted
+        }
+        lanes.advanceClocks()
+        try lanes.read(pieces)
+    }
+
+    /// Lets each lane read its own partitions, until a round is due.
+    private func readPartitions(_ tick: Tick) throws {
+        let (wasLoading, recordsBefore) = (scheduler.isLoadingTables, lanes.counts.records)
+        var (hasRead, sizes) = (false, Array(repeating: 0, count: lanes.count))
+        while !scheduler.hasEnded || !unread.isEmpty {
+            try beginStep(tick)
+            if !hasRead { lanes.advanceClocks() }
+            let items = replay == nil ? scheduler.nextForLanes() : nextToReplay()
+            guard !items.isEmpty else {
+                if !isBounded, hasRead || lanes.needsRound { return }
+                if scheduler.updateIdlePartitions() { return }
+                queues.wait()
+                continue
+            }
+            var pieces = Array(repeating: LocalLanes.Piece(), count: lanes.count)
+            for (partition, item) in items {
+                let lane = lanes.owners[partition] ?? 0
+                pieces[lane].append((partition, item))
+                if case .records(_, let extent) = item { sizes[lane] += extent.bytes }
+            }
+            try lanes.read(pieces)
+            hasRead = true
+            // Streams must find the tables' rows in the lanes that own their keys.
+            if wasLoading, !scheduler.isLoadingTables { return }
+            if let replay {
+                if lanes.counts.records - recordsBefore >= replay.records { return }
+            } else if batches == 0 || sizes.contains(where: { $0 >= Self.batchBytes })
+                || lanes.isBatchFull || .now - batchStart >= Self.interval
+            {
+                return
+            }
+        }
+    }
+
+    private func nextToReplay() -> LocalLanes.Piece {
+        if unread.isEmpty {
+            guard let (partition, item) = scheduler.next() else { return [] }
+            guard case .records(let fetched, _) = item else { return [(partition, item)] }
+            unread = fetched.split()[...]
+        }
+        return unread.popFirst().map { [($0.partition, .records($0))] } ?? []
     }
 }

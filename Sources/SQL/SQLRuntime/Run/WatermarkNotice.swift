@@ -14,7 +14,7 @@ struct WatermarkNotice {
 
     /// - Parameter results: how many rows the query has written.
     /// - Returns: a message, if one is due and differs from the last.
-    mutating func update(results: Int, lanes: LocalRun, inputs: [NamedPartition]) -> String? {
+    mutating func update(results: Int, lanes: LocalLanes, inputs: [NamedPartition]) -> String? {
         let now = ContinuousClock.now
         if results != self.results { (self.results, due) = (results, now + delay) }
         guard now >= due else { return nil }
@@ -27,7 +27,7 @@ struct WatermarkNotice {
         return text
     }
 
-    private static func describe(_ lanes: LocalRun, _ inputs: [NamedPartition]) -> String? {
+    private static func describe(_ lanes: LocalLanes, _ inputs: [NamedPartition]) -> String? {
         let timed = inputs.compactMap { input in lanes.watermark(of: input).map { ($0, input) } }
         let marks = lanes.operatorWatermarks.map { $0?.rawValue ?? .min }
         guard !timed.isEmpty, let watermark = marks.max() else { return nil }

@@ -6,21 +6,6 @@ package import SQLLanguage
 internal import SQLPython
 
 extension QueryPlan {
-    /// Plans the query for lanes that all run on the caller's thread.
-    /// - Parameter receive: gets the rows of a `SELECT`.
-    package func localPlan(
-        directory: String, defersResults: Bool, tables: any TableConnectors,
-        receive: @escaping (Batch) -> Void
-    ) throws(ScriptError) -> Plan {
-        nonisolated(unsafe) let receive = receive
-        return try localPlan(
-            directory: directory, defersResults: defersResults, tables: tables,
-            select: {
-                rows, builder in
-                builder.addStep("select", input: rows, fields: [], role: .sink) { _ in receive }
-            })
-    }
-
     /// Plans the query for `DrivenLanes`.
     /// - Parameters:
     ///   - order: what the reader of a bounded result needs; nil for a stream.

@@ -199,6 +199,14 @@ package final class DrivenLanes {
         }
     }
 
+    /// Lets the lanes read input that the next round passes on.
+    /// - Parameter inputs: By lane.
+    package func read(_ inputs: [Input?]) throws {
+        try inLanes(isLarge: inputs.count { $0 != nil } > 1) { lane in
+            if lane.number < inputs.count { try inputs[lane.number]?(lane) }
+        }
+    }
+
     /// Runs one round.
     /// - Parameter inputs: By lane.
     package func run(_ round: TriggerDriver.Round, inputs: [Input?] = []) throws

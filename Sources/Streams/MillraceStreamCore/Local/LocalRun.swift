@@ -1,12 +1,10 @@
 package import MillraceBase
 package import MillraceClientCore
-package import MillraceRecords
 package import MillraceStreams
 
 /// Runs all lanes of a job on the caller's thread, with the shuffle and the changelog in memory.
 ///
-/// Tests give it topics in memory and a virtual clock (`LocalRun+Topics.swift`). `millrace sql`
-/// reads the input itself, and the run keeps neither input nor output (`LocalRun+Inputs.swift`).
+/// Tests give it topics in memory and a virtual clock (`LocalRun+Topics.swift`).
 package final class LocalRun {
     package internal(set) var plan: Plan
     package internal(set) var lanes: Int32
@@ -14,24 +12,13 @@ package final class LocalRun {
     /// The value that the lanes expect in their plan records; nil: the plan's fingerprint.
     var planRecord: String?
     package private(set) var tasks: [StreamTask] = []
-    /// Each lane's changelog after compaction. It stays empty unless the run is restartable.
+    /// Each lane's changelog after compaction.
     var states: [[[UInt8]: ProducerRecord]]
     /// The lanes' wall clock. The virtual clock starts at the beginning of 1970.
     package private(set) var wallTime: Timestamp
     private let outputLimits: [String: TopicLimits]
     private let openCopy: ((Int32) throws -> any StateCopy)?
-    private let isRestartable: Bool
-    private let seed: UInt64
     private var restarts = 0
-    private var load: ((StreamTask) throws -> Void)?
-    /// Gets the operators' changelog records, for a caller that stores them itself.
-    package var onChanges: ((UnsafeBufferPointer<BorrowedRecord>, _ lane: Int32) -> Void)?
-    /// Gets each sink's records at a commit. Those that it removes are not copied to the results.
-    package var onOutput: ((TopicWriter) -> Void)?
-    /// Sleeps briefly during an obstacle, or returns why the run stops waiting.
-    package var pause: (Obstacle, _ earlierCalls: Int) -> String? = { _, _ in
-        "this run cannot use a schema registry"
-    }
 
     /// The partition count of the topics in memory.
     let partitions: Int32
@@ -40,13 +27,6 @@ package final class LocalRun {
     var output: [String: [ProducerRecord]] = [:]
     var nextPartition: Int32 = 0
     var lastFed: [NamedPartition: Timestamp] = [:]
-
-    /// The partitions that the caller reads; nil if the topics are in memory.
-    private let inputs: [NamedPartition]?
-    /// The index of each source partition in its lane.
-    private(set) var inputIndices: [NamedPartition: Int] = [:]
-    var caughtUp: Set<NamedPartition> = []
-    var ended: Set<NamedPartition> = []
 
     /// Starts a run with topics in memory.
     /// - Parameters:
@@ -58,28 +38,8 @@ package final class LocalRun {
         openCopy: ((_ lane: Int32) throws -> any StateCopy)? = nil
     ) throws(LaneFailure) {
         (self.plan, self.outputLimits, self.openCopy) = (plan, outputLimits, openCopy)
-        (self.lanes, self.partitions, inputs) = (max(lanes, 1), max(partitions, 1), nil)
-        (topics, isRestartable, wallTime, seed) = (JobTopics(plan.job), true, Timestamp(0), 0)
-        states = Array(repeating: [:], count: Int(max(lanes, 1)))
-        try begin()
-    }
-
-    /// Starts a run whose caller reads the input.
-    /// - Parameters:
-    ///   - isRestartable: keeps the changelogs, which `restart` needs. Restart only when the lanes
-    ///     have committed everything, because no record is read twice.
-    ///   - seed: of the operators' random numbers.
-    ///   - load: passes what `onChanges` got in earlier runs to `StreamTask.restore`.
-    package init(
-        _ plan: Plan, lanes: Int32, inputs: [NamedPartition], outputLimits: [String: TopicLimits],
-        isRestartable: Bool, wallTime: Timestamp, seed: UInt64,
-        load: ((StreamTask) throws -> Void)? = nil
-    ) throws(LaneFailure) {
-        self.load = load
-        (self.plan, self.outputLimits, openCopy) = (plan, outputLimits, nil)
-        (self.lanes, partitions, self.inputs) = (max(lanes, 1), 1, inputs)
-        (self.isRestartable, self.wallTime, self.seed) = (isRestartable, wallTime, seed)
-        topics = JobTopics(plan.job)
+        (self.lanes, self.partitions) = (max(lanes, 1), max(partitions, 1))
+        (topics, wallTime) = (JobTopics(plan.job), Timestamp(0))
         states = Array(repeating: [:], count: Int(max(lanes, 1)))
         try begin()
     }
@@ -99,19 +59,12 @@ package final class LocalRun {
     /// - Parameter keepsCopies: the local copies are still equal to `states`.
     func begin(mode: LaneMode = .continuous, keepsCopies: Bool = false) throws(LaneFailure) {
         for task in tasks { task.changelog.copy?.close() }
-        (tasks, inputIndices) = ([], [:])
+        tasks = []
         var started: [StreamTask] = []
         for lane in 0..<lanes {
             started.append(try restore(lane, mode: mode, keepsCopy: keepsCopies))
         }
         tasks = started
-        for (index, partition) in tasks.flatMap({ $0.scope.partitions.enumerated() }) {
-            inputIndices[partition] = index
-        }
-        guard inputs == nil else {
-            caughtUp.forEach(didCatchUp)
-            return ended.forEach(didEnd)
-        }
         for task in tasks {
             try notifySinks(of: task)
             for partition in task.scope.inputs
@@ -127,11 +80,9 @@ package final class LocalRun {
     private func restore(
         _ lane: Int32, mode: LaneMode, keepsCopy: Bool
     ) throws(LaneFailure) -> StreamTask {
-        let all =
-            inputs
-            ?? plan.inputTopics.flatMap { topic in
-                (0..<partitionCount(of: topic)).map { NamedPartition(topic, $0) }
-            }
+        let all = plan.inputTopics.flatMap { topic in
+            (0..<partitionCount(of: topic)).map { NamedPartition(topic, $0) }
+        }
         let own = all.filter { $0.index % lanes == lane }
         let scope = LaneScope(
             plan, lane: lane, lanes: lanes, partitions: own, planRecord: planRecord)
@@ -140,13 +91,12 @@ package final class LocalRun {
             copy = try openCopy?(lane)
             if !keepsCopy { try copy?.clear() }
         } catch { throw LaneFailure(storage: error) }
-        let seed = self.seed ^ (UInt64(restarts) << 16 | UInt64(lane))
+        let seed = UInt64(restarts) << 16 | UInt64(lane)
         let task = StreamTask(scope, mode: mode, copy: copy, outputLimits: outputLimits, seed: seed)
         if copy == nil || copy?.offset == 0 {
             let log = states[Int(lane)].sorted { $0.key.lexicographicallyPrecedes($1.key) }
             try task.restore(FetchedRecords(log.map(\.value)[...], in: scope.changelog))
         }
-        do { try load?(task) } catch { throw error as? LaneFailure ?? .storage("\(error)") }
         try task.settle()
         task.setWallTime(wallTime)
         return task
@@ -168,20 +118,14 @@ package final class LocalRun {
             if let failure = task.failure { throw failure }
             guard let held else { return }
             rest.from = held
-            try awaitPrerequisites()
-        }
-    }
-
-    /// Waits until the operators have what they need from outside.
-    package func awaitPrerequisites() throws(LaneFailure) {
-        var attempts = 0
-        for task in tasks {
-            while let obstacle = try task.obstacle() {
-                if let cause = pause(obstacle, attempts) { throw .client(.settings(cause)) }
-                attempts += 1
+            guard try task.obstacle() == nil else {
+                throw .client(.settings("this run cannot use a schema registry"))
             }
         }
     }
+
+    /// Whether the batch should end before more is read.
+    package var isBatchFull: Bool { tasks.contains(where: \.isBatchFull) }
 
     /// Commits one transaction in each lane. What they sent each other is then read, uncommitted.
     /// - Parameter results: gets the records of sinks and the dead letters.
@@ -193,16 +137,11 @@ package final class LocalRun {
             _ = task.flush()
             failure = task.failure
             guard failure == nil else { break }
-            if let onChanges { task.changelog.takeChanges { onChanges($0, $1.index) } }
-            if let onOutput { task.wiring.outputs.forEach(onOutput) }
-            if !isRestartable {
-                for changes in task.wiring.changes.values { changes.removeAll() }
-            }
             let (state, shuffle) = (topics.state, topics.shuffle)
             task.takeRecords { records in
                 for record in records {
                     if record.topic == state {
-                        if isRestartable { states[lane][record.key ?? []] = record }
+                        states[lane][record.key ?? []] = record
                     } else if record.topic == shuffle, let target = record.partition {
                         sent[Int(target)].append(record)
                     } else {
@@ -212,7 +151,7 @@ package final class LocalRun {
             }
             try task.store(through: Offset(Int64(states[lane].count)))
         }
-        for (task, records) in zip(tasks, sent) where inputs == nil && !records.isEmpty {
+        for (task, records) in zip(tasks, sent) where !records.isEmpty {
             logs[NamedPartition(topics.shuffle, task.scope.lane), default: []] += records
         }
         if let failure { throw failure }
@@ -235,18 +174,30 @@ package final class LocalRun {
 
     // MARK: Reports
 
+    /// The keys and values of the stores' entries in the changelogs.
+    package var stateRecords: [[UInt8]: [UInt8]] {
+        var entries: [[UInt8]: [UInt8]] = [:]
+        for (key, record) in states.joined() where Self.store(of: key) != nil {
+            entries[key] = record.value
+        }
+        return entries
+    }
+
     /// How many entries each store has in the changelogs; empty stores are left out.
     package var storedEntries: [String: Int] {
         var counts: [String: Int] = [:]
         for (key, record) in states.joined() where record.value != nil {
-            key.withUnsafeBufferPointer { key in
-                guard let (parts, _) = LaneKey.split(RawRecord(key: key, value: nil, time: 0)),
-                    parts.kind == .state
-                else { return }
-                counts[parts.name, default: 0] += 1
-            }
+            if let name = Self.store(of: key) { counts[name, default: 0] += 1 }
         }
         return counts
+    }
+
+    /// The name of the store that a changelog key belongs to.
+    private static func store(of key: [UInt8]) -> String? {
+        key.withUnsafeBufferPointer { key in
+            let parts = LaneKey.split(RawRecord(key: key, value: nil, time: 0))?.0
+            return parts?.kind == .state ? parts?.name : nil
+        }
     }
 
     /// The sum of the lanes' counts.

@@ -22,7 +22,13 @@ enum SQLCommand {
         flags: [
             Flag("file", short: "f", .file, "Read the script from this file"),
             Flag("bounded", "Read to the current end of the input, write the final rows and exit"),
-            Flag("lanes", .integer(1...256), "Split the query into this many lanes (default: 1)"),
+            Flag(
+                "lanes", .integer(1...256),
+                "Split the query into this many lanes (default: 1, or enough for all cores if "
+                    + "--bounded has large input)"),
+            Flag(
+                "memory-mb", .integer(1...16_000_000),
+                "Move state and results beyond N MiB to disk (default: a quarter of the memory)"),
             Flag(
                 "output", short: "o", .choice(["text", "json"]),
                 "Print a table, or one JSON object per line (default: text)"),
@@ -40,7 +46,7 @@ enum SQLCommand {
         }
         try StateDirectoryFlag.apply(invocation)
         var words = try invocation.prepareSQLProgram()
-        for name in ["file", "lanes", "output", "secrets-dir"] {
+        for name in ["file", "lanes", "memory-mb", "output", "secrets-dir"] {
             if let value = invocation.text(name) { words += ["--\(name)", value] }
         }
         if invocation.has("bounded") { words.append("--bounded") }

@@ -2,10 +2,6 @@ package import MillraceStreamCore
 package import MillraceStreams
 internal import SQLEngine
 
-extension LocalRun {
-    package var unneededTopics: Set<String> { plan.unneededTopics(in: tasks) }
-}
-
 extension Plan {
     /// The input topics whose records can no longer change a result, because each path from them
     /// leads through a LIMIT that has its rows.

@@ -2,30 +2,6 @@ internal import MillraceBase
 internal import MillraceClientCore
 package import MillraceStreamCore
 package import MillraceStreams
-internal import SQLEngine
-
-extension LocalRun {
-    /// Closes all windows, then lets the operators emit what they have held until the input ends.
-    /// - Parameter commit: commits until no lane has work left.
-    package func finishQuery(commit: () throws(ShellError) -> Void) throws(ShellError) {
-        for task in tasks { task.endTime() }
-        try commit()
-        for node in Set(tasks.flatMap(\.wiring.finishers.keys)).sorted() {
-            var hasWork = true
-            while hasWork {
-                hasWork = tasks.map { $0.wiring.finishers[node]?() ?? false }.contains(true)
-                try Interrupt.check()
-                try commit()
-            }
-        }
-        if tasks.contains(where: { QueryLane.of($0.wiring).endFunctionInput() }) { try commit() }
-    }
-
-    /// The watermarks of the operators that wait for event time; nil for one that has none yet.
-    var operatorWatermarks: [Timestamp?] {
-        tasks.prefix(1).flatMap(\.status.times).filter { $0.isUnused != true }.map(\.reached)
-    }
-}
 
 extension Plan {
     /// A partition's name; for a connector, its table's.
@@ -35,6 +11,15 @@ extension Plan {
 }
 
 extension ShellError {
+    /// Describes any error of running lanes.
+    init(running error: any Error, in plan: Plan) {
+        if let failure = error as? LaneFailure {
+            self.init(failure, in: plan)
+        } else {
+            self = error as? ShellError ?? ShellError("\(error)")
+        }
+    }
+
     /// Describes why a lane has stopped, with the position of a bad record.
     package init(_ failure: LaneFailure, in plan: Plan) {
         guard !Interrupt.isSet else {
