@@ -45,6 +45,29 @@ static double cpu_seconds(void) {
 
 static size_t clamp(size_t value, size_t low, size_t high) { return value < low ? low : value > high ? high : value; }
 
+// The prefix rule of KeyGroup.swift. The keys here are too short to have a prefix.
+static size_t prefix_length(const char *text, size_t count) {
+    const unsigned char *key = (const unsigned char *)text;
+    size_t start = count > 2 ? 11 + (size_t)(key[1] << 8 | key[2]) : count;
+    return count > start && count > start + key[start] ? start + 1 + key[start] : 0;
+}
+
+static char *prefix_of(void *state, const char *key, size_t count, size_t *length) {
+    (void)state;
+    *length = prefix_length(key, count);
+    return (char *)key;
+}
+
+static unsigned char has_prefix(void *state, const char *key, size_t count) {
+    (void)state;
+    return prefix_length(key, count) > 0;
+}
+
+static const char *prefix_name(void *state) {
+    (void)state;
+    return "millrace.KeyGroup.1";
+}
+
 static rocksdb_t *open_database(const char *directory, size_t memory) {
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, rocksdb_cache_create_lru(memory / 4 * 3));
@@ -58,6 +81,8 @@ static rocksdb_t *open_database(const char *directory, size_t memory) {
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_block_based_table_factory(options, table);
+    rocksdb_options_set_prefix_extractor(
+        options, rocksdb_slicetransform_create(NULL, free, prefix_of, has_prefix, has_prefix, prefix_name));
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     rocksdb_options_set_write_buffer_size(options, buffer);
     rocksdb_options_set_max_write_buffer_number(options, 2);

@@ -53,7 +53,10 @@ final class RunningQuery {
     private let results = Results()
 
     /// - Parameter script: declarations, then the query.
-    init(_ script: [String], isBounded: Bool, partitions: Int32 = 1, _ setup: Setup) throws {
+    init(
+        _ script: [String], isBounded: Bool, partitions: Int32 = 1, _ setup: Setup,
+        openCopy: ((_ lane: Int32) throws -> any StateCopy)? = nil
+    ) throws {
         var settings = QuerySettings()
         settings.isBounded = isBounded
         let session = ScriptSession(environment: Environment(), settings: settings)
@@ -72,7 +75,7 @@ final class RunningQuery {
                 results.changes.append((cells.joined(separator: " | "), weight))
             }
         }
-        run = try LocalRun(plan, lanes: setup.lanes, partitions: partitions)
+        run = try LocalRun(plan, lanes: setup.lanes, partitions: partitions, openCopy: openCopy)
         self.setup = setup
     }
 
@@ -97,6 +100,9 @@ final class RunningQuery {
             if setup.restarts { try run.restart() }
         } catch { throw ShellError(error, in: run.plan) }
     }
+
+    /// Restarts the lanes from what they have committed.
+    func restart() throws { try run.restart() }
 
     /// Ends the input.
     func finish() throws {
