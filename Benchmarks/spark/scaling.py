@@ -28,7 +28,7 @@ def large_input(bench: Bench, records: int) -> Iterator[Any]:
 
 
 def ratio(line: int, name: str, own: float, other: float, target: float | None, unit: str, at_least: bool = False) -> Row:
-    return Row(line, name, own / max(other, 0.001), target, unit, f"{own:.2f} and {other:.2f} s", at_least)
+    return Row(line, name, max(own, 0.01) / max(other, 0.01), target, unit, f"{own:.2f} and {other:.2f} s", at_least)
 
 
 def timings(bench: Bench, name: str, records: int, variants: list[tuple[str, Path]]) -> list[tuple[Timing, list[Timing]]]:

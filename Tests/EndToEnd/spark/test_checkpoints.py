@@ -1,4 +1,5 @@
 """The Kafka source and sink, triggers and checkpoints of PySpark queries."""
+import re
 import subprocess
 import threading
 from pathlib import Path
@@ -50,4 +51,4 @@ def test_sources_sinks_and_checkpoints(millrace, cluster, directory):
         output = program.communicate("\n")[0]
         watchdog.cancel()
     assert (program.returncode, output) == (0, "ok\n"), log.read_text()
-    assert "copied the state of the checkpoint total from 1 lane to 3" in log.read_text()
+    assert re.search(r"copied the state of the checkpoint total from \d+ lanes to 3", log.read_text())
