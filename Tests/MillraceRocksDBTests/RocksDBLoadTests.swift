@@ -85,6 +85,26 @@ struct RocksDBLoadTests {
         #expect(try copy.entries() == ["a=1"] && fixture.files("load").isEmpty)
     }
 
+    @Test func theBaseLevelGrowsForLoadsAndShrinksForWrites() throws {
+        func baseLevelBytes() throws -> Int? {
+            let newest = try #require(try fixture.files("OPTIONS").max { $0.path < $1.path })
+            return try String(contentsOf: newest, encoding: .utf8)
+                .firstMatch(of: /max_bytes_for_level_base=(\d+)/).flatMap { Int($0.1) }
+        }
+        let copy = try fixture.open()
+        let noise = (0..<2000).map { _ in UInt64.random(in: 0 ... .max) }
+        try copy.load(offset: 1) { add in
+            try noise.withUnsafeBytes { value in
+                for number in 0..<1000 {
+                    try withBytes(key(number)) { try add($0, value.bindMemory(to: UInt8.self)) }
+                }
+            }
+        }
+        #expect(try baseLevelBytes() == 4 * copy.diskBytes)
+        try copy.write(["a": String(repeating: "v", count: 1 << 20)], offset: 2)
+        #expect(try baseLevelBytes() == 16 << 20)
+    }
+
     @Test func diskBytesIsTheSizeOfTheTableFiles() throws {
         let copy = try fixture.open()
         #expect(copy.diskBytes == 0)

@@ -13,6 +13,7 @@ final class BulkLoad {
     private var paths: [String] = []
     private var writer: OpaquePointer?
     private var room = 0
+    private var finishedBytes = 0
 
     /// Where the database in `path` keeps the files of an unfinished load.
     static func directory(in path: String) -> String { "\(path)/load" }
@@ -48,7 +49,7 @@ final class BulkLoad {
 
     func finish() throws(StateCopyError) {
         try finishFile()
-        try database.ingest(paths)
+        try database.ingest(paths, byteCount: finishedBytes)
     }
 
     private func startFile() throws(StateCopyError) {
@@ -66,6 +67,9 @@ final class BulkLoad {
         guard let finished = writer, let path = paths.last else { return }
         var error: RocksDBMessage?
         rocksdb_sstfilewriter_finish(finished, &error)
+        var size: UInt64 = 0
+        rocksdb_sstfilewriter_file_size(finished, &size)
+        finishedBytes += Int(clamping: size)
         rocksdb_sstfilewriter_destroy(finished)
         writer = nil
         try database.check(error)

@@ -10,6 +10,10 @@ final class Database {
     let path: String
     let options: OpaquePointer?
     private let handle: OpaquePointer
+    private let budget: MemoryBudget
+    /// The current target size of the level that receives new files.
+    private var baseLevelBytes: Int
+    private var writtenSinceIngestion = 0
     private let readOptions = rocksdb_readoptions_create()
     private let writeOptions = rocksdb_writeoptions_create()
     /// Forward cursors that no scan is using. They are reused until the next write, because
@@ -31,6 +35,7 @@ final class Database {
             throw Self.failure(error, at: path)
         }
         (self.path, self.options, self.handle) = (path, options, handle)
+        (self.budget, baseLevelBytes) = (budget, budget.baseLevelBytes)
     }
 
     deinit {
@@ -67,7 +72,7 @@ final class Database {
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.02)
         rocksdb_options_set_memtable_whole_key_filtering(options, 1)
         rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1)
-        let level = UInt64(max(4 * budget.writeBuffer, 16 << 20))
+        let level = UInt64(budget.baseLevelBytes)
         rocksdb_options_set_max_bytes_for_level_base(options, level)
         rocksdb_options_set_target_file_size_base(options, min(level, 64 << 20))
         // Thread stacks count towards a worker's memory limit. The pools are process-wide.
@@ -138,26 +143,48 @@ final class Database {
 
     func write(_ batch: WriteBatch) throws(StateCopyError) {
         dropCursors()
+        writtenSinceIngestion += batch.byteCount
+        if writtenSinceIngestion > budget.writeBuffer { try fitBaseLevel(toFiles: 0) }
         var error: RocksDBMessage?
         rocksdb_write(handle, writeOptions, batch.handle, &error)
         try check(error)
     }
 
+    /// Sizes the base level for new files of this total size; 0 stands for memtables. Large files
+    /// would be rewritten in each small level, and small ones would each rewrite a large level.
+    private func fitBaseLevel(toFiles bytes: Int) throws(StateCopyError) {
+        let target = max(4 * bytes, budget.baseLevelBytes)
+        // Each change writes an options file.
+        guard target > 2 * baseLevelBytes || target < baseLevelBytes / 2 else { return }
+        var error: RocksDBMessage?
+        withCStrings(["max_bytes_for_level_base"]) { names in
+            withCStrings(["\(target)"]) { rocksdb_set_options(handle, 1, names, $0, &error) }
+        }
+        try check(error)
+        baseLevelBytes = target
+    }
+
     /// Moves table files whose keys do not overlap into the database, atomically and durably.
-    func ingest(_ files: [String]) throws(StateCopyError) {
+    func ingest(_ files: [String], byteCount: Int) throws(StateCopyError) {
         dropCursors()
+        writtenSinceIngestion = 0
+        try fitBaseLevel(toFiles: byteCount)
         let options = rocksdb_ingestexternalfileoptions_create()
         defer { rocksdb_ingestexternalfileoptions_destroy(options) }
         rocksdb_ingestexternalfileoptions_set_move_files(options, 1)
-        let names = files.map { strdup($0) }
-        defer { for name in names { free(name) } }
         var error: RocksDBMessage?
-        rocksdb_ingest_external_file(
-            handle, names.map { UnsafePointer($0) }, names.count, options, &error)
+        withCStrings(files) {
+            rocksdb_ingest_external_file(handle, $0, files.count, options, &error)
+        }
         try check(error)
     }
 
-    /// Writes the memtable to disk.
+    /// Starts writing the memtable to disk.
+    func startFlush() throws(StateCopyError) {
+        try fitBaseLevel(toFiles: 0)
+        try flush(waits: false)
+    }
+
     func flush(waits: Bool) throws(StateCopyError) {
         dropCursors()
         let options = rocksdb_flushoptions_create()
@@ -177,11 +204,23 @@ final class WriteBatch {
 
     var isEmpty: Bool { rocksdb_writebatch_count(handle) == 0 }
 
+    var byteCount: Int {
+        var count = 0
+        _ = rocksdb_writebatch_data(handle, &count)
+        return count
+    }
+
     /// A nil value deletes the key.
     func set(_ key: Bytes, _ value: Bytes?) {
         guard let value else { return rocksdb_writebatch_delete(handle, key.chars, key.count) }
         rocksdb_writebatch_put(handle, key.chars, key.count, value.chars, value.count)
     }
+}
+
+private func withCStrings(_ texts: [String], _ body: ([UnsafePointer<CChar>?]) -> Void) {
+    let copies = texts.map { strdup($0) }
+    defer { for copy in copies { free(copy) } }
+    body(copies.map { UnsafePointer($0) })
 }
 
 extension Bytes {

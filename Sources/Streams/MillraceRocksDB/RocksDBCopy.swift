@@ -63,7 +63,7 @@ final class RocksDBCopy: StateCopy {
             try slot.publish(next)
             guard abs(next.time - flushedAt) >= Self.flushInterval else { return }
             flushedAt = next.time
-            try database.flush(waits: false)
+            try database.startFlush()
         } catch { throw failed(error) }
     }
 

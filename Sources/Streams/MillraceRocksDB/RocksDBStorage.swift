@@ -134,6 +134,9 @@ package struct MemoryBudget: Equatable, Sendable {
         decodedEntries = share
     }
 
+    /// The size of the level into which flushed memtables are compacted.
+    var baseLevelBytes: Int { max(4 * writeBuffer, 16 << 20) }
+
     /// A larger load bypasses the memtable. Smaller ones are not worth syncing files for.
     var bufferedLoadBytes: Int { min(max(writeBuffer / 2, 256 << 10), 4 << 20) }
 
