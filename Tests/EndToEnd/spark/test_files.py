@@ -1,4 +1,5 @@
 """PySpark programs read and write JSON, CSV, text and Parquet files, on this host and in S3."""
+import re
 from pathlib import Path
 
 import pytest
@@ -32,6 +33,32 @@ def test_partitions_and_threads_of_a_write(millrace, cluster, directory, run, si
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python", *lanes,
                  HERE / "file_partitions.py", size, cwd=directory / "work", timeout=240)
     assert result.stdout.splitlines() == ["ok"]
+
+
+def submit(millrace, cluster, directory, run, program, *options):
+    (directory / "work").mkdir()
+    return run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python", *options,
+               HERE / program, cwd=directory / "work", env={"TZ": "UTC"}, timeout=240)
+
+
+def test_pieces_of_files_keep_rows_order_and_record_numbers(millrace, cluster, directory, run):
+    result = submit(millrace, cluster, directory, run, "file_pieces.py")
+    assert result.stdout == "ok\n"
+    assert re.findall(r"record (\d+) of \S+ does not fit", result.stderr) == ["46"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("cases", ["file_cases", "file_input_cases"])
+def test_small_pieces_on_four_lanes_match_spark(millrace, cluster, directory, run, cases):
+    result = submit(millrace, cluster, directory, run, f"{cases}.py",
+                    "--conf", "spark.millrace.splitBytes=16b", "--conf", "spark.millrace.lanes=4")
+    assert result.stdout.splitlines() == (HERE / f"{cases}.txt").read_text().splitlines()
+
+
+def test_a_stream_caches_its_listing_and_forgets_old_files(millrace, cluster, directory, run):
+    result = submit(millrace, cluster, directory, run, "file_ages.py")
+    assert result.stdout == "ok\n"
+    assert "aged/too-old: older than" in result.stderr
 
 
 def test_streams_buckets_and_refusals(cluster, script):
