@@ -61,7 +61,7 @@ for directory, options, change, expected in [
         ("cached", {}, lambda: None, "abcx"),
         ("uncached", {"maxCachedFiles": 0}, lambda: None, "axbc"),
         ("removed", {}, lambda: os.remove("removed/b"), "axc"),
-        ("replaced", {}, lambda: put("replaced/b", 102, "B"), "axBc")]:
+        ("replaced", {}, lambda: put("replaced/b", 102.5, "B"), "axBc")]:
     for name, day in zip("abc", (100, 102, 103), strict=True):
         put(f"{directory}/{name}", day)
 

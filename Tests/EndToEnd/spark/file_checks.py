@@ -85,6 +85,10 @@ fails("PATH_ALREADY_EXISTS", lambda: table.write.json(f"{bucket}/out"))
 table.write.partitionBy("day").json(f"{bucket}/out", "overwrite")
 table.write.parquet(f"{bucket}/columns")
 assert rows(spark.read.parquet(f"{bucket}/columns")) == rows(table)
+# Lanes download files and row groups at the same time.
+spark.conf.set("spark.millrace.splitBytes", "8b")
+assert rows(table) == rows(spark.read.parquet(f"{bucket}/columns")) == [(1, "x", 1), (2, "y", 2)]
+spark.conf.unset("spark.millrace.splitBytes")
 fails("PATH_NOT_FOUND", lambda: spark.read.csv(f"{bucket}/i").show())
 fails("fs.s3a.encryption.algorithm", lambda: table.write.option("fs.s3a.encryption.algorithm", "SSE-KMS").csv(f"{bucket}/no"))
 archived = spark.readStream.options(cleanSource="archive", sourceArchiveDir=f"{bucket}/old").text(f"{bucket}/in2")
