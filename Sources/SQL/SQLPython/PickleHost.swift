@@ -29,7 +29,7 @@ final class PickleHost: FunctionHost {
         reject: (_ row: Int, DataError) -> Void
     ) throws {
         for row in rows { result.nulls[row] = true }
-        let caller = try caller(of: function)
+        let caller = try caller(of: function, result: result)
         let outcome = try reporting(function) {
             try caller.run("C", count: rows.count) { items in
                 caller.request.append(fixed: UInt32(items.count))
@@ -175,12 +175,13 @@ final class PickleHost: FunctionHost {
     }
 
     private func caller(
-        of function: PythonFunction, groups: PythonGroupCall? = nil
+        of function: PythonFunction, groups: PythonGroupCall? = nil, result: Column? = nil
     ) throws -> PickleCaller {
         if let failure { throw failure }
         let isIterator = function.pickled?.evaluation == .seriesIterator
         let key = PythonPool.Key(
-            function: function, groups: groups, lane: isIterator ? ObjectIdentifier(self) : nil)
+            function: function, groups: groups,
+            use: isIterator ? result.map { ObjectIdentifier($0) } : nil)
         if let caller = callers[key] { return caller }
         guard let pickled = function.pickled, let pool = pickled.interpreter as? PythonPool
         else { throw Self.notSupported }

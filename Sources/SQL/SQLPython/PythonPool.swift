@@ -45,8 +45,8 @@ package final class PythonPool: PythonInterpreter {
     struct Key: Hashable {
         var function: PythonFunction
         var groups: PythonGroupCall?
-        /// Each lane has its own copy of an iterator function.
-        var lane: ObjectIdentifier?
+        /// The result column of an iterator function. Each use in each lane has its own copy.
+        var use: ObjectIdentifier?
     }
 
     private struct Query {

@@ -1,4 +1,5 @@
 """The program of test_udfs.py. The expected conversions and column names are those of Spark 4.3."""
+import contextlib
 import os
 import threading
 import time
@@ -33,6 +34,15 @@ def fails(kind, action, *parts):
         assert all(part in str(error) for part in parts), error
     else:
         raise AssertionError(f"no {kind.__name__} with {parts}")
+
+
+@contextlib.contextmanager
+def resources(**values):
+    for name, value in values.items():
+        spark.conf.set(f"spark.millrace.{name}", value)
+    yield
+    for name in values:
+        spark.conf.unset(f"spark.millrace.{name}")
 
 
 def all_types():
@@ -98,6 +108,7 @@ def pandas_functions():
         return pd.DataFrame({"values": [list(frame.v)], "odd": [key[0]]})
 
     check(spark.range(3000).where(running_count("id") != F.col("id")), [])
+    check(spark.range(2).select(running_count("id") + 1, running_count(-F.col("id")) + 1), [(1, 1), (2, 2)])
     check(table.groupBy("k").agg(weighted("v", "w")).orderBy("k"), [(None, 16.0), ("a", 3.5), ("b", None)])
     groups = table.orderBy(F.desc("v")).groupBy(F.col("v") % 2).applyInPandas(summary, "odd int, values array<int>")
     check(groups.orderBy("odd"), [(0, [4, 2]), (1, [3, 1])])
@@ -141,6 +152,97 @@ def pandas_batches():
     stream = spark.readStream.format("rate").option("rowsPerSecond", 1000).load().select(failing_cleanup("value"))
     fails(StreamingQueryException, stream.writeStream.format("noop").start().awaitTermination, "ValueError: cleanup")
     fails(PythonException, one.select(F.pandas_udf(lambda ids: 1, "long")("id")).collect, "must be a pandas.Series, not int")
+
+
+def meet(name):
+    """Sleep longer until a second process has come, so that a loaded machine has time to start it."""
+    Path(f"{name}.{os.getpid()}").touch()
+    time.sleep(0.002 if len(list(Path().glob(f"{name}.*"))) > 1 else 0.1)
+    return os.getpid()
+
+
+def several_processes():
+    """One lane has all rows of these small inputs."""
+    def fail_late(value):
+        meet("failing")
+        if value >= 300:
+            raise ValueError(f"row {value}.")
+
+    def block(value):
+        meet("blocking")
+        if len(list(Path().glob("blocking.*"))) > 1:
+            Path(f"asleep.{os.getpid()}").touch()
+            time.sleep(600)
+
+    def interrupt():
+        while len(list(Path().glob("asleep.*"))) < 2:
+            time.sleep(0.01)
+        spark.interruptAll()
+
+    def check_divided(frame, count):
+        found = rows(frame)
+        assert [row[0] for row in found] == list(range(count)) and len({row[1] for row in found}) == 2, found
+
+    with resources(threads=2):
+        assert len(set(rows(spark.range(100).select(F.udf(os.getpid, "long")())))) == 1
+        check_divided(spark.range(400).select(F.udf(lambda value: (value, meet("rows")), "id long, pid long")("id").alias("r"))
+                      .select("r.*"), 400)
+        check_divided(spark.range(200).groupBy("id").applyInPandas(lambda frame: frame.assign(pid=meet("groups")),
+                                                                   "id long, pid long"), 200)
+        fails(PythonException, spark.range(1000).select(F.udf(fail_late)("id")).collect, "row 300.")
+        threading.Thread(target=interrupt).start()
+        fails(PySparkException, spark.range(1000).select(F.udf(block)("id")).collect, "OPERATION_CANCELED")
+        deadline = time.monotonic() + 30
+        while any(Path("/proc", path.suffix[1:]).exists() for path in Path().glob("asleep.*")):
+            assert time.monotonic() < deadline, "a process has outlived its canceled query"
+            time.sleep(0.02)
+
+
+def beyond_memory():
+    """With this budget, the rows are on disk, and a group of more than 256 bytes is streamed."""
+    @F.pandas_udf("long")
+    def running_count(batches: Iterator[pd.Series]) -> Iterator[pd.Series]:
+        seen = 0
+        for batch in batches:
+            yield pd.Series(range(seen, seen + len(batch)))
+            seen += len(batch)
+
+    def listed(key, frame):
+        return pd.DataFrame({"k": [key[0]], "ids": [list(frame.id)]})
+
+    def sizes(frames):
+        yield pd.DataFrame({"n": [len(frame) for frame in frames]})
+
+    def expand(frames):
+        for _ in range(30):
+            yield pd.DataFrame({"text": ["x" * 100_000]})
+
+    def too_large(frame):
+        return bytes(1 << 60)
+
+    def out_of_memory(function, cause):
+        try:
+            ids.groupBy(F.lit(1)).applyInPandas(function, "id long").collect()
+        except PySparkException as error:
+            assert str(error).startswith(f"out of memory: the Python function '{function.__name__}'"), error
+            assert all(part in str(error) for part in ("1500 rows", "millrace.worker.memory.max.bytes", cause)), error
+        else:
+            raise AssertionError("no error")
+
+    ids = spark.range(1500)
+    with resources(threads=2, lanes=4, memory="1k", splitBytes="4k"):
+        key = F.when(F.col("id") < 1480, F.col("id") % 3).otherwise(F.col("id"))
+        check(ids.groupBy(key).applyInPandas(listed, "k long, ids array<long>").orderBy("k"),
+              [(k, list(range(k, 1480, 3))) for k in range(3)] + [(k, [k]) for k in range(1480, 1500)])
+        spark.conf.set("spark.sql.execution.arrow.maxRecordsPerBatch", 700)
+        check(ids.mapInPandas(sizes, "n long"), [(700,), (700,), (100,)])
+        check(ids.mapInPandas(lambda frames: [next(frames)[:1]], "id long"), [(0,)])
+        spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
+        counted = ids.select(running_count("id").alias("id")).mapInPandas(lambda frames: frames, "id long")
+        check(counted.select("id", running_count("id")), [(number, number) for number in range(1500)])
+        out_of_memory(too_large, "MemoryError")
+        out_of_memory(lambda frame: os.kill(os.getpid(), 9), "signal 9")
+        assert len(rows(one.mapInPandas(expand, "text string"))) == 30
 
 
 def failures():
@@ -199,6 +301,7 @@ def processing_time_timeouts():
     query.stop()
 
 
-for part in (all_types, result_conversions, calls, pandas_functions, pandas_batches, processing_time_timeouts, failures):
+for part in (all_types, result_conversions, calls, pandas_functions, pandas_batches, processing_time_timeouts, several_processes,
+             beyond_memory, failures):
     part()
 print("done")

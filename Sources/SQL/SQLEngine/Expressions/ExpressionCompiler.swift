@@ -131,10 +131,12 @@ final class ExpressionCompiler {
     private func python(
         _ function: PythonFunction, _ operands: [BoundExpression], type: SQLType
     ) -> Step {
-        let result = takeRegister(type)
+        // The host tells the uses of an iterator function apart by their result columns.
+        let isIterator = function.pickled?.evaluation == .seriesIterator
+        let result = isIterator ? Column(type, arena: frame.arena) : takeRegister(type)
         let steps = operands.map(compile)
         steps.forEach(release)
-        return Step(register: result) { [frame] rows in
+        return Step(register: isIterator ? nil : result) { [frame] rows in
             let (arguments, wanted) = (steps.map { $0.evaluate(rows) }, frame.takeSelection())
             defer { frame.release(wanted) }
             for row in rows {
