@@ -23,6 +23,8 @@ final class AggregateOperator {
     /// Whether deferred groups were moved to the store.
     private var hasSpilled = false
     private var cursor = StoreCursor()
+    /// Set if deferred groups must come in the order of their first rows.
+    private let order: KeyOrder?
 
     static func schemas(of state: String) -> [StateSchema] {
         StateExpiry.schemas(of: state) + [
@@ -30,7 +32,11 @@ final class AggregateOperator {
         ]
     }
 
-    init(_ context: OperatorContext, _ spec: AggregationSpec, types: [SQLType], state: String) {
+    init(
+        _ context: OperatorContext, _ spec: AggregationSpec, types: [SQLType], keepsOrder: Bool,
+        state: String
+    ) {
+        order = keepsOrder ? KeyOrder(context.wiring) : nil
         let keyCount = types.count - spec.calls.count
         (self.context, isGlobal, defers) = (context, keyCount == 0, context.query.defersResults)
         table = GroupTable(spec, context)
@@ -63,9 +69,9 @@ final class AggregateOperator {
 
     private func receive(_ element: ExchangeElement) {
         let group = table.group(for: element.key) { group in
-            guard !defers || hasSpilled, store.get(element.key, { table.merge($0, into: group) }),
-                !defers
+            guard !defers || hasSpilled, store.get(element.key, { table.merge($0, into: group) })
             else { return }
+            guard !defers else { return group.pointee.isStored = true }
             // A result that fails now also failed when it was stored, and was reported then.
             group.pointee.emitted = (try? encodeResults(of: group)).map(table.arena.copy)
         }
@@ -134,6 +140,7 @@ final class AggregateOperator {
             values.save(group, prefix: prefix.reset().append(key: key).bytes, isSpilling: true)
             table.write(group, to: entry.reset())
             store.put(key, entry.bytes)
+            if !group.pointee.isStored { order?.add(key, isNew: true) }
             portion.didMove(key.count + entry.count)
         }
         table.release()
@@ -158,13 +165,16 @@ final class AggregateOperator {
     /// - Returns: whether groups are left.
     private func emitStoredRows() -> Bool {
         defer { output.flush() }
-        return cursor.scan(store, context.wiring) { key, value in
-            let group = table.makeGroup()
-            table.merge(value, into: group)
-            values.finish(group, prefix: prefix.reset().append(key: key).bytes)
-            emitFinal(key, group)
-            table.removeAll()
-        }
+        guard let order else { return cursor.scan(store, context.wiring, emitStored) }
+        return order.advance { key in store.get(key) { emitStored(key, $0) } }
+    }
+
+    private func emitStored(_ key: Bytes, _ value: Bytes) {
+        let group = table.makeGroup()
+        table.merge(value, into: group)
+        values.finish(group, prefix: prefix.reset().append(key: key).bytes)
+        emitFinal(key, group)
+        table.removeAll()
     }
 
     private func emitFinal(_ key: Bytes, _ group: Group) {

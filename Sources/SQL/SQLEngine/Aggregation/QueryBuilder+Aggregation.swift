@@ -12,7 +12,10 @@ extension QueryBuilder {
         return addKeyed(
             "aggregate", relation.stateDescription, state: state, exchange: [sender],
             fields: relation.fields, schemas: AggregateOperator.schemas(of: state)
-        ) { AggregateOperator($0, spec, types: relation.types, state: state).install(state: state) }
+        ) { [isSerial] in
+            AggregateOperator($0, spec, types: relation.types, keepsOrder: isSerial, state: state)
+                .install(state: state)
+        }
     }
 
     /// Adds the node that sends partial results to the lanes that own their keys.

@@ -17,7 +17,10 @@ extension QueryBuilder {
             "rank", relation.stateDescription, state: state, exchange: [sender],
             fields: relation.fields, role: time == nil ? .plain : .window,
             schemas: RankOperator.schemas(of: state)
-        ) { RankOperator($0, rank, input: source, state: state).install(state: state) }
+        ) { [isSerial] in
+            RankOperator($0, rank, input: source, keepsOrder: isSerial, state: state).install(
+                state: state)
+        }
     }
 
     func addSort(

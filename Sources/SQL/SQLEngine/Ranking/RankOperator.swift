@@ -41,6 +41,8 @@ final class RankOperator {
     private var partitionBytes = 0
     /// Set once a deferred ranking has moved its rows to the store, from which it then emits.
     private var spilled: RankScan?
+    /// Set if deferred partitions must come in the order of their first rows.
+    private let keyOrder: KeyOrder?
     private let sortKeys: SortKeyEncoder
     private let output: BatchBuilder
     private let rowColumns: [Column]
@@ -53,7 +55,11 @@ final class RankOperator {
         ]
     }
 
-    init(_ context: OperatorContext, _ spec: RankSpec, input: Relation, state: String) {
+    init(
+        _ context: OperatorContext, _ spec: RankSpec, input: Relation, keepsOrder: Bool,
+        state: String
+    ) {
+        keyOrder = keepsOrder ? KeyOrder(context.wiring) : nil
         (self.context, self.spec, isAppendOnly) = (context, spec, input.isAppendOnly)
         prefersLatest =
             spec.order.first.map { $0.isDescending && input.types[$0.column].isTimestamp } ?? false
@@ -104,6 +110,7 @@ final class RankOperator {
         var portion = SpillPortion(context.wiring.memory)
         changed.takeTouched { key, partition in
             if isAppendOnly { store(partition, key: key.bytes) }
+            keyOrder?.add(key.bytes)
             portion.didMove(partition.rows.reduce(0) { $0 + $1.bytes.count })
         }
         changed.removeAll()
@@ -118,6 +125,7 @@ final class RankOperator {
             changed.removeAll()
             return false
         }
+        if let keyOrder { return keyOrder.advance { emitAll(stored.first(of: $0, by: spec)) } }
         defer { spilled = scan }
         return scan.advance(over: stored, context.wiring) { emit(($0, $1, $2), sign: 1) }
     }
@@ -136,6 +144,7 @@ final class RankOperator {
         let weight = reader.integer() ?? 0
         let (row, order) = (reader.rest, sortKeys.key(of: reader.rest))
         guard isAppendOnly || spilled == nil else {
+            keyOrder?.add(element.key)
             return stored.add(weight, order: order, row: row, to: element.key)
         }
         let partition = changed.entry(KeyBytes(element.key), initial: load(element.key)).pointee
