@@ -1,6 +1,7 @@
 """The program of test_udfs.py. The expected conversions and column names are those of Spark 4.3."""
 import contextlib
 import os
+import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -163,22 +164,6 @@ def meet(name):
 
 def several_processes():
     """One lane has all rows of these small inputs."""
-    def fail_late(value):
-        meet("failing")
-        if value >= 300:
-            raise ValueError(f"row {value}.")
-
-    def block(value):
-        meet("blocking")
-        if len(list(Path().glob("blocking.*"))) > 1:
-            Path(f"asleep.{os.getpid()}").touch()
-            time.sleep(600)
-
-    def interrupt():
-        while len(list(Path().glob("asleep.*"))) < 2:
-            time.sleep(0.01)
-        spark.interruptAll()
-
     def check_divided(frame, count):
         found = rows(frame)
         assert [row[0] for row in found] == list(range(count)) and len({row[1] for row in found}) == 2, found
@@ -189,13 +174,6 @@ def several_processes():
                       .select("r.*"), 400)
         check_divided(spark.range(200).groupBy("id").applyInPandas(lambda frame: frame.assign(pid=meet("groups")),
                                                                    "id long, pid long"), 200)
-        fails(PythonException, spark.range(1000).select(F.udf(fail_late)("id")).collect, "row 300.")
-        threading.Thread(target=interrupt).start()
-        fails(PySparkException, spark.range(1000).select(F.udf(block)("id")).collect, "OPERATION_CANCELED")
-        deadline = time.monotonic() + 30
-        while any(Path("/proc", path.suffix[1:]).exists() for path in Path().glob("asleep.*")):
-            assert time.monotonic() < deadline, "a process has outlived its canceled query"
-            time.sleep(0.02)
 
 
 def beyond_memory():
@@ -217,18 +195,6 @@ def beyond_memory():
         for _ in range(30):
             yield pd.DataFrame({"text": ["x" * 100_000]})
 
-    def too_large(frame):
-        return bytes(1 << 60)
-
-    def out_of_memory(function, cause):
-        try:
-            ids.groupBy(F.lit(1)).applyInPandas(function, "id long").collect()
-        except PySparkException as error:
-            assert str(error).startswith(f"out of memory: the Python function '{function.__name__}'"), error
-            assert all(part in str(error) for part in ("1500 rows", "millrace.worker.memory.max.bytes", cause)), error
-        else:
-            raise AssertionError("no error")
-
     ids = spark.range(1500)
     with resources(threads=2, lanes=4, memory="1k", splitBytes="4k"):
         key = F.when(F.col("id") < 1480, F.col("id") % 3).otherwise(F.col("id"))
@@ -240,9 +206,52 @@ def beyond_memory():
         spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
         counted = ids.select(running_count("id").alias("id")).mapInPandas(lambda frames: frames, "id long")
         check(counted.select("id", running_count("id")), [(number, number) for number in range(1500)])
+        assert len(rows(one.mapInPandas(expand, "text string"))) == 30
+
+
+def failures_in_several_processes():
+    def fail_late(value):
+        meet("failing")
+        if value >= 300:
+            raise ValueError(f"row {value}.")
+
+    def block(value):
+        meet("blocking")
+        if len(list(Path().glob("blocking.*"))) > 1:
+            Path(f"asleep.{os.getpid()}").touch()
+            time.sleep(600)
+
+    def interrupt():
+        while len(list(Path().glob("asleep.*"))) < 2:
+            time.sleep(0.01)
+        spark.interruptAll()
+
+    with resources(threads=2):
+        fails(PythonException, spark.range(1000).select(F.udf(fail_late)("id")).collect, "row 300.")
+        threading.Thread(target=interrupt).start()
+        fails(PySparkException, spark.range(1000).select(F.udf(block)("id")).collect, "OPERATION_CANCELED")
+        deadline = time.monotonic() + 30
+        while any(Path("/proc", path.suffix[1:]).exists() for path in Path().glob("asleep.*")):
+            assert time.monotonic() < deadline, "a process has outlived its canceled query"
+            time.sleep(0.02)
+
+
+def groups_that_do_not_fit():
+    def too_large(frame):
+        return bytes(1 << 60)
+
+    def out_of_memory(function, cause):
+        try:
+            spark.range(1500).groupBy(F.lit(1)).applyInPandas(function, "id long").collect()
+        except PySparkException as error:
+            assert str(error).startswith(f"out of memory: the Python function '{function.__name__}'"), error
+            assert all(part in str(error) for part in ("1500 rows", "millrace.worker.memory.max.bytes", cause)), error
+        else:
+            raise AssertionError("no error")
+
+    with resources(memory="1k"):
         out_of_memory(too_large, "MemoryError")
         out_of_memory(lambda frame: os.kill(os.getpid(), 9), "signal 9")
-        assert len(rows(one.mapInPandas(expand, "text string"))) == 30
 
 
 def failures():
@@ -301,7 +310,11 @@ def processing_time_timeouts():
     query.stop()
 
 
-for part in (all_types, result_conversions, calls, pandas_functions, pandas_batches, processing_time_timeouts, several_processes,
-             beyond_memory, failures):
+PARTS = {
+    "usual": (all_types, result_conversions, calls, pandas_functions, pandas_batches, processing_time_timeouts, several_processes,
+              beyond_memory, failures),
+    "restarts": (failures_in_several_processes, groups_that_do_not_fit),
+}
+for part in PARTS[sys.argv[1]]:
     part()
 print("done")
