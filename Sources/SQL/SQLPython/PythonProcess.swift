@@ -65,7 +65,7 @@ final class PythonProcess {
         guard signal != 0 else {
             return PythonFailure("the Python process exited with code \(status >> 8 & 0xFF)")
         }
-        // The kernel kills a process at its cgroup's limit, and C++ aborts after a failed allocation.
+        // The kernel kills at a cgroup's limit, and C++ aborts after a failed allocation.
         return PythonFailure(
             "the Python process was killed by signal \(signal)",
             signal == SIGKILL || signal == SIGABRT ? .memory : .other)
