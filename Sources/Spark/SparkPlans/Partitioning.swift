@@ -90,10 +90,12 @@ extension Analysis {
         let (result, count) = (input.keepingColumns(input.relation), body.int(.numPartitions) ?? 1)
         guard count > 1, !isRange else { return result }
         guard !messages.isEmpty else { return result.with(Partitioning(count: Int(count))) }
-        guard case .project(let values) = keys.relation.kind,
-            keys.relation.inputs[0] === input.relation, !values.isEmpty,
-            !values.contains(where: \.type.containsMap)
-        else { return result }
+        // The binder adds no projection for all columns in their order.
+        var values = keys.relation === input.relation ? input.relation.references : []
+        if case .project(let own) = keys.relation.kind, keys.relation.inputs[0] === input.relation {
+            values = own
+        }
+        guard !values.isEmpty, !values.contains(where: \.type.containsMap) else { return result }
         let hash = ExpressionSyntax.call("hash", values.indices.map { keys.reference($0) })
         var copies = WrittenCall.Copies()
         let value = try binder.bind(Self.remainder(hash, Int(count)), over: keys.input)

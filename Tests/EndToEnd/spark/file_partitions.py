@@ -20,8 +20,8 @@ def rows(path):
     return [[json.loads(line) for line in file.read_text().splitlines()] for file in files(path)]
 
 
-def written(frame, **options):
-    frame.write.json("out", mode="overwrite", **options)
+def written(frame, *columns):
+    frame.write.partitionBy(list(columns)).json("out", mode="overwrite")
     return rows("out")
 
 
@@ -51,7 +51,7 @@ def check_even_partitions(source):
         assert len(written(frame)) == count == frame.rdd.getNumPartitions(), (count, frame)
     assert ids(written(four.where("id < 2"))) == [[0], [1]]
     assert written(four.where("id < 0")) == [[]]
-    assert list(map(len, written(source.repartition(2), partitionBy="k"))) == [4] * 10
+    assert list(map(len, written(source.repartition(2), "k"))) == [4] * 10
     four.write.option("maxRecordsPerFile", 6).json("limited")
     assert list(map(len, rows("limited"))) == [6, 4] * 4
 
@@ -80,7 +80,7 @@ def check_keys(source):
         assert ids(written(frame)) == expected, frame
     assert ids(written(keyed.sortWithinPartitions(F.desc("id")))) == [part[::-1] for part in expected]
     assert calls(keyed.select("id")) == sorted(expected)
-    assert len(written(keyed, partitionBy="k")) == 5
+    assert len(written(keyed, "k")) == 5
     assert written(keyed.where("id < 0")) == [[]]
     parts = written(source.repartition(50, "k").coalesce(2))
     assert len(parts) <= 2 and sum(len({row["k"] for row in part}) for part in parts) == 5, parts
@@ -93,7 +93,7 @@ def check_keys(source):
 
     # These names are canonically equivalent, but they are different values.
     names = spark.createDataFrame([(0, "\u00e9"), (1, "e\u0301")], "id long, name string")
-    assert sorted(ids(written(names, partitionBy="name"))) == [[0], [1]]
+    assert sorted(ids(written(names, "name"))) == [[0], [1]]
 
 
 def check_stream(source):
