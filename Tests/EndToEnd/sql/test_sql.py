@@ -12,6 +12,10 @@ def test_results_that_exceed_the_work_budget(script):
     script("sql_aggregates.py", "--large", environment="connectors", timeout=600)
 
 
+def test_bounded_results_do_not_depend_on_lanes_or_memory(script):
+    script("sql_lanes.py", environment="connectors", timeout=300)
+
+
 def test_binding_of_names_groups_and_subqueries(script):
     script("sql_binding.py", environment="connectors")
 
