@@ -86,7 +86,7 @@ final class CopyDirectory {
     func erase() { (contents, synced, untilDamage) = (Contents(), Contents(), nil) }
 }
 
-/// The local copies of a query's lanes. A lane gets another directory while its usual one is locked.
+/// The local copies of a query's lanes. A lane whose directory is locked gets another one.
 final class CopyDisk {
     private unowned let world: World
     private var directories: [[CopyDirectory]]
