@@ -29,6 +29,12 @@ RELATIVE = """from pyspark.sql import SparkSession
 SparkSession.builder.getOrCreate().range(1).write.json("out")
 """
 
+EXHAUSTING = """from pyspark.sql import SparkSession, functions as F
+rows = SparkSession.builder.getOrCreate().readStream.format("kafka").options(subscribe="in", startingOffsets="earliest").load()
+rows = rows.select(F.expr("repeat(CAST(value AS STRING), 1000000)").alias("text")).agg(F.collect_list("text"))
+rows.writeStream.queryName("texts").outputMode("complete").format("noop").start().awaitTermination()
+"""
+
 WORDS = """import sys
 from pyspark.sql import SparkSession
 spark = SparkSession.builder.config("spark.millrace.lanes", 2).getOrCreate()
@@ -142,7 +148,12 @@ def test_program_stays_exact_through_kills_an_upgrade_and_a_rescale(pool, direct
     pool.job("rescale", "app", "--lanes=3")
     check()
     pool.wait_for_job("app", "three lanes", lambda job: [query["lanes"] for query in job["queries"]] == [3, 3])
-    assert "CHECKPOINT" in pool.job("describe", "app", status=None).stdout
+    loads = pool.wait_for_job("app", "the lanes' rows", lambda job: job["queries"] and any(
+        load["rows"] for load in job["queries"][-1]["lane_loads"]))["queries"][-1]["lane_loads"]
+    assert [load["lane"] for load in loads] == [0, 1, 2] and all(load["worker"].startswith("worker-") for load in loads)
+    assert sum(load["state_memory_bytes"] for load in loads) > 0
+    text = pool.job("describe", "app", status=None).stdout
+    assert "CHECKPOINT" in text and "MEMORY BYTES" in text
     pool.job("scale", "app", "0")
     pool.wait_for_job("app", "the halt", lambda job: job["state"] == "halted")
     pool.job("cancel", "app")
@@ -226,8 +237,28 @@ def test_failures_are_named_and_lose_nothing(pool, directory):
     pool.job("submit", "app.py", *PYTHON, "--no-wait")
     failed = pool.wait_for_job("app", "the exception", lambda job: "app.py:6: ModuleNotFoundError" in str(job["trouble"]))
     assert "-m pip install absent_package" in failed["trouble"]
+    assert not failed["caught_up"] and failed["health"] != "good" and failed["progress"]["lag"] != 0, failed
     (secrets / "app").mkdir(parents=True)
     (secrets / "app/greeting").write_text("hello")
     finished = pool.wait_for_job("app", "the end", lambda job: job["state"] == "finished")
     assert "app.py:6" in finished["queries"][0]["last_error"]
     pool.wait("app", "the output", lambda: pool.job("logs", "app").stdout, lambda logs: "saved hello 0 [b'a', b'b']" in logs)
+
+
+@pytest.mark.slow
+def test_job_without_memory_names_its_query_and_the_setting(pool, directory):
+    pool.start(nodes=1, workers=1)
+    pool.local("kill", "worker-1")
+    with open(pool.cluster["workers"][0]["config_file"], "a", encoding="utf-8") as file:
+        file.write(f"millrace.worker.memory.max.bytes={768 << 20}\nmillrace.worker.processors=2\n")
+    pool.local("start", "worker-1")
+    pool.admin("topic", "create", "in", "--partitions=1")
+    pool.admin("produce", "in", text="a\n" * 4000)
+    pool.grant("app", "--input=in")
+    (directory / "app.py").write_text(EXHAUSTING)
+    pool.job("submit", "app.py", *PYTHON, "--no-wait")
+    failed = pool.wait_for_job("app", "the cause", lambda job: job["trouble"] and job["restarts"])
+    assert failed["trouble"].startswith("out of memory in query texts: "), failed
+    assert "768 MiB (millrace.worker.memory.max.bytes)" in failed["trouble"]
+    assert not failed["caught_up"] and failed["health"] != "good"
+    assert "out of memory in query texts" in pool.job("logs", "app").stdout

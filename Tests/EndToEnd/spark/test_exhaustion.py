@@ -1,0 +1,105 @@
+"""Queries that run out of memory or disk space, in `spark submit` and `millrace sql`."""
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import NewTopic
+from harness import ROOT
+
+PYTHON = ROOT / ".venv/spark/bin/python"
+LIMITED = ["prlimit", f"--data={640 << 20}"]
+# Each thread of NumPy's OpenBLAS reserves memory.
+ENVIRONMENT = {"OPENBLAS_NUM_THREADS": "1"}
+NO_BROKER = ["-b", "127.0.0.1:9"]
+START = """import sys
+from pyspark.sql import SparkSession, functions as F
+spark = SparkSession.builder.getOrCreate()
+"""
+HUGE_VALUE = """rows = spark.range(4000).select(F.expr("repeat(CAST(id % 10 AS STRING), 1000000)").alias("text"))
+rows.agg(F.collect_list("text")).collect()
+"""
+HUGE_STATE = """rows = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 4000).load()
+rows = rows.select(F.expr("repeat(CAST(value % 10 AS STRING), 1000000)").alias("text")).agg(F.collect_list("text"))
+rows.writeStream.queryName("texts").outputMode("complete").format("noop").start().awaitTermination()
+"""
+DISTINCT = """rows = spark.readStream.format("kafka").options(subscribe="in", startingOffsets="earliest")
+rows = rows.option("maxOffsetsPerTrigger", 100)
+rows = rows.load().select("key", F.expr("repeat(CAST(key AS STRING), 1000)").alias("text")).dropDuplicates(["text"])
+writer = rows.selectExpr("key AS value").writeStream.format("kafka").option("topic", "out").queryName("distinct")
+writer.option("checkpointLocation", "distinct").trigger(availableNow=True).start().awaitTermination()
+"""
+
+
+@pytest.fixture
+def submit(millrace, directory, run):
+    def submit(text, *flags, prefix=LIMITED, status=1):
+        (directory / "app.py").write_text(START + text)
+        command = [*prefix, millrace, "spark", "submit", "--python", PYTHON, *flags, "app.py"]
+        return run(*command, env=ENVIRONMENT, cwd=directory, status=status, timeout=300).stderr
+
+    return submit
+
+
+def test_server_names_the_action_the_limit_and_a_large_budget(submit):
+    errors = submit(HUGE_VALUE, *NO_BROKER, "--conf", "spark.millrace.memory=2g")
+    assert "spark.millrace.memory is 2048 MiB, more than half" in errors, errors
+    last = errors.splitlines()[-1]
+    assert last.startswith("millrace: error: out of memory in a batch action: ") and "640 MiB (ulimit -d)" in last, errors
+    assert "lower spark.millrace.memory" in last
+
+
+@pytest.mark.slow
+def test_server_names_the_streaming_query(submit, cluster):
+    errors = submit(HUGE_STATE, "-b", cluster().bootstrap)
+    assert "out of memory in query texts: " in errors.splitlines()[-1], errors
+
+
+@pytest.mark.slow
+def test_program_names_its_limit(submit):
+    errors = submit("bytearray(1 << 30)\n", *NO_BROKER)
+    assert 'app.py", line 4' in errors, errors
+    assert "out of memory in the Python program: the limit of 640 MiB (ulimit -d)" in errors.splitlines()[-1], errors
+
+
+@pytest.mark.slow
+def test_sql_names_its_limit(millrace, run):
+    script = """CREATE TABLE t (id INT) WITH ('connector' = 'datagen', 'number-of-rows' = '4000');
+        SELECT CHAR_LENGTH(LISTAGG(REPEAT(CAST(ABS(id % 10) AS STRING), 1000000))) FROM t"""
+    errors = run(*LIMITED, millrace, "sql", *NO_BROKER, "--bounded", script, status=1).stderr
+    assert "out of memory in the query of <script>: " in errors and "640 MiB (ulimit -d)" in errors, errors
+
+
+def test_state_directory_is_checked_at_the_start(millrace, directory, run):
+    (directory / "file").touch()
+    for command in (["sql", "SELECT 1"], ["spark", "serve", "--port", "0"]):
+        for path in (directory / "file", directory / "file/state"):
+            errors = run(millrace, *command, *NO_BROKER, "--state-dir", path, status=64).stderr
+            assert f"cannot use {path} as the state directory: Not a directory" in errors
+    run(millrace, "sql", *NO_BROKER, "--state-dir", "new/state", "SELECT 1", cwd=directory)
+    assert (directory / "new/state").is_dir()
+
+
+@pytest.mark.slow
+@pytest.mark.needs("mount")
+def test_full_disk_fails_the_query_and_keeps_its_checkpoint(submit, cluster, millrace, directory, run):
+    node = cluster()
+    for created in node.admin.create_topics([NewTopic("in", 1), NewTopic("out", 1)]).values():
+        created.result()
+    keys = [f"{number:08}" for number in range(600)]
+    producer = Producer(node.librdkafka(enable_idempotence=True))
+    for key in keys * 2:
+        producer.produce("in", key=key, value="")
+    assert producer.flush(120) == 0
+
+    def output():
+        return sorted(run(millrace, "consume", "out", "-b", node.bootstrap, "-e", "--committed", "-f", "%s\\n").stdout.split())
+
+    state = directory / "state"
+    state.mkdir()
+    small_disk = ["unshare", "--mount", "sh", "-c", 'mount -t tmpfs -o size=2m tmpfs "$0" && exec "$@"', state]
+    flags = ["-b", node.bootstrap, "--state-dir", state, "--conf", "spark.millrace.memory=2m"]
+    last = submit(DISTINCT, *flags, prefix=small_disk).strip().splitlines()[-1]
+    assert "Query [id = " in last and str(state) in last and "--state-dir" in last, last
+    assert "out of disk space" in last or "the state disk is full" in last, last
+    assert 0 < len(output()) < len(keys)
+    submit(DISTINCT, *flags, prefix=[], status=0)
+    assert output() == keys
+    assert list(state.glob("*.state/lane-*"))
