@@ -13,12 +13,12 @@ START = """import sys
 from pyspark.sql import SparkSession, functions as F
 spark = SparkSession.builder.getOrCreate()
 """
-HUGE_VALUE = """rows = spark.range(4000).select(F.expr("repeat(CAST(id % 10 AS STRING), 1000000)").alias("text"))
-rows.agg(F.collect_list("text")).collect()
+TEXT = """text = F.expr("repeat(repeat(CAST(value AS STRING), 10000), 100)").alias("text")
 """
-HUGE_STATE = """rows = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 4000).load()
-rows = rows.select(F.expr("repeat(CAST(value % 10 AS STRING), 1000000)").alias("text")).agg(F.collect_list("text"))
-rows.writeStream.queryName("texts").outputMode("complete").format("noop").start().awaitTermination()
+LARGE_BATCH = TEXT + """spark.range(1000, 3000).toDF("value").select(text).distinct().count()
+"""
+LARGE_STATE = TEXT + """rows = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 2000).load()
+rows.select(text).dropDuplicates().writeStream.queryName("texts").format("noop").start().awaitTermination()
 """
 DISTINCT = """rows = spark.readStream.format("kafka").options(subscribe="in", startingOffsets="earliest")
 rows = rows.option("maxOffsetsPerTrigger", 100)
@@ -39,7 +39,7 @@ def submit(millrace, directory, run):
 
 
 def test_server_names_the_action_the_limit_and_a_large_budget(submit):
-    errors = submit(HUGE_VALUE, *NO_BROKER, "--conf", "spark.millrace.memory=2g")
+    errors = submit(LARGE_BATCH, *NO_BROKER, "--conf", "spark.millrace.memory=2g")
     assert "spark.millrace.memory is 2048 MiB, more than half" in errors, errors
     last = errors.splitlines()[-1]
     assert last.startswith("millrace: error: out of memory in a batch action: ") and "640 MiB (ulimit -d)" in last, errors
@@ -48,7 +48,7 @@ def test_server_names_the_action_the_limit_and_a_large_budget(submit):
 
 @pytest.mark.slow
 def test_server_names_the_streaming_query(submit, cluster):
-    errors = submit(HUGE_STATE, "-b", cluster().bootstrap)
+    errors = submit(LARGE_STATE, "-b", cluster().bootstrap, "--conf", "spark.millrace.state=memory")
     assert "out of memory in query texts: " in errors.splitlines()[-1], errors
 
 
@@ -61,8 +61,9 @@ def test_program_names_its_limit(submit):
 
 @pytest.mark.slow
 def test_sql_names_its_limit(millrace, run):
-    script = """CREATE TABLE t (id INT) WITH ('connector' = 'datagen', 'number-of-rows' = '4000');
-        SELECT CHAR_LENGTH(LISTAGG(REPEAT(CAST(ABS(id % 10) AS STRING), 1000000))) FROM t"""
+    columns = ", ".join(f"REPEAT(REPEAT(word, 10000), {1000 + number})" for number in range(100))
+    script = f"""CREATE TABLE t (word STRING) WITH ('connector' = 'datagen', 'number-of-rows' = '1', 'fields.word.length' = '1');
+        SELECT {columns} FROM t"""
     errors = run(*LIMITED, millrace, "sql", *NO_BROKER, "--bounded", script, status=1).stderr
     assert "out of memory in the query of <script>: " in errors and "640 MiB (ulimit -d)" in errors, errors
 

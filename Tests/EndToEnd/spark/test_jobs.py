@@ -31,8 +31,8 @@ SparkSession.builder.getOrCreate().range(1).write.json("out")
 
 EXHAUSTING = """from pyspark.sql import SparkSession, functions as F
 rows = SparkSession.builder.getOrCreate().readStream.format("kafka").options(subscribe="in", startingOffsets="earliest").load()
-rows = rows.select(F.expr("repeat(CAST(value AS STRING), 1000000)").alias("text")).agg(F.collect_list("text"))
-rows.writeStream.queryName("texts").outputMode("complete").format("noop").start().awaitTermination()
+rows = rows.select(F.expr("repeat(repeat(CAST(offset AS STRING), 10000), 100)")).dropDuplicates()
+rows.writeStream.queryName("texts").format("noop").start().awaitTermination()
 """
 
 WORDS = """import sys
@@ -256,7 +256,7 @@ def test_job_without_memory_names_its_query_and_the_setting(pool, directory):
     pool.admin("produce", "in", text="a\n" * 4000)
     pool.grant("app", "--input=in")
     (directory / "app.py").write_text(EXHAUSTING)
-    pool.job("submit", "app.py", *PYTHON, "--no-wait")
+    pool.job("submit", "app.py", *PYTHON, "--conf=spark.millrace.state=memory", "--no-wait")
     failed = pool.wait_for_job("app", "the cause", lambda job: job["trouble"] and job["restarts"])
     assert failed["trouble"].startswith("out of memory in query texts: "), failed
     assert "768 MiB (millrace.worker.memory.max.bytes)" in failed["trouble"]
