@@ -5,7 +5,7 @@ from confluent_kafka.admin import NewTopic
 from harness import ROOT
 
 PYTHON = ROOT / ".venv/spark/bin/python"
-LIMITED = ["prlimit", f"--data={640 << 20}"]
+LIMITED = ["prlimit", f"--data={512 << 20}"]
 # Each thread of NumPy's OpenBLAS reserves memory.
 ENVIRONMENT = {"OPENBLAS_NUM_THREADS": "1"}
 NO_BROKER = ["-b", "127.0.0.1:9"]
@@ -42,7 +42,7 @@ def test_server_names_the_action_the_limit_and_a_large_budget(submit):
     errors = submit(LARGE_BATCH, *NO_BROKER, "--conf", "spark.millrace.memory=2g")
     assert "spark.millrace.memory is 2048 MiB, more than half" in errors, errors
     last = errors.splitlines()[-1]
-    assert last.startswith("millrace: error: out of memory in a batch action: ") and "640 MiB (ulimit -d)" in last, errors
+    assert last.startswith("millrace: error: out of memory in a batch action: ") and "512 MiB (ulimit -d)" in last, errors
     assert "lower spark.millrace.memory" in last
 
 
@@ -56,16 +56,15 @@ def test_server_names_the_streaming_query(submit, cluster):
 def test_program_names_its_limit(submit):
     errors = submit("bytearray(1 << 30)\n", *NO_BROKER)
     assert 'app.py", line 4' in errors, errors
-    assert "out of memory in the Python program: the limit of 640 MiB (ulimit -d)" in errors.splitlines()[-1], errors
+    assert "out of memory in the Python program: the limit of 512 MiB (ulimit -d)" in errors.splitlines()[-1], errors
 
 
 @pytest.mark.slow
 def test_sql_names_its_limit(millrace, run):
-    columns = ", ".join(f"REPEAT(REPEAT(word, 10000), {1000 + number})" for number in range(100))
-    script = f"""CREATE TABLE t (word STRING) WITH ('connector' = 'datagen', 'number-of-rows' = '1', 'fields.word.length' = '1');
-        SELECT {columns} FROM t"""
-    errors = run(*LIMITED, millrace, "sql", *NO_BROKER, "--bounded", script, status=1).stderr
-    assert "out of memory in the query of <script>: " in errors and "640 MiB (ulimit -d)" in errors, errors
+    script = """CREATE TABLE t (word STRING) WITH ('connector' = 'datagen', 'number-of-rows' = '2000');
+        SELECT COUNT(*) FROM (SELECT DISTINCT REPEAT(REPEAT(word, 100), 100) FROM t)"""
+    errors = run(*LIMITED, millrace, "sql", *NO_BROKER, "--bounded", "--memory-mb", "2000", script, status=1).stderr
+    assert "out of memory in the query of <script>: " in errors and "512 MiB (ulimit -d)" in errors, errors
 
 
 def test_state_directory_is_checked_at_the_start(millrace, directory, run):

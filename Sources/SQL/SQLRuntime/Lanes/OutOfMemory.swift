@@ -9,7 +9,13 @@ internal import Synchronization
 /// or ends.
 package enum OutOfMemory {
     /// The kind of queries that the process runs.
-    package enum Language: Sendable { case sql, spark }
+    package enum Language: Sendable {
+        case sql, spark
+
+        fileprivate var budgetSetting: String {
+            self == .sql ? "--memory-mb" : "spark.millrace.memory"
+        }
+    }
 
     /// A query that the error names until `end`.
     package struct Activity: Sendable {
@@ -34,7 +40,7 @@ package enum OutOfMemory {
         var language = Language.sql
         var activities: [(id: Int, name: String)] = []
         var lastID = 0
-        /// `spark.millrace.memory`, if it is set.
+        /// The value of `budgetSetting` in bytes, if it is set.
         var budget: Int?
         var observer: Observer?
     }
@@ -73,12 +79,11 @@ package enum OutOfMemory {
     /// Nil unless the budget leaves too little for everything that it does not count.
     package static var budgetWarning: String? {
         let limit = MemoryLimit.process
-        guard let budget = state.withLock({ $0.budget }), budget > limit.bytes / 2 else {
-            return nil
-        }
-        return "spark.millrace.memory is \(budget >> 20) MiB, more than half of the process's "
+        let (budget, setting) = state.withLock { ($0.budget, $0.language.budgetSetting) }
+        guard let budget, budget > limit.bytes / 2 else { return nil }
+        return "\(setting) is \(budget >> 20) MiB, more than half of the process's "
             + "limit of \(limit), so a query can run out of memory before it spills; unset it, "
-            + "or set it to at most \(limit.bytes >> 21)m"
+            + "or lower it to \(limit.bytes >> 21) MiB"
     }
 
     /// Explains the error number of `pthread_create`, which is the same for all limits.
@@ -122,14 +127,13 @@ package enum OutOfMemory {
     }
 
     private static func advice(_ state: State) -> String {
+        let fix = state.budget.map { ", lower \(state.language.budgetSetting) (\($0 >> 20) MiB)," }
         guard state.language == .spark else {
-            return "Raise the limit, or let the query keep less: filter earlier, use windows or "
-                + "a state TTL, and avoid very large values and groups"
+            return "Avoid very large values and groups\(fix ?? "") or raise the limit"
         }
-        let fix = state.budget.map { "lower spark.millrace.memory (\($0 >> 20) MiB)" }
         return "State, sorts and joins spill to disk, but one value, one pandas group, the rows of "
             + "collect() or toPandas(), and state with spark.millrace.state=memory must fit. Make "
-            + "those smaller\(fix.map { ", \($0)," } ?? "") or raise the limit"
+            + "those smaller\(fix ?? "") or raise the limit"
     }
 
     /// Runs in a signal handler, possibly on several threads at once.
