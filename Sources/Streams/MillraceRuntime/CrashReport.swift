@@ -13,7 +13,7 @@ package enum CrashReport {
 
     /// Installs the signal handlers. Call it once, before any lane starts.
     /// - Parameter onOutOfMemory: Ends the process from a signal handler, in the place of the
-    ///   report. It is for local queries, whose lanes have no thread and no partitions of their own.
+    ///   report. It is for local queries, whose lanes have no threads of their own.
     package static func install(onOutOfMemory: (@Sendable () -> Void)? = nil) {
         guard let handler = Handler(onOutOfMemory: onOutOfMemory) else { return }
         Handler.shared = handler
