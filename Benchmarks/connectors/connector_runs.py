@@ -130,7 +130,7 @@ def bounded(rows: int, repetitions: int, work: Path) -> None:
 
     def run_shell() -> float:
         before = children_cpu()
-        run(MILLRACE, "sql", "--bounded", "-f", script)
+        run(MILLRACE, "sql", "--bounded", "--lanes=1", "-f", script)
         return children_cpu() - before
 
     def run_duckdb() -> float:

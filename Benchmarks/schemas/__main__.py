@@ -33,7 +33,7 @@ def order(number: int, source: random.Random) -> str:
 
 def measure(node: Node, script: str) -> tuple[float, str]:
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    rows = run(*node.command("sql", "--bounded", script))
+    rows = run(*node.command("sql", "--bounded", "--lanes=1", script))
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before, rows
 
 

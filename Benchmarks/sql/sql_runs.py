@@ -55,7 +55,7 @@ class Bench:
         return path
 
     def bounded(self, text: str) -> str:
-        return run(*self.node.command("sql", "--bounded", "-o", "json", "-f", self.script(text)))
+        return run(*self.node.command("sql", "--bounded", "--lanes=1", "-o", "json", "-f", self.script(text)))
 
     def cpu(self, text: str, prepare: Callable[[], object] = lambda: None) -> float:
         """Return the CPU seconds of the fastest bounded run, including its Python process."""

@@ -64,14 +64,19 @@ package final class SQLTables: TableConnectors {
     package func addScan(
         _ relation: Relation, to builder: QueryBuilder
     ) throws(ScriptError) -> RowStream {
+        let first = builder.job.nextID
+        let rows = try addSource(of: relation, to: builder)
+        if builder.isSerial {
+            serialTopics.formUnion(builder.job.nodes[first...].compactMap(\.topic))
+        }
+        return rows
+    }
+
+    private func addSource(
+        of relation: Relation, to builder: QueryBuilder
+    ) throws(ScriptError) -> RowStream {
         guard case .scan(let table, let columns) = relation.kind else {
             throw ScriptError("the relation is not a table")
-        }
-        let first = builder.job.nextID
-        defer {
-            if builder.isSerial {
-                serialTopics.formUnion(builder.job.nodes[first...].compactMap(\.topic))
-            }
         }
         func journal(of source: any SourceConnector, partitions: Int = 1) -> [String] {
             let name = Self.name(for: table, among: builder.job.connectors.sources.map(\.name))

@@ -20,8 +20,6 @@ SETUPS = ["lanes=4 threads=3 state=auto memory=1k splitBytes=2k"]
 if EXTENT == "all":
     SETUPS += ["lanes=3 threads=2 state=auto memory=1g splitBytes=64b",
                "lanes=7 threads=1 state=rocksdb memory=64k splitBytes=9k"]
-# Groups that were spilled come in the order of their keys, so these cases keep the budget of the reference.
-GROUP_ORDER = {"group_order", "seeded_groups", "seeded_cached_groups", "seeded_then_grouped"}
 COUNT, FILES = 2100, 3
 SCHEMA = "id LONG, k LONG, v LONG, s STRING"
 ROWS = [(n, n * 7 % 101 if n % 50 else None, n * 37 % 1000, f"s{n * 13 % 257}") for n in range(COUNT)]
@@ -241,7 +239,7 @@ def difference(found, expected, path=""):
 
 def compare(name, action, expected):
     for setup in [REFERENCE, *SETUPS]:
-        configure(f"{setup} state=auto memory=1g" if name.split()[0] in GROUP_ORDER else setup)
+        configure(setup)
         try:
             found = action()
         except (PySparkException, AssertionError) as error:
