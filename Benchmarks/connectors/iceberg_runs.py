@@ -18,7 +18,8 @@ from Benchmarks.sql.sql_runs import children_cpu
 def query(script: Path) -> tuple[float, float]:
     """Return the CPU seconds and the peak MiB of a bounded query."""
     before, peak = children_cpu(), 0.0
-    with subprocess.Popen([MILLRACE, "sql", "--bounded", "--lanes=1", "-f", script], stderr=subprocess.PIPE, text=True) as process:
+    command = [MILLRACE, "sql", "--bounded", "--lanes=1", "-f", script]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
         while process.poll() is None:
             with suppress(IndexError, OSError):  # An exiting process has no VmHWM.
                 peak = int(Path(f"/proc/{process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) / 1024

@@ -71,7 +71,8 @@ def measure(server: PostgresServer, node: Node, rows: int) -> dict[tuple[str, st
         ("snapshot", "psql \\copy"): seconds(program("psql"), "-X", "-c", f"\\copy sales TO '{file}'", server.url),
         ("snapshot", "SQL job"): follow(prepare(server, node, "snapshot", rows), node)[0],
         ("snapshot", "bounded query"): seconds(
-            MILLRACE, "sql", "-b", node.server, "--bounded", "--lanes=1", f"{declaration(server)} INSERT INTO nowhere SELECT * FROM sales"),
+            MILLRACE, "sql", "-b", node.server, "--bounded", "--lanes=1",
+            f"{declaration(server)} INSERT INTO nowhere SELECT * FROM sales"),
     }
 
 
