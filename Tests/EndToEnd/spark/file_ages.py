@@ -34,11 +34,11 @@ def batches(directory, during=lambda names: None, **options):
 # The first batch takes files of any age. Later ones take those within 7 days of the newest file.
 put("aged/a", 100)
 put("aged/b", 200)
-assert batches("aged") == ["ab"]
+assert batches("aged", maxFileAge="7d") == ["ab"]
 put("aged/too-old", 192)
 put("aged/c", 194)
 put("aged/d", 300)
-assert batches("aged") == ["cd"]
+assert batches("aged", maxFileAge="7d") == ["cd"]
 put("aged/e", 301)
 assert batches("aged", maxFileAge="12h") == ["e"]
 # A higher limit does not bring back the forgotten files, but a new modification time does.
@@ -48,13 +48,18 @@ assert batches("aged", maxFileAge="1000d") == ["a"]
 # A wrong clock on the writer's host does not hide the later files.
 today = time.time() / DAY
 put("future/a", today + 1000)
-assert batches("future") == ["a"]
+assert batches("future", maxFileAge="7d") == ["a"]
 put("future/b", today - 1)
-assert batches("future") == ["b"]
+assert batches("future", maxFileAge="7d") == ["b"]
+
+put("unlimited/a", 300)
+assert batches("unlimited") == ["a"]
+put("unlimited/b", 1)
+assert batches("unlimited") == ["b"]
 
 for name, day in zip("abc", (100, 200, 300), strict=True):
     put(f"latest/{name}", day)
-assert batches("latest", latestFirst=True, maxFilesPerTrigger=1) == ["c", "b", "a"]
+assert batches("latest", latestFirst=True, maxFilesPerTrigger=1, maxFileAge="7d") == ["c", "b", "a"]
 
 # A file that arrives during a backlog waits for the next listing, unless a waiting file has changed.
 for directory, options, change, expected in [

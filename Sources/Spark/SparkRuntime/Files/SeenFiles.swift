@@ -21,7 +21,6 @@ struct SeenFiles {
     private static let urlsPerEntry = 100
     private static let timeSuffix = ".newest"
     private static let cutoffKey = "cutoff"
-    private static let defaultAge: Int64 = 7 * 86_400_000
 
     /// What the checkpoint does not have yet. Nil deletes an entry.
     var changes: [String: String?] = [:]
@@ -36,13 +35,10 @@ struct SeenFiles {
     private var explained: Set<Int> = []
 
     init(_ entries: [String: String], options: FileOptions) {
-        var hasTimes = true
         for (key, value) in entries where key != Self.cutoffKey && !key.hasSuffix(Self.timeSuffix) {
             urls.formUnion(Self.urls(in: value))
             if let newest = entries[key + Self.timeSuffix].flatMap({ Int64($0) }) {
                 expiring.append(Entry(key: key, value: value, newest: newest))
-            } else {
-                hasTimes = false
             }
         }
         expiring.sort { $0.newest < $1.newest }
@@ -50,9 +46,7 @@ struct SeenFiles {
         // Such a stream reads its old files last.
         let isLimited = options["maxfilespertrigger"] ?? options["maxbytespertrigger"] != nil
         guard !isLimited || !options.flag("latestfirst") else { return }
-        ageMax =
-            options["maxfileage"].flatMap(FileOptions.milliseconds)
-            ?? (hasTimes ? Self.defaultAge : nil)
+        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds)
     }
 
     private static func urls(in value: String) -> [String] {
