@@ -45,7 +45,7 @@ def test_a_function_uses_broadcast_values():
 
 def test_a_failure_follows_the_earlier_results_and_has_only_the_frames_of_the_function():
     response = call(load(lambda n: 8 // n), 2, 0, 1)
-    assert response.startswith(results(4))
+    assert response.startswith(struct.pack("<cI", b"X", 1)) and response.endswith(results(4)[5:])
     assert response.count(b'File "') == 1 and b"test_spark_functions.py" in response and b"ZeroDivisionError" in response
 
 

@@ -14,7 +14,7 @@ MOVED = {
     "sql_udf_values": "functions.values",
     "sql_udf_worker": "sql.worker sql.calls functions.channel functions.archives",
     "sql_udf_spark": "spark.shared spark.udf.worker",
-    "sql_udf_spark_pandas": "spark.udf.pandas_functions",
+    "sql_udf_spark_pandas": "spark.udf.pandas_functions spark.udf.groups",
     "sql_udf_spark_values": "spark.udf.values",
     "millrace_classic": "spark.shared spark.classic.context spark.classic.frames spark.classic.sessions spark.classic.install",
     "millrace_refusals": "spark.classic.refusals",
