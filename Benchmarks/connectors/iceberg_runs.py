@@ -18,7 +18,7 @@ from Benchmarks.sql.sql_runs import children_cpu
 def query(script: Path) -> tuple[float, float]:
     """Return the CPU seconds and the peak MiB of a bounded query."""
     before, peak = children_cpu(), 0.0
-    command = [MILLRACE, "sql", "--bounded", "--lanes=1", "-f", script]
+    command: list[str | Path] = [MILLRACE, "sql", "--bounded", "--lanes=1", "-f", script]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as process:
         while process.poll() is None:
             with suppress(IndexError, OSError):  # An exiting process has no VmHWM.
