@@ -105,7 +105,8 @@ class Scenario:
 
     def bearer_expiry(self):
         wire = self.wire()
-        assert wire.bearer(self.provider.token(seconds=1))[0] == 0 and 0 < wire.lifetime <= 1000
+        # The expiry is rounded down to a whole second, so a shorter token can expire before the login.
+        assert wire.bearer(self.provider.token(seconds=3))[0] == 0 and 0 < wire.lifetime <= 3000
         with self.node.audits("failure", "OAUTHBEARER", "session expired"):
             time.sleep(wire.lifetime / 1000)
             assert not wire.is_served()

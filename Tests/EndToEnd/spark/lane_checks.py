@@ -123,6 +123,8 @@ def batch_cases():
     return {
         "seeded": (seeded, None),
         "seeded_join": (lambda f: seeded(f.join(NAMED, "k")), None),
+        "cached_join_follows_the_left_side": (
+            lambda f: cached(f.join(NAMED.filter("k > 70"), "k").select("id"), rows), [r[:1] for r in ROWS if (r[1] or 0) > 70]),
         "seeded_self_join": (lambda f: seeded(f.join(f.select("id", F.col("v").alias("w")), "id")), None),
         "seeded_groups": (lambda f: seeded(f.groupBy("s").count()), None),
         "seeded_distinct": (lambda f: seeded(f.dropDuplicates(["v"])), None),

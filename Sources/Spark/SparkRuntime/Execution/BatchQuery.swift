@@ -18,6 +18,8 @@ package enum BatchQuery {
 
     /// What a Kafka record is assumed to take, to choose the number of lanes.
     private static let recordBytes = 200
+    /// The size of a join's right side that a LIMIT waits for.
+    private static let smallSideBytes = 4 << 20
 
     /// Plans and runs a relation. Without a sort, the rows keep the order of the input.
     /// - Parameter order: What the caller needs of the order after a shuffle.
@@ -134,8 +136,8 @@ package enum BatchQuery {
             resources: environment.resources, isCancelled: context.isCancelled)
         try lanes.describingFailures(lanes.driven.settle)
         lanes.driven.setWallTime(Timestamp(time))
-        let rows = RowFeed(
-            compiled.batchScans, stopsEarly: relations.contains(where: \.isEarlyLimit))
+        let stopsEarly = relations.contains(where: \.isEarlyLimit)
+        let rows = RowFeed(try scans(of: compiled, stopsEarly: stopsEarly), stopsEarly: stopsEarly)
         let topics = zip(ranges, compiled.sources).map { KafkaFeed($0, of: $1, client: client) }
         try lanes.run(.bounded, feeds: [rows] + topics, receive: receive, perform: { _ in })
         lanes.driven.warnings.forEach(client.cluster.warn)
@@ -143,6 +145,30 @@ package enum BatchQuery {
             let text = SparkText(timeZone: compiled.query.settings.timeZone)
             try ObservedMetrics.receive?(metrics.message(text))
         }
+    }
+
+    /// The scans in the order in which they are read. A join's right side comes first, so that the
+    /// result follows the left side, and an outer join need not retract its rows. But a LIMIT must
+    /// not wait for a large right side.
+    private static func scans(of compiled: CompiledQuery, stopsEarly: Bool) throws -> [RowFeed.Scan]
+    {
+        func isSmall(_ side: Relation) throws -> Bool {
+            let scans = PlanGraph([side]).relations.compactMap { compiled.batchScans[$0] }
+            let sizes = try scans.map { try $0.byteCount() ?? 0 }
+            return sizes.reduce(0, +) <= smallSideBytes
+        }
+        var (scans, seen) = ([RowFeed.Scan](), Set<Relation>())
+        var open = compiled.query.outputs.map(\.relation)
+        while let next = open.popLast() {
+            guard seen.insert(next).inserted else { continue }
+            if let scan = compiled.batchScans[next] { scans.append(scan) }
+            if case .join = next.kind, try !stopsEarly || isSmall(next.inputs[1]) {
+                open += next.inputs
+            } else {
+                open += next.inputs.reversed()
+            }
+        }
+        return scans
     }
 
     /// One lane is faster for small input. Learning and graph functions also get one, because
@@ -154,7 +180,9 @@ package enum BatchQuery {
         let learns = relations.contains { if case .analytics = $0.kind { true } else { false } }
         guard !learns, resources.lanes ?? resources.threadCount > 1 else { return 1 }
         var bytes = ranges.flatMap(\.values).sum { min($0.count, 1 << 40) } * recordBytes
-        for scan in compiled.batchScans { bytes += try scan.byteCount() ?? resources.splitBytes }
+        for scan in compiled.batchScans.values {
+            bytes += try scan.byteCount() ?? resources.splitBytes
+        }
         return bytes > resources.splitBytes / 2 ? resources.laneCount : 1
     }
 

@@ -16,7 +16,7 @@ struct CompiledQuery {
     /// The stream sources other than Kafka, in the same order.
     let streams: [StreamTable]
     /// The scans of a batch query other than Kafka.
-    let batchScans: [RowFeed.Scan]
+    let batchScans: [Relation: RowFeed.Scan]
     /// As in `QueryBuilder.stateLayouts`.
     let layouts: [String: String]
 

@@ -6,8 +6,8 @@ internal import SparkWire
 
 /// Adds the scans of `SparkConnector` tables to a job.
 final class SparkScans: TableConnectors {
-    /// The scans of a batch query that do not read Kafka, in order.
-    private(set) var batchScans: [RowFeed.Scan] = []
+    /// The scans of a batch query that do not read Kafka.
+    private(set) var batchScans: [Relation: RowFeed.Scan] = [:]
     private var rowScanCount = 0
     private let sources: [TableDefinition: KafkaSource]
     private let rows: RowRegistry
@@ -53,7 +53,7 @@ final class SparkScans: TableConnectors {
             } else {
                 var scan = try batchScan(of: table, paths, topic: topic)
                 scan.isSerial = builder.isSerial
-                batchScans.append(scan)
+                batchScans[relation] = scan
             }
             add(topic: topic) { $0.lane.attachments[topic] = ScanOutput($0, types: types) }
         }
