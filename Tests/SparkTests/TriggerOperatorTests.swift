@@ -23,12 +23,17 @@ import Testing
             }
             reports.append(query.reports)
         }
-        #expect(
-            reports[0].map(\.stateOperators) == reports[1].map(\.stateOperators),
-            sourceLocation: sourceLocation)
-        #expect(
-            reports[0].map(\.nextWatermark) == reports[1].map(\.nextWatermark),
-            sourceLocation: sourceLocation)
+        // Only the memory depends on the setup.
+        let counts = reports.map { run in
+            run.flatMap(\.stateOperators).map { metrics in
+                var counted = metrics
+                counted.memoryBytes = 0
+                return counted
+            }
+        }
+        #expect(counts.allSatisfy { $0 == counts[0] }, "\(counts)", sourceLocation: sourceLocation)
+        let watermarks = reports.map { $0.map(\.nextWatermark) }
+        #expect(watermarks.allSatisfy { $0 == watermarks[0] }, sourceLocation: sourceLocation)
         return reports[0]
     }
 
