@@ -13,7 +13,7 @@ enum JobProgressCommand {
             Works for any job, whether it runs on workers or was started directly. A lane is one
             parallel task of a job.
 
-              LAG         number of unread input records; – if a failure hides it
+              LAG         number of unread input records; a dash if a failure hides it
               BEHIND      age of the last record read, if there is lag
               WATERMARK   event time up to which windows can close
               HELD BY     lane that holds back the watermark
