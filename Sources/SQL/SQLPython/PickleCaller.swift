@@ -62,7 +62,7 @@ final class PickleCaller {
 
     // MARK: Requests
 
-    /// Calls the function for `count` rows or groups. Of groups, it may call only the first ones.
+    /// Calls the function for `count` rows or groups. It may process only the first groups.
     /// - Parameter body: appends the arguments of some items to `request`.
     func run(
         _ operation: Unicode.Scalar, count: Int, _ body: (Range<Int>) -> Void

@@ -12,7 +12,7 @@ final class PythonGroupOperator {
         let number: Int64
         /// With the rows of the next request.
         var group: PythonGroup
-        /// Of all rows that have been read.
+        /// The total size of the rows that have been read.
         var size: (rows: Int, bytes: Int)
     }
 

@@ -32,7 +32,7 @@ package final class DrivenLanes {
         /// The source partitions of each lane.
         package var partitions: (_ lane: Int32) -> [NamedPartition] = { _ in [] }
         package var outputLimits: [String: TopicLimits] = [:]
-        /// Of the operators' random numbers.
+        /// The seed for the operators' random numbers.
         package var seed: UInt64 = 0
         /// Gets the operators' changelog records, on the thread of their lane.
         package var changes: ((UnsafeBufferPointer<BorrowedRecord>, _ lane: Int32) -> Void)?

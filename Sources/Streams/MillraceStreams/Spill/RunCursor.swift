@@ -83,7 +83,7 @@ final class RunCursor {
     }
 }
 
-/// Visits the entries of several runs in order. Of equal keys, it yields that of the first cursor.
+/// Visits the entries of several runs in order. If keys are equal, the first cursor's entry wins.
 struct RunMerger {
     /// The cursor at the current entry; nil at the end.
     private(set) var current: RunCursor?
