@@ -5,6 +5,7 @@ import os
 import signal
 import subprocess
 import threading
+import time
 from pathlib import Path
 
 from harness import ROOT
@@ -93,8 +94,11 @@ def check_kill():
         command = submit("file_copy.py", moto)
         with subprocess.Popen(command, cwd=directory, start_new_session=True) as program:
             try:
-                while not reached.wait(0.1):
-                    assert program.poll() is None
+                # The two files of a trigger are uploaded at the same time.
+                deadline = time.monotonic() + TIMEOUT
+                while not (reached.is_set() and len(objects(moto, "spark-kill")) == 5):
+                    assert program.poll() is None and time.monotonic() < deadline
+                    time.sleep(0.1)
             finally:
                 os.killpg(program.pid, signal.SIGKILL)
                 killed.set()
