@@ -159,7 +159,8 @@ final class Analysis {
             let body = choice.body(as: Body.self)
             let input = try frame(try body.child(.input))
             let result = try apply(body, input)
-            return keepsPartitions ? result.following(input) : result
+            guard keepsPartitions else { return result }
+            return try resolvingPartitionIDs(in: result, of: input) ?? result.following(input)
         }
     }
 

@@ -49,7 +49,11 @@ extension Relation {
         }
         guard !calls.isEmpty, let input = inputs.first else { return self }
         if case .join = kind { return try appending(calls).keeping(Array(fields.indices)) }
-        let wide = try input.appending(calls)
+        return reading(try input.appending(calls), as: kind)
+    }
+
+    /// The operator over its input with further columns, which only `kind` reads.
+    func reading(_ wide: Relation, as kind: Kind) -> Relation {
         if case .project = kind { return Relation(kind, inputs: [wide], fields: fields) }
         return passing(kind, over: wide).keeping(Array(fields.indices))
     }

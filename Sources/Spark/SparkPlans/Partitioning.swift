@@ -2,7 +2,7 @@ internal import SQLLanguage
 internal import SparkWire
 
 /// How `repartition` has divided the rows of a DataFrame. It changes no plan. Only the files of a
-/// write and the calls of `mapInPandas` show it.
+/// write, the calls of `mapInPandas` and `spark_partition_id` show it.
 struct Partitioning: Sendable {
     /// The partition of a row, which `coalesce` can have made greater than `count`.
     struct Key: Sendable {
@@ -121,6 +121,40 @@ extension Analysis {
         return (rows, Self.remainder(rows.reference(input.columns.count), partitioning.count))
     }
 
+    /// The step with `spark_partition_id()` replaced by the partition of each row of its input.
+    /// - Returns: nil if the step does not call it, or if there is one partition.
+    func resolvingPartitionIDs(in step: Frame, of input: Frame) throws -> Frame? {
+        guard input.partitioning.count > 1 else { return nil }
+        var (operators, next) = ([Relation](), step.relation)
+        while next !== input.relation {
+            guard next.inputs.count == 1 else { return nil }
+            operators.append(next)
+            next = next.inputs[0]
+        }
+        guard let index = operators.lastIndex(where: { $0.readingPartitionID != nil }),
+            let kind = operators[index].readingPartitionID
+        else { return nil }
+        let (reader, count) = (operators[index], input.partitioning.count)
+        guard input.partitioning.passed(from: input.relation, to: reader.inputs[0]).count > 1,
+            let (rows, number) = partitions(of: input)
+        else { return nil }
+        let value = try binder.bind(number.cast(to: .int), over: rows.input)
+        let numbered = Relation(
+            .project(input.relation.references + [value]), inputs: [rows.relation],
+            fields: input.relation.fields + [SQLField("$partition", .int)])
+        let column = input.relation.fields.count
+        guard let wide = reader.inputs[0].passing([column], of: numbered, for: input.relation)
+        else { return nil }
+        let relation = operators[..<index].reversed().reduce(reader.reading(wide, as: kind)) {
+            $1.replacingInputs([$0])
+        }
+        // Files and later calls use the same numbers.
+        let key = Partitioning.Key(value: .column(wide.fields.count - 1, .int))
+        return Frame(
+            relation, columns: step.columns, inputs: step.inputs,
+            partitioning: Partitioning(count: count, key: key).passed(from: wide, to: relation))
+    }
+
     /// One row with the result of `rdd.getNumPartitions`.
     func partitionCount(of input: Frame) throws -> Frame {
         try select(
@@ -129,5 +163,19 @@ extension Analysis {
 
     private static func remainder(_ value: ExpressionSyntax, _ count: Int) -> ExpressionSyntax {
         .call("pmod", [value, .literal(.integer(Int64(count)), .bigint)])
+    }
+}
+
+extension Relation {
+    /// The operator with `spark_partition_id()` as a further column of its input; nil if it has no
+    /// such call.
+    fileprivate var readingPartitionID: Kind? {
+        var isFound = false
+        let result = kind.replacingCalls { call in
+            guard case .call(.partitionID) = call.kind else { return nil }
+            isFound = true
+            return .column(inputs[0].fields.count, call.type)
+        }
+        return isFound ? result : nil
     }
 }

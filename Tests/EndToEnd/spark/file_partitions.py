@@ -96,6 +96,24 @@ def check_keys(source):
     assert sorted(ids(written(names, "name"))) == [[0], [1]]
 
 
+def check_partition_ids(source):
+    def sizes(frame):
+        return dict(frame.groupBy(F.spark_partition_id()).count().collect())
+
+    numbered = spark.range(5).repartition(200, "id").select("id", F.spark_partition_id())
+    assert numbered.schema.toDDL() == "id BIGINT NOT NULL,`SPARK_PARTITION_ID()` INT NOT NULL"
+    assert dict(numbered.collect()) == {0: 5, 1: 69, 2: 128, 3: 107, 4: 140}
+    four = source.repartition(4)
+    assert sizes(source) == sizes(four.coalesce(1)) == sizes(four.orderBy("k")) == {0: 40}
+    assert sizes(four) == dict.fromkeys(range(4), 10) and sizes(four.coalesce(2)) == {0: 20, 1: 20}
+    assert four.where("spark_partition_id() = 3").count() == 10
+    for frame in [four, source.repartition(3, "k").drop("k")]:
+        parts = written(frame.withColumn("p", F.spark_partition_id()).where("id > 0").withColumn("q", F.expr("spark_partition_id()")))
+        assert len(parts) > 1 and sum(map(len, parts)) == 39
+        for file, part in zip(files("out"), parts, strict=True):
+            assert {row[name] for row in part for name in "pq"} == {int(file.name[5:10])}, (file, part)
+
+
 def check_stream(source):
     source.write.json("input")
     stream = spark.readStream.schema(source.schema).json("input")
@@ -130,6 +148,6 @@ def check_pieces():
 if sys.argv[1:] == ["large"]:
     check_pieces()
 else:
-    for check in [check_even_partitions, check_keys, check_stream]:
+    for check in [check_even_partitions, check_keys, check_partition_ids, check_stream]:
         check(spark.range(40).withColumn("k", F.col("id") % 5))
 print("ok")

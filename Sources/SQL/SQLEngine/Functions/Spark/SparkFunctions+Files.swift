@@ -1,11 +1,12 @@
 internal import MillraceStreams
 internal import SQLValues
 
-// The functions that describe a row's file. Before a query runs, SparkPlans replaces their calls
-// with columns of the scan, so the kernels see only rows that come from no file.
+// The functions that describe a row's file and partition. SparkPlans replaces their calls with
+// columns, so the kernels see only rows that come from no file, or from the only partition.
 extension SparkFunctions {
     static let files: [ScalarFunction] = [
-        .shared(.inputFileName, dialects: [.spark], .fixed([], .string))
+        .shared(.inputFileName, dialects: [.spark], .fixed([], .string)),
+        .shared(.partitionID, dialects: [.spark], .fixed([], .int)),
     ]
 }
 
@@ -13,6 +14,10 @@ extension Kernel {
     package static let inputFileName = Kernel(
         "INPUT_FILE_NAME", traits: [.nondeterministic, .neverFails],
         row: { site in site.building { _, _ in } })
+
+    package static let partitionID = Kernel(
+        "SPARK_PARTITION_ID", traits: [.nondeterministic, .neverFails],
+        row: { _ in { $0.set(integer: 0) } })
 
     package static let fileMetadata = Kernel(
         "_METADATA", traits: [.nondeterministic],

@@ -18,7 +18,7 @@ struct SparkColumnNamer {
         """
         ACOS ACOSH ASIN ASINH ATAN ATAN2 ATANH CBRT CEIL COS COSH COT CSC DEGREES DENSE_RANK E EXP \
         EXPM1 FLOOR HYPOT LOG LOG10 LOG1P LOG2 PERCENT_RANK PI POWER RADIANS RANK REGEXP \
-        REGEXP_LIKE RLIKE SEC SIGNUM SIN SINH SQRT TAN TANH
+        REGEXP_LIKE RLIKE SEC SIGNUM SIN SINH SPARK_PARTITION_ID SQRT TAN TANH
         """.split(separator: " ").map(String.init))
     /// Functions whose names show only the first argument.
     private static let shortFunctions: Set<String> = [
