@@ -7,18 +7,19 @@ import Testing
 struct SpillTests {
     private struct Space: SpillSpace {
         var capacity = Int.max
+        var readMax = Int.max
 
-        func makeFile() -> any SpillFile { File(capacity: capacity) }
+        func makeFile() -> any SpillFile { File(capacity: capacity, readMax: readMax) }
         func makeRegion(count: Int) -> SpillRegion { SpillRegion(count: count) }
     }
 
     private struct Full: Error {}
 
     private final class File: SpillFile {
-        private let capacity: Int
+        private let (capacity, readMax): (Int, Int)
         private var contents: [UInt8] = []
 
-        init(capacity: Int) { self.capacity = capacity }
+        init(capacity: Int, readMax: Int) { (self.capacity, self.readMax) = (capacity, readMax) }
 
         var byteCount: Int { contents.count }
 
@@ -28,6 +29,7 @@ struct SpillTests {
         }
 
         func read(at position: Int, into buffer: UnsafeMutableBufferPointer<UInt8>) {
+            #expect(buffer.count <= readMax)
             _ = buffer.update(fromContentsOf: contents[position..<position + buffer.count])
         }
     }
@@ -136,6 +138,33 @@ struct SpillTests {
         store.forEach { all[Array($0)] = Array($1) }
         #expect(all == model && spills > 12 && memory.failure == nil)
         withExtendedLifetime(directory) { copy.close() }
+    }
+
+    /// Large values are read one at a time. Large keys that differ at their ends fill the index.
+    @Test(arguments: [(0, 100_000, 101_000), (100_000, 0, Int.max)])
+    func largeEntriesAreFoundInOrder(keySize: Int, valueSize: Int, readMax: Int) throws {
+        let memory = LaneMemory(MemoryPool(limit: 1, space: Space(readMax: readMax)), lanes: 1)
+        defer { memory.disconnect() }
+        let (store, numbers) = (memory.makeStore(), Array(UInt8(0)..<30))
+        var model = Model()
+        func entry(_ number: UInt8, _ size: Int) -> [UInt8] {
+            [UInt8](repeating: 7, count: size) + [number]
+        }
+        for number in numbers {
+            change(store, &model, key: entry(number, keySize), to: entry(number, valueSize), way: 2)
+        }
+        try store.spill(with: memory)
+        for reversed in [false, true] {
+            var found: [UInt8?] = []
+            store.scan(from: Bytes(start: nil, count: 0), to: nil, reversed: reversed) {
+                found.append($0.last == $1.last ? $0.last : nil)
+                return true
+            }
+            #expect(found == (reversed ? numbers.reversed() : numbers))
+        }
+        for number in numbers {
+            change(store, &model, key: entry(number, keySize), to: nil, way: 0)
+        }
     }
 
     @Test func aFullDiskFailsTheLaneAndLosesNoEntry() {

@@ -2,6 +2,8 @@
 /// more of them at a time while it moves in order.
 final class RunCursor {
     private static let blocksMax = 16
+    /// One load is larger than this only if a single block is.
+    private static let loadBytesMax = 128 << 10
 
     /// The current entry, while `isValid`. Its bytes last until the cursor moves.
     private(set) var key = Bytes(start: nil, count: 0)
@@ -39,18 +41,30 @@ final class RunCursor {
 
     private func move(to next: Int) throws {
         (index, isValid) = (next, false)
-        let count = min(2 * loaded.count, Self.blocksMax)
         if next < 0 {
             guard loaded.lowerBound > 0 else { return }
-            try load(max(loaded.lowerBound - count, 0)..<loaded.lowerBound)
+            var blocks = max(loaded.lowerBound - readAhead, 0)..<loaded.lowerBound
+            while isTooLarge(blocks) { blocks.removeFirst() }
+            try load(blocks)
             index = starts.count - 1
         } else if next == starts.count {
             guard loaded.upperBound < run.blockCount else { return }
-            try load(loaded.upperBound..<min(loaded.upperBound + count, run.blockCount))
+            var blocks = loaded.upperBound..<min(loaded.upperBound + readAhead, run.blockCount)
+            while isTooLarge(blocks) { blocks.removeLast() }
+            try load(blocks)
             index = 0
         }
         ((key, value), isValid) = (entry(at: starts[index]), true)
     }
+
+    private var readAhead: Int { min(2 * loaded.count, Self.blocksMax) }
+
+    private func isTooLarge(_ blocks: Range<Int>) -> Bool {
+        blocks.count > 1 && run.byteCount(of: blocks) > Self.loadBytesMax
+    }
+
+    /// Whether the cursor holds too much memory to be kept for a later read.
+    var isLarge: Bool { buffer.count > 2 * Self.loadBytesMax }
 
     @inline(__always)
     private func entry(at start: Int) -> (key: Bytes, value: Bytes?) {
@@ -64,8 +78,7 @@ final class RunCursor {
     }
 
     private func load(_ blocks: Range<Int>) throws {
-        let position = run.position(ofBlock: blocks.lowerBound)
-        let size = run.position(ofBlock: blocks.upperBound) - position
+        let (position, size) = (run.position(ofBlock: blocks.lowerBound), run.byteCount(of: blocks))
         if size > buffer.count {
             buffer.deallocate()
             buffer = .allocate(capacity: size + size / 4)

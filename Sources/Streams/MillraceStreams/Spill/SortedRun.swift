@@ -16,20 +16,28 @@ final class SortedRun {
     private let blocks: UnsafeMutablePointer<Block>
     private let separators: UnsafeMutablePointer<UInt8>
 
+    /// - Parameter earlier: Has the separators before those in `last`.
     private init(
-        _ file: any SpillFile, _ filter: RunFilter, blocks list: [Block], separators bytes: Bytes,
-        in space: any SpillSpace
+        _ file: any SpillFile, _ filter: RunFilter, blocks list: [Block],
+        separators earlier: (any SpillFile)?, _ last: Bytes, in space: any SpillSpace
     ) throws {
-        let tableBytes = list.count * MemoryLayout<Block>.stride
+        let (tableBytes, count) = (list.count * MemoryLayout<Block>.stride, earlier?.byteCount ?? 0)
         (self.file, self.filter, blockCount) = (file, filter, list.count - 1)
-        index = try space.makeRegion(count: tableBytes + bytes.count)
+        index = try space.makeRegion(count: tableBytes + count + last.count)
         guard let base = index.bytes.baseAddress else { preconditionFailure("an empty index") }
         blocks = base.initializeMemory(as: Block.self, from: list, count: list.count)
-        separators = (base + tableBytes).bindMemory(to: UInt8.self, capacity: bytes.count)
-        if let start = bytes.baseAddress { separators.update(from: start, count: bytes.count) }
+        separators = (base + tableBytes).bindMemory(to: UInt8.self, capacity: count + last.count)
+        try earlier?.read(at: 0, into: .init(start: separators, count: count))
+        if let rest = last.baseAddress {
+            (separators + count).update(from: rest, count: last.count)
+        }
     }
 
     func position(ofBlock number: Int) -> Int { blocks[number].position }
+
+    func byteCount(of range: Range<Int>) -> Int {
+        blocks[range.upperBound].position - blocks[range.lowerBound].position
+    }
 
     /// The only block that can have a key.
     func block(for key: Bytes) -> Int {
@@ -52,6 +60,8 @@ final class SortedRun {
         private let file: any SpillFile
         private let filter: RunFilter
         private let (buffer, separators, previous) = (StoreKey(), StoreKey(), StoreKey())
+        /// Long keys with a common start have separators of the same length.
+        private var earlierSeparators: (any SpillFile)?
         private var blocks: [Block] = []
         private var position = 0
 
@@ -64,9 +74,7 @@ final class SortedRun {
         func add(_ key: Bytes, _ value: Bytes?) throws {
             let last = previous.bytes
             if blocks.last.map({ position - $0.position >= Self.blockBytes }) ?? true {
-                blocks.append((position, separators.bytes.count))
-                let common = zip(last, key).prefix { $0 == $1 }.count
-                separators.append(bytes: Bytes(rebasing: key.prefix(common + 1)))
+                try startBlock(with: key, after: last)
             }
             filter.insert(key)
             if let part = RunFilter.firstPart(of: key), part.count < key.count,
@@ -86,13 +94,31 @@ final class SortedRun {
             buffer.reset()
         }
 
+        private var nextBlock: Block {
+            (position, (earlierSeparators?.byteCount ?? 0) + separators.bytes.count)
+        }
+
+        private func startBlock(with key: Bytes, after last: Bytes) throws {
+            blocks.append(nextBlock)
+            var common = 0
+            while common < min(last.count, key.count), last[common] == key[common] { common += 1 }
+            separators.append(bytes: Bytes(rebasing: key.prefix(common + 1)))
+            guard separators.bytes.count >= 4 * Self.bufferBytes else { return }
+            let target = try earlierSeparators ?? space.makeFile()
+            earlierSeparators = target
+            try target.append(separators.bytes)
+            separators.reset()
+        }
+
         /// - Returns: nil without entries.
         func finish() throws -> SortedRun? {
             guard position > 0 else { return nil }
             try file.append(buffer.bytes)
-            blocks.append((position, separators.bytes.count))
+            blocks.append(nextBlock)
+            filter.finish()
             return try SortedRun(
-                file, filter, blocks: blocks, separators: separators.bytes, in: space)
+                file, filter, blocks: blocks, separators: earlierSeparators, separators.bytes,
+                in: space)
         }
     }
 }
@@ -105,6 +131,8 @@ final class RunFilter {
     private(set) var count = 0
     private let region: SpillRegion
     private let words: UnsafeMutableBufferPointer<UInt64>
+    /// The last hashes. Their bits are set once their cache lines have been fetched.
+    private var pending = SIMD16<UInt64>()
 
     init(in space: any SpillSpace, capacity: Int) throws {
         region = try space.makeRegion(count: (capacity * Self.bitsPerKey / 512 + 1) * 64)
@@ -126,11 +154,27 @@ final class RunFilter {
     }
 
     func insert(_ key: Bytes) {
+        let (hash, slot) = (Self.hash(key), count % pending.scalarCount)
+        if let base = words.baseAddress { prefetchMemory(base + line(of: hash)) }
+        if count >= pending.scalarCount { set(pending[slot]) }
+        pending[slot] = hash
         count += 1
-        _ = allBits(of: Self.hash(key)) { word, bit in
+    }
+
+    /// Call it after the last insertion.
+    func finish() { for slot in 0..<min(count, pending.scalarCount) { set(pending[slot]) } }
+
+    @inline(__always)
+    private func set(_ hash: UInt64) {
+        _ = allBits(of: hash) { word, bit in
             words[word] |= bit
             return true
         }
+    }
+
+    @inline(__always)
+    private func line(of hash: UInt64) -> Int {
+        Int(hash.multipliedFullWidth(by: UInt64(words.count / 8)).high) * 8
     }
 
     func mayContain(_ hash: UInt64) -> Bool { allBits(of: hash) { words[$0] & $1 != 0 } }
@@ -139,7 +183,7 @@ final class RunFilter {
     private func allBits(of hash: UInt64, satisfy body: (_ word: Int, _ bit: UInt64) -> Bool)
         -> Bool
     {
-        let line = Int(hash.multipliedFullWidth(by: UInt64(words.count / 8)).high) * 8
+        let line = line(of: hash)
         var bits = (hash ^ hash >> 29) &* 0xbf58_476d_1ce4_e5b9
         for _ in 0..<6 {
             guard body(line + Int(bits >> 61), 1 &<< (bits >> 55)) else { return false }

@@ -10,6 +10,8 @@ final class SpilledEntries {
         init(_ run: SortedRun) { self.run = run }
 
         func takeCursor() -> RunCursor { idle.popLast() ?? RunCursor(run) }
+
+        func giveBack(_ cursor: RunCursor) { if !cursor.isLarge { idle.append(cursor) } }
     }
 
     /// Each lookup probes all runs, so some are merged at this number.
@@ -80,7 +82,7 @@ final class SpilledEntries {
         let hash = RunFilter.hash(key)
         for layer in layers where layer.run.filter.mayContain(hash) {
             let cursor = layer.takeCursor()
-            defer { layer.idle.append(cursor) }
+            defer { layer.giveBack(cursor) }
             do { try cursor.seek(key, reversed: false) } catch { onError(error) }
             guard cursor.isValid, compareBytes(cursor.key, key) == 0 else { continue }
             guard let value = cursor.value else { return false }
@@ -102,7 +104,7 @@ final class SpilledEntries {
             return disk?.scan(from: lower, to: upper, reversed: reversed, body) ?? ()
         }
         let cursors = used.map { $0.takeCursor() }
-        defer { for (layer, cursor) in zip(used, cursors) { layer.idle.append(cursor) } }
+        defer { for (layer, cursor) in zip(used, cursors) { layer.giveBack(cursor) } }
         var merger: RunMerger
         do {
             for cursor in cursors { try cursor.seek(reversed ? upper : lower, reversed: reversed) }
