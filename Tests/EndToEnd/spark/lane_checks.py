@@ -6,6 +6,7 @@ Each case runs on one lane in memory, and then with the other settings. `all` ha
 every source.
 """
 import json
+import statistics
 import sys
 from collections import Counter
 from pathlib import Path
@@ -116,6 +117,17 @@ def join_case(how):
     return lambda f: bag(f.join(NAMED, "k", how).select(columns)), unordered(expected)
 
 
+def large_groups(frame):
+    """Each group has several kilobytes, and values that are counted outside its state."""
+    return frame.groupBy(frame.id % 3).agg(F.collect_list(F.repeat("s", 10)), F.size(F.collect_set("s")), F.median("v"))
+
+
+def large_results(source):
+    parts = [source[start::3] for start in range(3)]
+    return [(key, [row[3] * 10 for row in part], len({row[3] for row in part}), float(statistics.median(r[2] for r in part)))
+            for key, part in enumerate(parts)]
+
+
 def batch_cases():
     """A function of the source, and its result if that is simple to compute."""
     by_value, by_id = Window.partitionBy("k").orderBy(F.desc("v"), "id"), Window.partitionBy("k").orderBy("id")
@@ -144,6 +156,7 @@ def batch_cases():
                             unordered((k, g[0][0], g[-1][0], [row[2] for row in g]) for k, g in keys.items())),
         "global_list": (lambda f: rows(f.agg(F.first("s"), F.last("s"), F.collect_list("id"))),
                         [(ROWS[0][3], ROWS[-1][3], list(range(COUNT)))]),
+        "large_groups": (lambda f: rows(large_groups(f)), large_results(ROWS)),
         "pandas_calls": (pandas_calls, None),
         "output_files": (output_files, [1, 1, 3]),
         **{f"{how}_join": join_case(how) for how in ("inner", "left", "right", "full", "semi", "anti")},
@@ -219,6 +232,8 @@ def stream_cases():
         "stream_updates": (lambda: streamed(events().groupBy("s").agg(F.collect_list("id")), "update"),
                            [*(unordered((s, [row[0] for row in g]) for s, g in groups(3, part).items()) for part in seen),
                             [257] * FILES]),
+        "stream_large_groups": (lambda: streamed(large_groups(events()), "update", lambda f: sorted(rows(f))),
+                                [*map(large_results, seen), [3] * FILES]),
         "stream_inner_join": (lambda: stream_join("inner"), None),
         "stream_full_join": (lambda: stream_join("full"), None),
         "stream_sessions": (lambda: streamed(events().withWatermark("ts", "10 seconds")

@@ -22,6 +22,9 @@ final class AggregateOperator {
     private var finishedCount = 0
     /// Whether deferred groups were moved to the store.
     private var hasSpilled = false
+    private let held: HeldInput
+    /// Counts the groups that are read back from the store.
+    private var loads: SpillPortion
     private var cursor = StoreCursor()
     /// Set if deferred groups must come in the order of their first rows.
     private let order: KeyOrder?
@@ -42,7 +45,8 @@ final class AggregateOperator {
         table = GroupTable(spec, context)
         store = context.wiring.stateStore(state)
         values = RetainedValueStore(table, context.wiring, state: state)
-        expiry = StateExpiry(context, state: state)
+        (expiry, held) = (StateExpiry(context, state: state), HeldInput(context.wiring))
+        loads = SpillPortion(context.wiring.memory)
         output = context.makeOutput(types)
         keyColumns = Array(output.columns[..<keyCount])
         resultColumns = Array(output.columns[keyCount...])
@@ -68,10 +72,9 @@ final class AggregateOperator {
     }
 
     private func receive(_ element: ExchangeElement) {
+        guard !hasSpilled else { return receiveAfterSpill(element) }
         let group = table.group(for: element.key) { group in
-            guard !defers || hasSpilled, store.get(element.key, { table.merge($0, into: group) })
-            else { return }
-            guard !defers else { return group.pointee.isStored = true }
+            guard !defers, store.get(element.key, { table.merge($0, into: group) }) else { return }
             // A result that fails now also failed when it was stored, and was reported then.
             group.pointee.emitted = (try? encodeResults(of: group)).map(table.arena.copy)
         }
@@ -133,13 +136,34 @@ final class AggregateOperator {
 
     // MARK: Deferred results
 
+    private func receiveAfterSpill(_ element: ExchangeElement) {
+        let (key, partial) = (element.key, element.value ?? .empty)
+        var loadedBytes = 0
+        let group = table.group(for: key) { group in
+            guard !held.holds(key) else { return group.pointee.isHeld = true }
+            let isStored = store.get(key) {
+                table.merge($0, into: group)
+                loadedBytes = $0.count
+            }
+            group.pointee.isStored = isStored
+        }
+        if group.pointee.isHeld {
+            held.add(table.mergeValues(of: partial, into: group), to: key)
+        } else {
+            table.merge(partial, into: group)
+        }
+        if loadedBytes > 0 { loads.didMove(loadedBytes) }
+    }
+
     private func spill() {
         var portion = SpillPortion(context.wiring.memory)
         for group in table.groups {
             let key = group.pointee.key
             values.save(group, prefix: prefix.reset().append(key: key).bytes, isSpilling: true)
+            guard !group.pointee.isHeld else { continue }
             table.write(group, to: entry.reset())
-            store.put(key, entry.bytes)
+            store.put(key, entry.bytes, isNew: !group.pointee.isStored)
+            held.didSpill(key, byteCount: entry.count)
             if !group.pointee.isStored { order?.add(key, isNew: true) }
             portion.didMove(key.count + entry.count)
         }
@@ -172,7 +196,9 @@ final class AggregateOperator {
     private func emitStored(_ key: Bytes, _ value: Bytes) {
         let group = table.makeGroup()
         table.merge(value, into: group)
+        held.replay(key) { table.merge($0, into: group) }
         values.finish(group, prefix: prefix.reset().append(key: key).bytes)
+        context.wiring.spend(table.variableBytes)
         emitFinal(key, group)
         table.removeAll()
     }

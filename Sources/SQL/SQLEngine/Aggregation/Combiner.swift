@@ -8,7 +8,7 @@ internal import SQLValues
 final class Combiner {
     /// The table is sent early at these sizes. They keep it in the processor's cache, and limit the
     /// size of an element.
-    private static let limit = (groups: 1 << 15, variableBytes: 256 << 10)
+    private static let limit = (groups: 1 << 15, keyBytes: 1 << 20, variableBytes: 256 << 10)
 
     private let context: OperatorContext
     private let keys: [Int]
@@ -39,7 +39,7 @@ final class Combiner {
             assign(batch.rows, keyColumns: columns)
         }
         table.add(batch)
-        if table.groups.count >= Self.limit.groups
+        if table.groups.count >= Self.limit.groups || table.keyBytes >= Self.limit.keyBytes
             || table.variableBytes >= Self.limit.variableBytes
         {
             send()
@@ -122,8 +122,8 @@ final class Combiner {
                 time: windows?.deadline(of: group.pointee.span) ?? 0, origin: .none, key: key,
                 value: value.bytes
             ).append(to: sender.block)
+            sender.didAppend()
         }
-        sender.didAppend()
         made.pointee += table.groups.count
         table.removeAll()
     }

@@ -15,6 +15,8 @@ struct GroupHeader {
     var emitted: Bytes?
     /// Whether the operator has found the group in its store.
     var isStored = false
+    /// Whether the group's input goes to `HeldInput`, so that its cells are unused.
+    var isHeld = false
     /// The list of retained values whose counts have changed.
     fileprivate var values: UnsafeMutablePointer<RetainedValue>?
 }
@@ -68,6 +70,8 @@ final class GroupTable {
 
     /// An estimate of the encoded size of all strings and retained values.
     var variableBytes: Int { arena.byteCount + 4 * valueIndex.count }
+
+    var keyBytes: Int { keys.byteCount }
 
     func removeAll() {
         if index.count > 0 { index.removeAllKeepingCapacity() }
@@ -257,8 +261,29 @@ final class GroupTable {
     /// Adds what `write` or `writePartial` encoded.
     func merge(_ bytes: Bytes, into group: Group) {
         var reader = ValueReader(bytes)
+        mergeCells(&reader, into: group)
+        mergeValues(&reader, into: group)
+    }
+
+    /// Adds only the retained values of what `writePartial` encoded.
+    /// - Returns: the bytes before them.
+    func mergeValues(of partial: Bytes, into group: Group) -> Bytes {
+        guard retainsValues else { return partial }
+        var reader = ValueReader(partial)
+        mergeCells(&reader, into: makeGroup())
+        let cells = Bytes(rebasing: partial.dropLast(reader.rest.count))
+        mergeValues(&reader, into: group)
+        return cells
+    }
+
+    @inline(__always)
+    private func mergeCells(_ reader: inout ValueReader, into group: Group) {
         count(reader.integer() ?? 0, in: group)
         for slot in slots { slot.accumulator.merge(&reader, into: slot.cell(in: group)) }
+    }
+
+    @inline(__always)
+    private func mergeValues(_ reader: inout ValueReader, into group: Group) {
         while let call = reader.integer(), let count = reader.integer(), let value = reader.bytes()
         {
             retain(value, call: Int(call), count: count, in: group)

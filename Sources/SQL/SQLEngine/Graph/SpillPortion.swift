@@ -1,6 +1,7 @@
 internal import MillraceStreams
 
-/// Paces an operator that moves a table into a store, so that memory never holds both in full.
+/// Paces an operator that moves entries between a table and a store, so that memory never holds
+/// both in full.
 struct SpillPortion {
     private let memory: LaneMemory?
     private var bytes = 0

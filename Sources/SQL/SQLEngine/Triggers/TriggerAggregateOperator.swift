@@ -23,6 +23,9 @@ final class TriggerAggregateOperator {
     /// The keys of the groups that were stored before the trigger's end; nil without any.
     private var early: StateStore?
     private let scratch: StateStore
+    private let held: HeldInput
+    /// Counts the groups that are read from the store.
+    private var loads: SpillPortion
     private var (cursor, earlyCursor) = (StoreCursor(), StoreCursor())
 
     static func schemas(of state: String) -> [StateSchema] {
@@ -36,7 +39,8 @@ final class TriggerAggregateOperator {
         (self.context, self.trigger, self.timeKey) = (context, trigger, timeKey)
         (mode, table) = (context.query.settings.outputMode, GroupTable(spec, context))
         (store, output) = (context.wiring.stateStore(state), context.makeOutput(types))
-        scratch = context.wiring.scratchStore()
+        (scratch, held) = (context.wiring.scratchStore(), HeldInput(context.wiring))
+        loads = SpillPortion(context.wiring.memory)
         values = RetainedValueStore(table, context.wiring, state: state)
         evictions = timeKey.map { [store] column in
             EvictionQueue(store, context.wiring) { key, _ in
@@ -52,9 +56,7 @@ final class TriggerAggregateOperator {
 
     func install(state: String) {
         context.wiring.receive(
-            context.node, state: state, lateness: [nil],
-            element: { [self] in table.merge($0.value ?? .empty, into: group(for: $0.key)) },
-            advance: { $0 })
+            context.node, state: state, lateness: [nil], element: receive, advance: { $0 })
         let storeRest = context.wiring.memory?.track(
             bytes: { [table] in table.byteCount }, spill: storeEarly)
         context.onInputEnd { [self] in
@@ -64,15 +66,32 @@ final class TriggerAggregateOperator {
         guard columns.keys.isEmpty else { return }
         // A global aggregation updates its row in every trigger.
         context.lane.triggers.starters.append { [self] in
-            if store.count > 0 { _ = group(for: .empty) }
+            if store.count > 0 { _ = table.group(for: .empty) { load(.empty, into: $0) } }
         }
     }
 
-    private func group(for key: Bytes) -> Group {
-        table.group(for: key) { group in
-            let isStored = store.get(key) { table.merge($0, into: group) }
-            group.pointee.isStored = isStored
+    private func receive(_ element: ExchangeElement) {
+        let (key, partial) = (element.key, element.value ?? .empty)
+        var loadedBytes = 0
+        let group = table.group(for: key) { group in
+            guard early == nil || !held.holds(key) else { return group.pointee.isHeld = true }
+            loadedBytes = load(key, into: group)
         }
+        guard !group.pointee.isHeld else { return held.add(partial, to: key) }
+        table.merge(partial, into: group)
+        if loadedBytes > 0 { loads.didMove(loadedBytes) }
+    }
+
+    /// - Returns: the size of the group's stored state.
+    @discardableResult
+    private func load(_ key: Bytes, into group: Group) -> Int {
+        var size = 0
+        let isStored = store.get(key) {
+            table.merge($0, into: group)
+            size = $0.count
+        }
+        group.pointee.isStored = isStored
+        return size
     }
 
     /// - Returns: whether work is left.
@@ -81,6 +100,7 @@ final class TriggerAggregateOperator {
         if let early {
             if earlyCursor.scan(early, context.wiring, { key, _ in report(key) }) { return true }
             early.clear()
+            held.removeAll()
             self.early = nil
         }
         while storedCount < table.groups.count {
@@ -118,9 +138,12 @@ final class TriggerAggregateOperator {
     /// Empties the table. Its groups are counted and emitted at the end of the trigger.
     private func storeEarly() {
         var portion = SpillPortion(context.wiring.memory)
-        for group in table.groups[storedCount...] {
+        for group in table.groups[storedCount...] where !group.pointee.isHeld {
             let key = group.pointee.key
-            if !trigger.isLate(time(of: key)) { save(group, isSpilling: true) }
+            if !trigger.isLate(time(of: key)) {
+                save(group, isSpilling: true)
+                held.didSpill(key, byteCount: entry.count)
+            }
             scratch.put(key, .empty)
             portion.didMove(2 * key.count + entry.count)
         }
@@ -132,7 +155,21 @@ final class TriggerAggregateOperator {
         context.wiring.spend()
         guard !trigger.drops(time(of: earlyKey)) else { return }
         trigger.updated += 1
+        if held.holds(earlyKey) { applyHeldInput(earlyKey) }
         if mode == .update { store.get(earlyKey) { emitStored(earlyKey, $0) } }
+    }
+
+    private func applyHeldInput(_ key: Bytes) {
+        var group: Group?
+        held.replay(key) { partial in
+            let target = group ?? table.group(for: key) { load(key, into: $0) }
+            table.merge(partial, into: target)
+            group = target
+        }
+        guard let group else { return }
+        save(group, isSpilling: false)
+        context.wiring.spend(entry.count)
+        table.removeAll()
     }
 
     private func close(_ key: Bytes) {
@@ -144,6 +181,7 @@ final class TriggerAggregateOperator {
     private func emitStored(_ key: Bytes, _ value: Bytes) {
         let group = table.makeGroup()
         table.merge(value, into: group)
+        context.wiring.spend(value.count)
         emit(key, group)
         table.removeAll()
     }
