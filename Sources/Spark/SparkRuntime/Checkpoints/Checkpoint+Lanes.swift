@@ -11,16 +11,26 @@ internal import SparkWire
 
 // Restoring a query's lanes, and the local copies of the state that does not fit in memory.
 extension Checkpoint {
+    /// Damage is found only where a copy is read, so each attempt can find more. This one rebuilds
+    /// all copies.
+    static let lastAttempt = 3
+
     /// Creates lanes with the committed state. Each continues from its local copy if it has one.
-    func loadLanes(of compiled: CompiledQuery, resources: LaneResources) throws -> QueryLanes {
+    /// - Parameter attempt: Counts from 1. The earlier ones have found damaged copies.
+    func loadLanes(
+        of compiled: CompiledQuery, resources: LaneResources, attempt: Int
+    ) throws -> QueryLanes {
         let settings = compiled.query.settings.resources
         changes = StateChanges(
             lanes: Int(lanes), memoryBytes: min(settings.memoryBytes / 8, 32 << 20))
         let ends = try stateEnds()
-        var attempt = 1
+        var attempt = attempt
         while true {
             resources.pool.limit = settings.memoryBytes
-            let copies = settings.state == .memory ? [:] : try openCopies(resources, ends: ends)
+            let isLast = attempt == Self.lastAttempt
+            let copies =
+                settings.state == .memory
+                ? [:] : try openCopies(resources, ends: ends, rebuildsAll: isLast)
             let query = QueryLanes(
                 compiled, lanes: Int(lanes), resources: resources, isCancelled: client.isCancelled,
                 changes: changes, copies: copies)
@@ -29,7 +39,7 @@ extension Checkpoint {
                 try storeCopies(of: query, offsets: ends, resources: resources)
                 return query
             } catch {
-                guard query.driven.hasDamagedCopy, attempt < 3 else { throw error }
+                guard query.driven.hasDamagedCopy, !isLast else { throw error }
                 query.driven.close()
                 attempt += 1
             }
@@ -61,7 +71,7 @@ extension Checkpoint {
     }
 
     private func openCopies(
-        _ resources: LaneResources, ends: [Int32: Int64]
+        _ resources: LaneResources, ends: [Int32: Int64], rebuildsAll: Bool
     ) throws -> [Int32: any StateCopy] {
         guard claim.hasState, isDirectory(copyDirectory) else { return [:] }
         var (location, copies) = (try copyLocation(), [Int32: any StateCopy]())
@@ -71,7 +81,7 @@ extension Checkpoint {
             location.lane = lane
             let copy = try provider.open(location)
             // A copy beyond the end has records that the changelog has lost.
-            if copy.offset > end { try copy.clear() }
+            if copy.offset > end || rebuildsAll { try copy.clear() }
             if copy.offset > 0 { copies[lane] = copy }
         }
         provider.removeObsoleteCopies(in: location)

@@ -293,10 +293,10 @@ final class QueryRun {
         return isPlanned
     }
 
-    private func loadedLanes() throws -> QueryLanes {
+    private func loadedLanes(attempt: Int = 1) throws -> QueryLanes {
         if let loaded { return loaded }
         let query =
-            try checkpoint?.loadLanes(of: compiled, resources: resources)
+            try checkpoint?.loadLanes(of: compiled, resources: resources, attempt: attempt)
             ?? QueryLanes(
                 compiled, lanes: Int(lanes), resources: resources, isCancelled: cancellation.isDue)
         if checkpoint == nil { try query.describingFailures(query.driven.settle) }
@@ -308,8 +308,11 @@ final class QueryRun {
     /// Runs the planned trigger, and repeats it if a local copy has to be rebuilt.
     private func runOnWholeState(_ progress: inout ProgressReport) throws {
         for attempt in 1... {
-            do { return try runPlannedTrigger(try loadedLanes(), &progress) } catch {
-                guard attempt < 3, discardLanesIfDamaged(error) else { throw error }
+            do { return try runPlannedTrigger(try loadedLanes(attempt: attempt), &progress) } catch
+            {
+                guard attempt < Checkpoint.lastAttempt, discardLanesIfDamaged(error) else {
+                    throw error
+                }
                 try output.discard()
             }
         }
