@@ -202,8 +202,6 @@ final class WriteBatch {
 
     deinit { rocksdb_writebatch_destroy(handle) }
 
-    var isEmpty: Bool { rocksdb_writebatch_count(handle) == 0 }
-
     var byteCount: Int {
         var count = 0
         _ = rocksdb_writebatch_data(handle, &count)

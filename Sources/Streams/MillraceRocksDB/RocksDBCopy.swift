@@ -16,7 +16,7 @@ final class RocksDBCopy: StateCopy {
     private let now: () -> Int64
     private let recreate: () throws(StateCopyError) -> Database
     private var database: Database?
-    private var staged = WriteBatch()
+    private var staged = ChangeBuffer()
     private var stamp: CopyStamp
     private var flushedAt: Int64
     /// After the first failure, every operation fails in the same way.
@@ -50,15 +50,15 @@ final class RocksDBCopy: StateCopy {
         } catch { throw failed(error) }
     }
 
-    func stage(_ key: Bytes, _ value: Bytes?) { staged.set(key, value) }
+    func stage(_ key: Bytes, _ value: Bytes?) { staged.append(key, value) }
 
     func commit(offset: Int64) throws {
         defer { discardStaged() }
         let next = CopyStamp(offset: offset, time: now(), topicID: stamp.topicID)
-        next.bytes.withUnsafeBufferPointer { staged.set(Self.stampKey, $0) }
+        next.bytes.withUnsafeBufferPointer { staged.append(Self.stampKey, $0) }
         do {
             let database = try usable()
-            try database.write(staged)
+            try database.write(staged.sortedBatch())
             stamp = next
             try slot.publish(next)
             guard abs(next.time - flushedAt) >= Self.flushInterval else { return }
@@ -67,11 +67,12 @@ final class RocksDBCopy: StateCopy {
         } catch { throw failed(error) }
     }
 
-    func discardStaged() { staged = WriteBatch() }
+    func discardStaged() { staged = ChangeBuffer() }
 
     func load(offset: Int64, _ changes: ((Bytes, Bytes?) throws -> Void) throws -> Void) throws {
-        if !staged.isEmpty { try commit(offset: stamp.offset) }
+        if staged.byteCount > 0 { try commit(offset: stamp.offset) }
         let next = CopyStamp(offset: offset, time: now(), topicID: stamp.topicID)
+        // Holds the first changes, until it is known whether the load is large.
         var buffer = ChangeBuffer()
         var bulk: BulkLoad?
         try changes { key, value in
@@ -84,7 +85,7 @@ final class RocksDBCopy: StateCopy {
             } catch { throw failed(error) }
         }
         guard let bulk else {
-            buffer.forEach(stage)
+            staged = buffer
             return try commit(offset: offset)
         }
         do {
@@ -136,26 +137,5 @@ final class RocksDBCopy: StateCopy {
         failure = error
         if error.isDamage { slot.markDamaged() }
         return error
-    }
-}
-
-/// The first changes of a load, until it is known whether the load is large.
-private struct ChangeBuffer {
-    private let encoded = StoreKey()
-
-    var byteCount: Int { encoded.bytes.count }
-
-    func append(_ key: Bytes, _ value: Bytes?) {
-        encoded.append(key: key).append(byte: value == nil ? 0 : 1)
-        if let value { encoded.append(key: value) }
-    }
-
-    func forEach<Failure>(_ body: (Bytes, Bytes?) throws(Failure) -> Void) throws(Failure) {
-        defer { withExtendedLifetime(encoded) {} }
-        var reader = StoreKeyReader(encoded.bytes)
-        while !reader.rest.isEmpty {
-            let key = reader.key()
-            try body(key, reader.byte() == 0 ? nil : reader.key())
-        }
     }
 }
