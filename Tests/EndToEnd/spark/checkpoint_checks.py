@@ -91,6 +91,21 @@ def check_batches():
         write("letters", "x", partition=7)
 
 
+def check_large_write():
+    """A large write assigns partitions itself. Each key goes where the producer puts it in a small write."""
+    millrace("topic", "create", "wide", "--partitions", "5")
+    for count, width in [(22, 1), (3000, 1000)]:
+        rows = spark.range(count).selectExpr("IF(id % 2 = 0, NULL, repeat('k', id % 11)) AS key",
+                                             f"concat({count} + id, repeat(' ', {width})) AS value")
+        rows.write.format("kafka").option("topic", "wide").save()
+    found = read("wide").orderBy("partition", "offset").selectExpr("key", "partition", "INT(STRING(value))").collect()
+    assert sorted(number for _, _, number in found) == [*range(22, 44), *range(3000, 6000)]
+    for key in [b"k" * length for length in range(11)]:
+        partitions, numbers = zip(*(row[1:] for row in found if row.key == key), strict=True)
+        assert len(set(partitions)) == 1 and list(numbers) == sorted(numbers) and numbers[0] < 44, key
+    assert len({partition for key, partition, number in found if key is None and number >= 3000}) > 1
+
+
 def check_discovery():
     query, seen = start(stream(subscribePattern="late-.*"))
     write("late-1", "a")
@@ -204,6 +219,6 @@ def check_kafka_sink():
 
 
 for check in (check_batches, check_discovery, check_repetition, check_state, check_data_loss, check_fencing, check_kafka_sink,
-              check_removed_sort, check_edited_sessions, check_static_topic):
+              check_removed_sort, check_edited_sessions, check_static_topic, check_large_write):
     check()
 print("ok")

@@ -60,9 +60,7 @@ final class StateChanges {
                 if run.byteCount > 0 { runs.append(run) }
                 return !hasRow
             }
-            try wait(unless: client.watchingWrite()) { [runs] in
-                for run in runs { try await producer.enqueue(run) }
-            }
+            try producer.enqueue(runs, for: client)
         }
     }
 }

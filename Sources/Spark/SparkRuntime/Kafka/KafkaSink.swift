@@ -63,6 +63,8 @@ struct KafkaSinkColumns {
 
 /// Turns a query's rows into records, and creates their topics.
 final class KafkaSink {
+    private static let runBytes = 1 << 20
+
     /// The producer's batch size, which the topic must accept.
     private(set) var batchBytes = ProducerSettings().batchBytes
     /// The rows that are not sent yet. A large trigger keeps them on disk until it commits.
@@ -133,6 +135,20 @@ final class KafkaSink {
         let (key, value) = (columns.positions["key"], columns.positions["value"])
         let (headers, partition) = (columns.positions["headers"], columns.positions["partition"])
         let topicColumn = columns.positions["topic"]
+        if headers == nil, partition == nil, var runs = try runs(for: rows) {
+            let row = StoredRows.Cursor(rows)
+            var hasRow = row.advance()
+            while hasRow {
+                while hasRow, runs.byteCount < Self.runBytes {
+                    runs.append(
+                        key: key.flatMap(row.bytes).map(UnsafeRawBufferPointer.init),
+                        value: value.flatMap(row.bytes).map(UnsafeRawBufferPointer.init))
+                    hasRow = row.advance()
+                }
+                try producer.enqueue(runs.take(), for: client)
+            }
+            return
+        }
         var topic = columns.topic ?? ""
         try producer.enqueue(rows, for: client) { row in
             if let topicColumn { try update(&topic, to: row.bytes(topicColumn)) }
@@ -143,6 +159,13 @@ final class KafkaSink {
                 value: value.flatMap(row.bytes).map { Array($0) },
                 headers: try headers.flatMap(row.bytes).map(Self.headers) ?? [])
         }
+    }
+
+    /// Nil unless the rows go to one topic, and are worth a request for its current partitions.
+    private func runs(for rows: StoredRows) throws -> RecordRuns? {
+        guard let topic = columns.topic, rows.byteCount >= Self.runBytes else { return nil }
+        try client.describe([topic])
+        return client.metadata[topic].flatMap { RecordRuns(to: $0, owner: rows) }
     }
 
     private func update(_ topic: inout String, to name: Bytes?) throws {
@@ -208,6 +231,11 @@ extension TopicClient {
 }
 
 extension Producer {
+    /// Waits only while the producer's buffer is full.
+    func enqueue(_ runs: [RecordRun], for client: TopicClient) throws {
+        try wait(unless: client.watchingWrite()) { for run in runs { try await self.enqueue(run) } }
+    }
+
     /// Sends a record for each row. It waits only while the producer's buffer is full.
     func enqueue(
         _ rows: StoredRows, for client: TopicClient,
