@@ -5,7 +5,7 @@ internal import SQLValues
 internal import Synchronization
 
 /// Runs the lanes of one query on its own thread and on helpers, which all queries of the process
-/// share. Small work stays on the query's thread.
+/// share. The first call and small work stay on the query's thread.
 package final class LaneThreads: LaneScheduler {
     /// The calls of one `run`. A thread uses `body` only after it has claimed an index, and `run`
     /// returns only after all claimed calls have ended.
@@ -19,14 +19,49 @@ package final class LaneThreads: LaneScheduler {
         init(count: Int) { self.count = count }
 
         /// - Returns: false if no call was left.
-        func runNext() -> Bool {
-            let index = claimed.add(1, ordering: .acquiringAndReleasing).oldValue
+        func runNext() -> Bool { run(claim()) }
+
+        func claim() -> Int { claimed.add(1, ordering: .acquiringAndReleasing).oldValue }
+
+        func run(_ index: Int) -> Bool {
             guard index < count else { return false }
             body?(index)
             if ended.add(1, ordering: .acquiringAndReleasing).newValue == count {
                 finished.signal()
             }
             return true
+        }
+    }
+
+    /// A call that a helper may make before its result is needed. Releasing it cancels the call, or
+    /// waits for its end.
+    package final class Ahead<Value> {
+        private final class Outcome { var result: Result<Value, any Error>? }
+
+        private let work = Work(count: 1)
+        private let outcome = Outcome()
+        private let body: () throws -> Value
+        private var hasJoined = false
+
+        /// - Parameter threads: Includes the caller's.
+        package init(threads: Int, _ body: @escaping () throws -> Value) {
+            self.body = body
+            work.body = { [outcome] _ in outcome.result = Result(catching: body) }
+            if threads > 1 { LaneThreads.request(1, for: work) }
+        }
+
+        deinit { join() }
+
+        private func join() {
+            guard !hasJoined else { return }
+            if work.claim() > 0 { work.finished.wait() }
+            (hasJoined, work.body) = (true, nil)
+        }
+
+        /// Makes the call itself if no helper has started it. Call it once.
+        package func result() throws -> Value {
+            join()
+            return try outcome.result.take()?.get() ?? body()
         }
     }
 
@@ -57,8 +92,9 @@ package final class LaneThreads: LaneScheduler {
         let (work, first) = (Work(count: count - next), next)
         withoutActuallyEscaping(body) { body in
             work.body = { body(first + $0) }
+            var index = work.claim()
             Self.request(min(threads, work.count) - 1, for: work)
-            while work.runNext() {}
+            while work.run(index) { index = work.claim() }
             work.finished.wait()
             work.body = nil
         }

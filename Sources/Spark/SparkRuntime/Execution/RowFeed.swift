@@ -50,11 +50,16 @@ final class RowFeed: LaneFeed {
         let makeReader: () throws -> any RowReader
     }
 
+    /// The pieces of one round, and the result of the last `split`.
+    private typealias Cut = (pieces: [any RowReader], last: RowSplit)
+
     private static let readsPerRoundMax = 64
 
     /// The scans that have rows left, in order.
     private var open: ArraySlice<Scan>
     private var reader: (any RowReader)?
+    /// Cuts the next round while the lanes read the current one.
+    private var ahead: LaneThreads.Ahead<Cut>?
     private var hasEnded = false
     private let stopsEarly: Bool
     /// Starts low if a LIMIT may need only the first rows.
@@ -82,21 +87,38 @@ final class RowFeed: LaneFeed {
             try lane.scan(of: topic, as: ScanOutput.self)?
                 .read(reader, count: count, in: lane, isCancelled: isCancelled) ?? false
         }
-        let bytes = query.compiled.query.settings.resources.splitBytes
-        let width = scan.isSerial ? 1 : min(query.count, max(query.memoryBytes / (8 * bytes), 2))
-        var inputs: [DrivenLanes.Input?] = []
-        splitting: while readsPerRound == Self.readsPerRoundMax, inputs.count < width {
-            switch try reader.split(bytes: bytes) {
-            case .piece(let piece): inputs.append { _ = try read(piece, count: .max, in: $0) }
-            case .indivisible: break splitting
-            case .end:
-                hasEnded = true
-                return inputs.isEmpty ? nil : inputs
+        if readsPerRound == Self.readsPerRoundMax {
+            let pieces = try nextPieces(of: reader, isSerial: scan.isSerial, for: query)
+            guard pieces.isEmpty else {
+                return pieces.map { piece in { _ = try read(piece, count: .max, in: $0) } }
             }
+            if hasEnded { return nil }
         }
-        guard inputs.isEmpty else { return inputs }
         let count = readsPerRound
         readsPerRound = min(2 * count, Self.readsPerRoundMax)
         return [{ [self] in hasEnded = try !read(reader, count: count, in: $0) }]
+    }
+
+    private func nextPieces(
+        of reader: any RowReader, isSerial: Bool, for query: QueryLanes
+    ) throws -> [any RowReader] {
+        let resources = query.compiled.query.settings.resources
+        let bytes = resources.splitBytes
+        let width = isSerial ? 1 : min(query.count, max(query.memoryBytes / (8 * bytes), 2))
+        func cut() throws -> Cut {
+            var pieces: [any RowReader] = []
+            while true {
+                let next = try reader.split(bytes: bytes)
+                guard case .piece(let piece) = next else { return (pieces, next) }
+                pieces.append(piece)
+                if pieces.count == width { return (pieces, next) }
+            }
+        }
+        let (pieces, last) = try ahead.take()?.result() ?? cut()
+        if case .end = last { hasEnded = true }
+        if case .piece = last, !stopsEarly {
+            ahead = LaneThreads.Ahead(threads: resources.threadCount, cut)
+        }
+        return pieces
     }
 }
