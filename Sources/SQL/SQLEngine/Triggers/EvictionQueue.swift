@@ -64,9 +64,8 @@ final class EvictionQueue {
     func add(_ key: Bytes, at time: Int64) {
         let number = time >> Self.bucketShift
         let bucket = buckets[number] ?? makeBucket(number)
-        let before = bucket.entries.bytes.count
         bucket.earliest = min(bucket.earliest, time)
-        entryBytes += bucket.entries.append(number: time).append(key: key).bytes.count - before
+        entryBytes += bucket.entries.append(number: time, key: key)
     }
 
     private func makeBucket(_ number: Int64) -> Bucket {
