@@ -134,9 +134,9 @@ package final class TemporaryFile: SpillFile {
         let reserve = min(size / 20, 512 << 20)
         guard free < reserve + UInt(count) else { return }
         throw SpillError(
-            description: "out of disk space: the file system of \(directory) has \(free >> 20) of "
-                + "\(size >> 20) MiB free, and spilling leaves \(reserve >> 20) MiB; \(Self.advice)"
-        )
+            description: "out of disk space: with the query's temporary files, which are now "
+                + "deleted, the file system of \(directory) had \(free >> 20) of \(size >> 20) MiB "
+                + "free; \(Self.advice)")
     }
 
     private static var advice: String { "free space there, or \(otherDirectory)" }
