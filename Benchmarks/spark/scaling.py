@@ -1,10 +1,11 @@
 """Measure the cost of lanes and of state on disk, and the gain from threads and local copies."""
 import os
 import shutil
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 from harness.large_queries import STATEFUL, LargeInput
 
@@ -12,12 +13,16 @@ from Benchmarks.common.peers import FIXED_COST_RECORDS
 from Benchmarks.common.pool_jobs import run_job
 from Benchmarks.common.processes import BUILT, MILLRACE
 from Benchmarks.common.targets import Row
-from Benchmarks.spark.bench import Bench, Timing
+from Benchmarks.spark.bench import DATASET_NUMBERS, Bench, Timing
 
+Variant = TypeVar("Variant")
+Result = TypeVar("Result")
+
+ROUNDS = 3
 IN_MEMORY = "state=memory memory=16g"
 FIRST_ROWS = """SET 'state.backend.type' = '{backend}';
 CREATE TABLE e (id STRING, p AS PROCTIME()) WITH ('connector' = 'kafka', 'topic' = 'events', 'format' = 'json');
-INSERT INTO `{backend}` SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY id ORDER BY p) AS n FROM e) WHERE n = 1"""
+INSERT INTO `{topic}` SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY id ORDER BY p) AS n FROM e) WHERE n = 1"""
 
 
 @contextmanager
@@ -31,15 +36,23 @@ def ratio(line: int, name: str, own: float, other: float, target: float | None, 
     return Row(line, name, max(own, 0.01) / max(other, 0.01), target, unit, f"{own:.2f} and {other:.2f} s", at_least)
 
 
+def alternate(variants: Sequence[Variant], measure: Callable[[Variant], Result]) -> list[list[Result]]:
+    """The results of each variant. The variants take turns, because the speed of a virtual machine drifts."""
+    rounds = [[measure(variant) for variant in variants] for _ in range(ROUNDS)]
+    return [list(results) for results in zip(*rounds, strict=True)]
+
+
 def timings(bench: Bench, name: str, records: int, variants: list[tuple[str, Path]]) -> list[tuple[Timing, list[Timing]]]:
-    """For each pair of settings and a build, time a query of 100 records, and two queries of all records."""
-    small, full, found = bench.dataset(name, FIXED_COST_RECORDS), bench.dataset(name, records), []
-    for settings, build in variants:
-        with bench.program("Millrace", name, settings=settings, build=build) as peer:
+    """For each pair of settings and a build, time a query of 100 records, and queries of all records."""
+    small, full = bench.dataset(name, FIXED_COST_RECORDS), bench.dataset(name, records)
+    with ExitStack() as stack:
+        peers = [stack.enter_context(bench.program("Millrace", name, settings=settings, build=build))
+                 for settings, build in variants]
+        for peer in peers:
             peer.expect("ready")
-            _, fixed, *runs = (bench.query(peer, data) for data in (small, small, full, full))
-        found.append((fixed, runs))
-    return found
+            bench.query(peer, small)
+        fixed = [bench.query(peer, small) for peer in peers]
+        return list(zip(fixed, alternate(peers, lambda peer: bench.query(peer, full)), strict=True))
 
 
 def against_build(bench: Bench, line: int, name: str, records: int, baseline: Path) -> Row:
@@ -51,26 +64,29 @@ def against_build(bench: Bench, line: int, name: str, records: int, baseline: Pa
 
 def disk(bench: Bench, line: int, records: int) -> list[Row]:
     def sql(backend: str) -> float:
-        script = bench.node.work / f"{backend}.sql"
-        script.write_text(FIRST_ROWS.format(backend=backend), encoding="ascii")
-        cpu = run_job(bench.node, bench.worker, f"first-{backend}", ("events",), script, ["--lanes", "1"])
-        data.check_topic(backend, {"id": "VARCHAR"}, "FROM events")
+        name = f"{backend}{next(DATASET_NUMBERS)}"
+        script = bench.node.work / f"{name}.sql"
+        script.write_text(FIRST_ROWS.format(backend=backend, topic=name), encoding="ascii")
+        cpu = run_job(bench.node, bench.worker, f"first-{name}", ("events",), script, ["--lanes", "1"])
+        data.check_topic(name, {"id": "VARCHAR"}, "FROM events")
         return cpu
 
     with large_input(bench, records) as data:
-        cpu = {query: [data.measure(query, f"threads=1 {settings}").cpu for settings in ("memory=16m", IN_MEMORY)]
+        cpu = {query: [[run.cpu for run in runs]
+                       for runs in alternate(["threads=1 memory=16m", f"threads=1 {IN_MEMORY}"], partial(data.measure, query))]
                for query in STATEFUL}
-        cpu["SQL deduplication"] = [sql("rocksdb"), sql("hashmap")]
-    return [ratio(line, f"{query}, CPU on disk", own, other, 3, "x memory") for query, (own, other) in cpu.items()]
+        cpu["SQL deduplication"] = alternate(["rocksdb", "hashmap"], sql)
+    return [ratio(line, f"{query}, CPU on disk", min(own), min(other), 3, "x memory") for query, (own, other) in cpu.items()]
 
 
 def threads(bench: Bench, line: int, records: int) -> list[Row]:
     variants = [f"threads={count} {IN_MEMORY}" for count in (1, 2)]
     joins = timings(bench, "join", records, [(settings, BUILT) for settings in variants])
-    found: dict[str, list[Any]] = {"join": [min(runs, key=lambda run: run.seconds) for _, runs in joins]}
+    found: dict[str, list[Any]] = {"join": [runs for _, runs in joins]}
     with large_input(bench, records) as data:
-        found |= {query: [data.measure(query, settings) for settings in variants] for query in ("batch_join", "udf")}
-    return [row for query, (one, two) in found.items() for row in (
+        found |= {query: alternate(variants, partial(data.measure, query)) for query in ("batch_join", "udf")}
+    fastest = {query: [min(runs, key=lambda run: run.seconds) for runs in pair] for query, pair in found.items()}
+    return [row for query, (one, two) in fastest.items() for row in (
         ratio(line, f"{query}, two threads", one.seconds, two.seconds, 1.6, "x as fast", at_least=True),
         Row(line, f"{query}, busy cores", two.cpu / two.seconds, None, "cores", f"One thread: {one.cpu / one.seconds:.2f}"))]
 
