@@ -20,6 +20,22 @@ LARGE_BATCH = TEXT + """spark.range(1000, 3000).toDF("value").select(text).disti
 LARGE_STATE = TEXT + """rows = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 2000).load()
 rows.select(text).dropDuplicates().writeStream.queryName("texts").format("noop").start().awaitTermination()
 """
+LARGE_GROUPS = """def lists(rows):
+    text = F.repeat(F.md5(F.col("value").cast("string")), 128)
+    return rows.groupBy(F.col("value") % 200).agg(F.collect_list(text).alias("texts"))
+
+def check(groups, _=None):
+    sizes = groups.select(F.size("texts"), F.hash("texts")).collect()
+    assert [size for size, _ in sizes] == [800] * 200 and len(set(sizes)) == 200
+
+check(lists(spark.range(160_000).toDF("value")))
+stream = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 160_000).load()
+lists(stream).writeStream.outputMode("update").foreachBatch(check).trigger(once=True).start().awaitTermination()
+"""
+SEVERAL_QUERIES = """rows = spark.range(1_500_000).select("id", F.repeat(F.md5(F.col("id").cast("string")), 8).alias("text"))
+for frame in [rows.groupBy("text").count(), rows.orderBy("text"), rows.join(rows, "id")]:
+    frame.write.format("noop").mode("overwrite").save()
+"""
 DISTINCT = """rows = spark.readStream.format("kafka").options(subscribe="in", startingOffsets="earliest")
 rows = rows.option("maxOffsetsPerTrigger", 100)
 rows = rows.load().select("key", F.expr("repeat(CAST(key AS STRING), 1000)").alias("text")).dropDuplicates(["text"])
@@ -50,6 +66,17 @@ def test_server_names_the_action_the_limit_and_a_large_budget(submit):
 def test_server_names_the_streaming_query(submit, cluster):
     errors = submit(LARGE_STATE, "-b", cluster().bootstrap, "--conf", "spark.millrace.state=memory")
     assert "out of memory in query texts: " in errors.splitlines()[-1], errors
+
+
+@pytest.mark.slow
+def test_groups_of_megabytes_exceed_memory_together(submit):
+    submit(LARGE_GROUPS, *NO_BROKER, status=0)
+
+
+@pytest.mark.slow
+def test_the_lanes_of_eight_cores_fit_beside_the_budget(submit):
+    submit(SEVERAL_QUERIES, *NO_BROKER, "--conf=spark.millrace.lanes=8", "--conf=spark.millrace.threads=8",
+           prefix=["prlimit", f"--data={1 << 30}"], status=0)
 
 
 @pytest.mark.slow

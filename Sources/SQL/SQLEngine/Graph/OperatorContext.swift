@@ -34,6 +34,11 @@ extension ResourceSettings {
     private static let defaultMemory = ProcessMemory.limit() / 4
 
     package var memoryBytes: Int { memory ?? Self.defaultMemory }
+
+    /// The budget limits the default, because a lane has about 20 MiB of buffers outside it.
+    package var laneCount: Int {
+        lanes ?? min(max(min(Self.processors, memoryBytes / (32 << 20)), 4), 64)
+    }
 }
 
 /// Runs Python functions for one lane. It ends its process when it is released.

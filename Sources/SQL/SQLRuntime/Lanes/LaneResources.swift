@@ -10,7 +10,7 @@ package final class LaneResources: Sendable {
     package let pool = MemoryPool(limit: ResourceSettings().memoryBytes, space: DiskSpace())
     private let storage = Mutex<(bytes: Int, copies: RocksDBStorage)?>(nil)
 
-    package init() {}
+    package init() { ProcessHeap.configure }
 
     /// Removes the local copies that no query has used for a week.
     package static func removeAbandonedCopies() {

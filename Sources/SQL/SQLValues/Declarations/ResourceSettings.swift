@@ -16,7 +16,6 @@ package struct ResourceSettings: Hashable, Sendable {
 
     package init() {}
 
-    package var laneCount: Int { lanes ?? min(max(Self.processors, 4), 64) }
     package var threadCount: Int { threads ?? Self.processors }
 
     /// The processors that the affinity mask and the container's quota leave to this process.

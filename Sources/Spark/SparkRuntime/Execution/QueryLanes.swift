@@ -44,6 +44,7 @@ final class QueryLanes {
     let isCancelled: @Sendable () -> Bool
     /// The budget of the process.
     let memoryBytes: Int
+    private var wasLarge = false
 
     /// - Parameters:
     ///   - changes: Gets the changelog records of each lane, on its thread.
@@ -61,6 +62,8 @@ final class QueryLanes {
         memoryBytes = options.pool.limit
         driven = DrivenLanes(compiled.plan, options, copies: copies)
     }
+
+    deinit { if wasLarge { ProcessHeap.trimSoon() } }
 
     var count: Int { driven.all.count }
     var operators: [QueryLane] { driven.tasks.map { QueryLane.of($0.wiring) } }
@@ -103,6 +106,7 @@ final class QueryLanes {
                 return nil
             } didRun: {
                 guard !isCancelled() else { throw ShellError.interrupted }
+                wasLarge = wasLarge || driven.all.sum(of: \.memory.byteCount) > 64 << 20
                 for rows in results where rows.added.count > 0 || rows.retracted.count > 0 {
                     try receive(try rows.added.take(), try rows.retracted.take())
                 }

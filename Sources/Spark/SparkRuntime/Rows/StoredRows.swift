@@ -144,7 +144,7 @@ package final class StoredRows: FixedRows, Sequence {
 
     /// Collects rows. One thread may use it at a time.
     package final class Builder {
-        private static let blockBytes = 4 << 20
+        private static let blockBytes = 2 << 20
         /// What stays in memory if no file can be written.
         private static let bytesWithoutDisk = 32 << 20
 
@@ -207,7 +207,7 @@ package final class StoredRows: FixedRows, Sequence {
                 }
                 writer.append(raw: block.bytes)
                 unsealedRows += block.rowCount
-                if writer.count >= Self.blockBytes / 2 { seal() }
+                if writer.count >= Self.blockBytes { seal() }
             }
             if let failure { throw failure }
         }

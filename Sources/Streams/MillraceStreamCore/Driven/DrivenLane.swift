@@ -31,10 +31,13 @@ package final class DrivenLane {
             seed: options.seed ^ UInt64(scope.lane)
         ) { ($0.memory, $0.logsChanges) = (memory, options.changes != nil || options.returnsLog) }
         (task.changelog.stagesChanges, task.storesPositions) = (false, options.returnsLog)
+        // The outboxes keep their memory between rounds, so they divide that of two buffers.
+        let outboxBytes =
+            2 * memory.bufferBytes / max(scope.plan.nodes.sum(of: \.exchange.count), 2)
         for node in scope.plan.nodes where !node.exchange.isEmpty {
             outboxes[node.id] = node.exchange.map { input in
                 task.wiring.senders[input.writer].map {
-                    StageOutbox($0, route: input.route, scope, memory)
+                    StageOutbox($0, route: input.route, scope, memory, bytes: outboxBytes)
                 }
             }
         }

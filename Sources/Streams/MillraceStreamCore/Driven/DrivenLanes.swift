@@ -100,7 +100,10 @@ package final class DrivenLanes {
             do { try body(all[index]) } catch { all[index].error = error }
         }
         if let scheduler, all.count > 1 {
-            scheduler.run(all.count, isLarge: isLarge, run)
+            // Each thread's heap stays at its largest size, so a large lane must not move around.
+            let total = all.sum(of: \.memory.byteCount)
+            let first = all.firstIndex { $0.memory.byteCount > max(total / 2, 1 << 20) } ?? 0
+            scheduler.run(all.count, isLarge: isLarge) { run(($0 + first) % all.count) }
         } else {
             all.indices.forEach(run)
         }

@@ -3,6 +3,9 @@ internal import MillraceStreams
 /// The elements that a driven lane sends to one input of a keyed operator in one round. The lanes
 /// read them in the next stage, possibly at the same time.
 final class StageOutbox {
+    /// Elements are assigned to their lanes in portions of this size.
+    private static let portionBytes = 64 << 10
+
     private let scope: LaneScope
     private let route: ExchangeInput.Route
     private let memory: LaneMemory
@@ -13,20 +16,24 @@ final class StageOutbox {
     private var spilled: [[SpilledBytes]]
     private var file: (any SpillFile)?
 
+    /// - Parameter bytes: More than this goes to disk.
     init(
         _ sender: ExchangeSender, route: ExchangeInput.Route, _ scope: LaneScope,
-        _ memory: LaneMemory
+        _ memory: LaneMemory, bytes: Int
     ) {
         (self.scope, self.route, self.memory, unsorted) = (scope, route, memory, sender.block)
         let usesKeys = scope.lanes > 1 && route != .allLanes && route != .bucket(lanes: 1)
         blocks = usesKeys ? (0..<scope.lanes).map { _ in StoreKey() } : [sender.block]
         spilled = blocks.map { _ in [] }
-        sender.overflow = (memory.bufferBytes, { [unowned self] in spill() })
+        let overflow = { [unowned self] in
+            seal()
+            if memoryBytes > bytes { spill() }
+        }
+        sender.overflow = (usesKeys ? min(bytes, Self.portionBytes) : bytes, overflow)
     }
 
-    var byteCount: Int {
-        blocks.reduce(file?.byteCount ?? 0) { $0 + $1.bytes.count }
-    }
+    private var memoryBytes: Int { blocks.sum(of: \.bytes.count) }
+    var byteCount: Int { memoryBytes + (file?.byteCount ?? 0) }
 
     /// Assigns the new elements to their lanes.
     func seal() {
@@ -39,7 +46,6 @@ final class StageOutbox {
     }
 
     private func spill() {
-        seal()
         defer { for block in blocks { block.reset() } }
         do {
             let file = try file ?? memory.pool.space.makeFile()
