@@ -108,7 +108,8 @@ def check_partition_ids(source):
     assert sizes(four) == dict.fromkeys(range(4), 10) and sizes(four.coalesce(2)) == {0: 20, 1: 20}
     assert four.where("spark_partition_id() = 3").count() == 10
     for frame in [four, source.repartition(3, "k").drop("k")]:
-        parts = written(frame.withColumn("p", F.spark_partition_id()).where("id > 0").withColumn("q", F.expr("spark_partition_id()")))
+        first = frame.withColumn("p", F.spark_partition_id()).where("id > 0")
+        parts = written(first.withColumn("q", F.expr("spark_partition_id()")))
         assert len(parts) > 1 and sum(map(len, parts)) == 39
         for file, part in zip(files("out"), parts, strict=True):
             assert {row[name] for row in part for name in "pq"} == {int(file.name[5:10])}, (file, part)
