@@ -34,8 +34,8 @@ package final class LaneResources: Sendable {
     }
 
     /// Opens local copies, whose caches and buffers take up to half of the budget.
-    package var copies: any StateCopyProvider {
-        let bytes = max(pool.limit / 2, MemoryBudget.minimum)
+    package func copies(for settings: ResourceSettings) -> any StateCopyProvider {
+        let bytes = max(settings.memoryBytes / 2, MemoryBudget.minimum)
         return storage.withLock { storage in
             if let storage, storage.bytes == bytes { return storage.copies }
             let copies = RocksDBStorage(memory: bytes)

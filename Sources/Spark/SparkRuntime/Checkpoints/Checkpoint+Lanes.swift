@@ -26,11 +26,11 @@ extension Checkpoint {
         let ends = try stateEnds()
         var attempt = attempt
         while true {
-            resources.pool.limit = settings.memoryBytes
             let isLast = attempt == Self.lastAttempt
             let copies =
                 settings.state == .memory
-                ? [:] : try openCopies(resources, ends: ends, rebuildsAll: isLast)
+                ? [:]
+                : try openCopies(resources.copies(for: settings), ends: ends, rebuildsAll: isLast)
             let query = QueryLanes(
                 compiled, lanes: Int(lanes), resources: resources, isCancelled: client.isCancelled,
                 changes: changes, copies: copies)
@@ -60,7 +60,8 @@ extension Checkpoint {
     func storeCopies(of query: QueryLanes, offsets: [Int32: Int64], resources: LaneResources) throws
     {
         guard !query.driven.lanesWithCopies.isEmpty else { return }
-        let (provider, location) = (resources.copies, try copyLocation())
+        let provider = resources.copies(for: query.compiled.query.settings.resources)
+        let location = try copyLocation()
         try query.describingFailures {
             try query.driven.storeCopies(offsets: offsets) { lane in
                 var own = location
@@ -71,11 +72,10 @@ extension Checkpoint {
     }
 
     private func openCopies(
-        _ resources: LaneResources, ends: [Int32: Int64], rebuildsAll: Bool
+        _ provider: any StateCopyProvider, ends: [Int32: Int64], rebuildsAll: Bool
     ) throws -> [Int32: any StateCopy] {
         guard claim.hasState, isDirectory(copyDirectory) else { return [:] }
         var (location, copies) = (try copyLocation(), [Int32: any StateCopy]())
-        let provider = resources.copies
         for (lane, offset) in provider.offsets(in: location) where offset > 0 {
             guard let end = ends[lane] else { continue }
             location.lane = lane

@@ -59,7 +59,7 @@ final class QueryLanes {
         options.partitions = { lane in topics.map { NamedPartition($0, lane) } }
         (options.changes, options.spillsResults) = (changes?.add, true)
         (self.compiled, self.isCancelled) = (compiled, isCancelled)
-        memoryBytes = options.pool.limit
+        memoryBytes = compiled.query.settings.resources.memoryBytes
         driven = DrivenLanes(compiled.plan, options, copies: copies)
     }
 
@@ -106,7 +106,7 @@ final class QueryLanes {
                 return nil
             } didRun: {
                 guard !isCancelled() else { throw ShellError.interrupted }
-                wasLarge = wasLarge || driven.all.sum(of: \.memory.byteCount) > 64 << 20
+                watchMemory()
                 for rows in results where rows.added.count > 0 || rows.retracted.count > 0 {
                     try receive(try rows.added.take(), try rows.retracted.take())
                 }
@@ -118,6 +118,15 @@ final class QueryLanes {
                 try perform(action)
             }
         }
+    }
+
+    private func watchMemory() {
+        let held = driven.all.sum(of: \.memory.byteCount)
+        wasLarge = wasLarge || held > 64 << 20
+        guard compiled.query.settings.resources.memory == nil, held > memoryBytes / 16 else {
+            return
+        }
+        driven.all.first?.memory.pool.limit = ProcessHeap.share(of: memoryBytes)
     }
 
     func describingFailures(_ body: () throws -> Void) throws {
