@@ -5,6 +5,7 @@ import sys
 from pathlib import Path
 
 import pyarrow.parquet as pq
+from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 
@@ -104,7 +105,11 @@ def check_partition_ids(source):
     assert numbered.schema.toDDL() == "id BIGINT NOT NULL,`SPARK_PARTITION_ID()` INT NOT NULL"
     assert dict(numbered.collect()) == {0: 5, 1: 69, 2: 128, 3: 107, 4: 140}
     four = source.repartition(4)
-    assert sizes(source) == sizes(four.coalesce(1)) == sizes(four.orderBy("k")) == {0: 40}
+    for frame in [source, four.coalesce(1), four.orderBy("k"), source.repartitionByRange(2, "k")]:
+        try:
+            raise AssertionError(sizes(frame))
+        except PySparkException as error:
+            assert "after repartition(n)" in str(error), error
     assert sizes(four) == dict.fromkeys(range(4), 10) and sizes(four.coalesce(2)) == {0: 20, 1: 20}
     assert four.where("spark_partition_id() = 3").count() == 10
     for frame in [four, source.repartition(3, "k").drop("k")]:

@@ -2,7 +2,7 @@ internal import MillraceStreams
 internal import SQLValues
 
 // The functions that describe a row's file and partition. SparkPlans replaces their calls with
-// columns, so the kernels see only rows that come from no file, or from the only partition.
+// columns, so the kernels see only rows that come from no file, or from no known partition.
 extension SparkFunctions {
     static let files: [ScalarFunction] = [
         .shared(.inputFileName, dialects: [.spark], .fixed([], .string)),
@@ -15,9 +15,17 @@ extension Kernel {
         "INPUT_FILE_NAME", traits: [.nondeterministic, .neverFails],
         row: { site in site.building { _, _ in } })
 
+    /// Spark's other partitions depend on its cores, splits and optimizer.
     package static let partitionID = Kernel(
-        "SPARK_PARTITION_ID", traits: [.nondeterministic, .neverFails],
-        row: { _ in { $0.set(integer: 0) } })
+        "SPARK_PARTITION_ID", traits: [.nondeterministic],
+        row: { _ in
+            { _ in
+                throw DataError(
+                    "spark_partition_id() is supported only in a batch query, after "
+                        + "repartition(n) or repartition(n, columns) with n above 1; to find "
+                        + "skewed keys, use groupBy(key).count()")
+            }
+        })
 
     package static let fileMetadata = Kernel(
         "_METADATA", traits: [.nondeterministic],
