@@ -22,22 +22,6 @@ import Testing
         #expect(settings.knownServers == "other:1")
     }
 
-    @Test func aNodeReportsItsFailingHealthChecks() async throws {
-        let admin = try await Admin.open(try client())
-        func checks(minimum: Int64, until disk: NodeChecks.Disk) async throws -> NodeChecks? {
-            try await admin.alterConfigs(
-                of: .broker(nil), [("millrace.disk.min.free.bytes", "\(minimum)")])
-            for _ in 0..<400 where try await admin.statusAndChecks(ofBroker: 1).1?.disk != disk {
-                try await Task.sleep(for: .milliseconds(50))
-            }
-            return try await admin.statusAndChecks(ofBroker: 1).1
-        }
-        let full = try await checks(minimum: 1 << 60, until: .full)
-        #expect(full?.failures["disk space"]?.contains("rejects Produce requests") == true)
-        #expect(try await checks(minimum: 0, until: .normal) == NodeChecks())
-        await admin.close()
-    }
-
     /// A flipped bit on the broker's disk.
     @Test func recordsThatCannotBeReadEndTheirPartitionAlone() async throws {
         let node = try #require(LocalNode.current)
@@ -167,5 +151,25 @@ import Testing
         }
         try await producer.enqueue(records)
         #expect(await producer.close().delivered == 6_000)
+    }
+}
+
+/// Has its own node, because the controller refuses topics until a heartbeat reports free space.
+@Suite(.localNode()) struct NodeHealthTests {
+    @Test func aNodeReportsItsFailingHealthChecks() async throws {
+        let node = try #require(LocalNode.current)
+        let admin = try await Admin.open(try ClientSettings(bootstrap: node.plaintext))
+        func checks(minimum: Int64, until disk: NodeChecks.Disk) async throws -> NodeChecks? {
+            try await admin.alterConfigs(
+                of: .broker(nil), [("millrace.disk.min.free.bytes", "\(minimum)")])
+            for _ in 0..<400 where try await admin.statusAndChecks(ofBroker: 1).1?.disk != disk {
+                try await Task.sleep(for: .milliseconds(50))
+            }
+            return try await admin.statusAndChecks(ofBroker: 1).1
+        }
+        let full = try await checks(minimum: 1 << 60, until: .full)
+        #expect(full?.failures["disk space"]?.contains("rejects Produce requests") == true)
+        #expect(try await checks(minimum: 0, until: .normal) == NodeChecks())
+        await admin.close()
     }
 }
