@@ -6,6 +6,7 @@ from harness import ROOT
 
 PYTHON = ROOT / ".venv/spark/bin/python"
 LIMITED = ["prlimit", f"--data={512 << 20}"]
+ONE_GIBIBYTE = ["prlimit", f"--data={1 << 30}"]
 # Each thread of NumPy's OpenBLAS reserves memory.
 ENVIRONMENT = {"OPENBLAS_NUM_THREADS": "1"}
 NO_BROKER = ["-b", "127.0.0.1:9"]
@@ -22,14 +23,14 @@ rows.select(text).dropDuplicates().writeStream.queryName("texts").format("noop")
 """
 LARGE_GROUPS = """def lists(rows):
     text = F.repeat(F.md5(F.col("value").cast("string")), 128)
-    return rows.groupBy(F.col("value") % 200).agg(F.collect_list(text).alias("texts"))
+    return rows.groupBy(F.col("value") % 300).agg(F.collect_list(text).alias("texts"))
 
 def check(groups, _=None):
     sizes = groups.select(F.size("texts"), F.hash("texts")).collect()
-    assert [size for size, _ in sizes] == [800] * 200 and len(set(sizes)) == 200
+    assert [size for size, _ in sizes] == [1000] * 300 and len(set(sizes)) == 300
 
-check(lists(spark.range(160_000).toDF("value")))
-stream = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 160_000).load()
+check(lists(spark.range(300_000).toDF("value")))
+stream = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 300_000).load()
 lists(stream).writeStream.outputMode("update").foreachBatch(check).trigger(once=True).start().awaitTermination()
 """
 SEVERAL_QUERIES = """rows = spark.range(1_500_000).select("id", F.repeat(F.md5(F.col("id").cast("string")), 8).alias("text"))
@@ -70,13 +71,13 @@ def test_server_names_the_streaming_query(submit, cluster):
 
 @pytest.mark.slow
 def test_groups_of_megabytes_exceed_memory_together(submit):
-    submit(LARGE_GROUPS, *NO_BROKER, status=0)
+    submit(LARGE_GROUPS, *NO_BROKER, prefix=ONE_GIBIBYTE, status=0)
 
 
 @pytest.mark.slow
 def test_the_lanes_of_eight_cores_fit_beside_the_budget(submit):
     submit(SEVERAL_QUERIES, *NO_BROKER, "--conf=spark.millrace.lanes=8", "--conf=spark.millrace.threads=8",
-           prefix=["prlimit", f"--data={1 << 30}"], status=0)
+           prefix=ONE_GIBIBYTE, status=0)
 
 
 @pytest.mark.slow
