@@ -54,6 +54,8 @@ struct CommandTests {
         let verb = try await millrace("topic", "lst")
         #expect(verb.status == 64)
         #expect(verb.errors.contains("did you mean \"list\"?"))
+        let reading = try await millrace("config", "get")
+        #expect(reading.errors.contains("did you mean \"describe\"?"))
         let choice = try await millrace("topic", "list", "-o", "jsno")
         #expect(choice.status == 64)
         #expect(choice.errors.contains("is not one of text, wide, json"))

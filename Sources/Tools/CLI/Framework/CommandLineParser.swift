@@ -71,9 +71,11 @@ struct CommandLineParser {
         } else if let noun {
             guard let found = noun.commands.first(where: { $0.path.last == word }) else {
                 let names = noun.commands.compactMap(\.path.last)
+                // The nearest spelling of "get" is "set", which has the opposite meaning.
+                let meant = ["get", "show"].contains(word) ? "describe" : word
                 throw .usage(
                     "unknown subcommand \"\(word)\" for \(noun.name)"
-                        + NearestName.hint(word, in: names)
+                        + NearestName.hint(meant, in: names)
                         + " (available: \(names.joined(separator: ", ")))")
             }
             command = found
