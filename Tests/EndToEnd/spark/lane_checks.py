@@ -21,7 +21,7 @@ SETUPS = ["lanes=4 threads=3 state=auto memory=1k splitBytes=2k"]
 if EXTENT == "all":
     SETUPS += ["lanes=3 threads=2 state=auto memory=1g splitBytes=64b",
                "lanes=7 threads=1 state=rocksdb memory=64k splitBytes=9k"]
-COUNT, FILES = 2100, 3
+COUNT, FILES, WORD_STEP = 2100, 3, 41
 SCHEMA = "id LONG, k LONG, v LONG, s STRING"
 ROWS = [(n, n * 7 % 101 if n % 50 else None, n * 37 % 1000, f"s{n * 13 % 257}") for n in range(COUNT)]
 # The right side of the joins has keys that are repeated, missing on the left, and NULL.
@@ -216,6 +216,19 @@ def stream_join(how):
     return streamed(left.join(right, condition, how).select("a.id", F.col("b.id").alias("other")))
 
 
+def many_groups(*aggregates):
+    """Even a few rows have so many groups that a combiner would keep them for the next round."""
+    exploded = events().select("id", F.explode(F.sequence("v", F.col("v") + 2000, F.lit(WORD_STEP))).alias("word"))
+    return streamed(exploded.groupBy("word").agg(*aggregates), "update")
+
+
+def many_results(seen, describe):
+    exploded = [[(row[0], word) for row in part for word in range(row[2], row[2] + 2001, WORD_STEP)] for part in seen]
+    words = [{word: [row[0] for row in group] for word, group in groups(1, part).items()} for part in exploded]
+    return [*(unordered((word, *describe(ids)) for word, ids in found.items() if ids[-1] >= number * COUNT // FILES)
+              for number, found in enumerate(words)), list(map(len, words))]
+
+
 def stream_cases():
     files = [file_rows(number) for number in range(FILES)]
     seen = [ROWS[:file[-1][0] + 1] for file in files]
@@ -234,6 +247,10 @@ def stream_cases():
                             [257] * FILES]),
         "stream_large_groups": (lambda: streamed(large_groups(events()), "update", lambda f: sorted(rows(f))),
                                 [*map(large_results, seen), [3] * FILES]),
+        "stream_many_groups": (lambda: many_groups(F.count("*"), F.sum("id"), F.max("id"), F.min("id")),
+                               many_results(seen, lambda ids: (len(ids), sum(ids), max(ids), min(ids)))),
+        "stream_many_ordered_groups": (lambda: many_groups(F.count("*"), F.first("id"), F.last("id")),
+                                       many_results(seen, lambda ids: (len(ids), ids[0], ids[-1]))),
         "stream_inner_join": (lambda: stream_join("inner"), None),
         "stream_full_join": (lambda: stream_join("full"), None),
         "stream_sessions": (lambda: streamed(events().withWatermark("ts", "10 seconds")

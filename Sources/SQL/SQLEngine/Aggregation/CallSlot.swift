@@ -109,6 +109,12 @@ final class CallSlot {
             && call.order.isEmpty
     }
 
+    /// Whether partial results give exactly the same result in any order.
+    var ignoresOrder: Bool {
+        if case .extreme = call.function.method { return true }
+        return accumulator is CountAccumulator || accumulator is ExactSumAccumulator
+    }
+
     func cell(in group: Group) -> Cell { Cell(group) + offset }
 
     func feed(_ value: Bytes, weight: Int64, to group: Group) {

@@ -9,6 +9,8 @@ final class Combiner {
     /// The table is sent early at these sizes. They keep it in the processor's cache, and limit the
     /// size of an element.
     private static let limit = (groups: 1 << 15, keyBytes: 1 << 20, variableBytes: 256 << 10)
+    /// Sending fewer groups costs less than the additional round that keeping them needs.
+    private static let keptGroupsMin = 1024
 
     private let context: OperatorContext
     private let keys: [Int]
@@ -19,7 +21,11 @@ final class Combiner {
     private let (key, value) = (ValueWriter(), ValueWriter())
     private let accepted = SelectionBuffer()
 
-    init(_ context: OperatorContext, _ spec: AggregationSpec, keys: [Int], windows: WindowSlicer?) {
+    /// - Parameter spansRounds: whether the receiver needs the results only at a trigger's end.
+    init(
+        _ context: OperatorContext, _ spec: AggregationSpec, keys: [Int], windows: WindowSlicer?,
+        spansRounds: Bool
+    ) {
         (self.context, self.keys, self.windows) = (context, keys, windows)
         table = GroupTable(spec, context)
         (sender, made) = (
@@ -27,7 +33,12 @@ final class Combiner {
         )
         // An empty partial result makes a global aggregate emit its row even without input.
         if keys.isEmpty, windows == nil { _ = table.group(for: .empty) { _ in } }
-        context.wiring.onFlush(context.node, send)
+        // The receiver gets kept results in the order of the lanes instead of that of the rows.
+        if spansRounds, table.slots.allSatisfy(\.ignoresOrder) {
+            context.wiring.onFlush(context.node, sendOrKeep)
+        } else {
+            context.wiring.onFlush(context.node, send)
+        }
     }
 
     func receive(_ batch: Batch) {
@@ -129,6 +140,14 @@ final class Combiner {
             context.wiring.lateCount.pointee += 1
         }
         return nil
+    }
+
+    private func sendOrKeep() {
+        let triggers = context.lane.triggers
+        guard triggers.mayKeepPartials, table.groups.count >= Self.keptGroupsMin else {
+            return send()
+        }
+        triggers.hasKeptPartials = true
     }
 
     private func send() {

@@ -20,11 +20,12 @@ extension QueryBuilder {
 
     /// Adds the node that sends partial results to the lanes that own their keys.
     func addCombiner(
-        _ input: RowStream, _ spec: AggregationSpec, keys: [Int], windows: WindowSlicer? = nil
+        _ input: RowStream, _ spec: AggregationSpec, keys: [Int], windows: WindowSlicer? = nil,
+        spansRounds: Bool = false
     ) -> ExchangeInput {
         let holdsTime = windows?.hasClock == true
         let step = addStep("combine", input: input, fields: [], role: holdsTime ? .timed : .plain) {
-            Combiner($0, spec, keys: keys, windows: windows).receive
+            Combiner($0, spec, keys: keys, windows: windows, spansRounds: spansRounds).receive
         }
         return ExchangeInput(writer: step.node, holdsTime: holdsTime, value: nil)
     }

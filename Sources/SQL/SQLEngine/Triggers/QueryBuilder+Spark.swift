@@ -15,8 +15,8 @@ extension QueryBuilder {
         case .staticRows(let rows): return addStaticRows(relation, rows)
         case .aggregate(let keys, let calls, let timeKey):
             let spec = AggregationSpec(calls, of: relation.inputs[0])
-            return addAggregate(
-                relation, addCombiner(inputs[0], spec, keys: keys), spec, timeKey: timeKey)
+            let sender = addCombiner(inputs[0], spec, keys: keys, spansRounds: true)
+            return addAggregate(relation, sender, spec, timeKey: timeKey)
         case .sessions(let keys, let calls, let sessionKey, let hasEventTime):
             return addSessions(
                 relation, inputs[0], keys: keys, calls: calls, sessionKey: sessionKey,

@@ -164,6 +164,10 @@ final class TriggerLane {
     var tables: [Int: JoinTable] = [:]
     /// Whether this is the first lane of its process, which builds `tables`.
     fileprivate(set) var buildsTables = false
+    /// Whether a combiner may keep its partial results for a later round.
+    fileprivate(set) var mayKeepPartials = false
+    /// Whether a combiner has done so since `keepPartials`.
+    var hasKeptPartials = false
 
     fileprivate var orderedWatermarks: [WatermarkOperator] {
         watermarks.sorted { $0.key < $1.key }.map(\.value)
@@ -196,6 +200,18 @@ extension [QueryLane] {
             for start in triggers.starters { start() }
             for table in triggers.tables.values where !table.isShared { table.share() }
         }
+    }
+
+    /// Lets the combiners aggregate the input of several rounds, until `releasePartials`.
+    package func keepPartials() { for lane in self { lane.triggers.mayKeepPartials = true } }
+
+    /// - Returns: whether the combiners need another round before the finishers.
+    package func releasePartials() -> Bool {
+        let needsRound = contains { $0.triggers.hasKeptPartials }
+        for lane in self {
+            (lane.triggers.mayKeepPartials, lane.triggers.hasKeptPartials) = (false, false)
+        }
+        return needsRound
     }
 
     /// Call this after the finishers, in a process that does not have lane 0.

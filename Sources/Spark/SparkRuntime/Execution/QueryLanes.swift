@@ -153,6 +153,7 @@ final class QueryLanes {
         let results = operators.compactMap {
             $0.attachments[ResultRows.attachmentName] as? ResultRows
         }
+        if group == nil, kind != .bounded { operators.keepPartials() }
         try describingFailures {
             try driven.drive(kind) { round, inputs in
                 guard let rounds = group?.rounds else {
@@ -165,7 +166,7 @@ final class QueryLanes {
                     if let inputs = try feed.next(for: self) { return inputs }
                     open.removeFirst()
                 }
-                return nil
+                return operators.releasePartials() ? [] : nil
             } didRun: {
                 guard !isCancelled() else { throw ShellError.interrupted }
                 watchMemory()
