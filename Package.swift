@@ -79,7 +79,7 @@ let targets: [Target] = [
 
     // SQL
     library("SQL/SQLValues", "CMillraceRegex"),
-    library("SQL/SQLEngine", "CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
+    library("SQL/SQLEngine", "CMillrace CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
     library("SQL/SQLConnectors", "@client @schemas MillraceStreams MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg @sql SQLPython"),

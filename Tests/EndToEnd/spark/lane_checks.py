@@ -128,6 +128,19 @@ def large_results(source):
             for key, part in enumerate(parts)]
 
 
+def word_counts(frame):
+    """The words are NULL, empty, and of every length around the limits of short keys and short strings."""
+    line = "concat_ws(' ', repeat('x', id % 140), s, repeat('é', v % 70), repeat('x', id % 131))"
+    words = F.explode_outer(F.split(F.expr(f"IF(k IS NULL, NULL, {line})"), " "))
+    return bag(frame.select("id", words.alias("word")).groupBy("word").agg(F.count("*"), F.sum("id")))
+
+
+def word_results():
+    words = [(word, n) for n, k, v, s in ROWS
+             for word in ([None] if k is None else ["x" * (n % 140), s, "é" * (v % 70), "x" * (n % 131)])]
+    return unordered((word, len(group), sum(n for _, n in group)) for word, group in groups(0, words).items())
+
+
 def batch_cases():
     """A function of the source, and its result if that is simple to compute."""
     by_value, by_id = Window.partitionBy("k").orderBy(F.desc("v"), "id"), Window.partitionBy("k").orderBy("id")
@@ -181,6 +194,7 @@ def batch_cases():
         "sort_with_ties": (lambda f: rows(f.orderBy("s")), None),
         "observe": (observed, [len(keys), {"n": sum(row[1] is not None for row in ROWS), "v": sum(row[2] for row in ROWS),
                                            "s": max(row[3] for row in ROWS)}]),
+        "word_counts": (word_counts, word_results()),
     }
 
 

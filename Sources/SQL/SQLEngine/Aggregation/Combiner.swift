@@ -65,13 +65,35 @@ final class Combiner {
             for row in rows { targets[row] = group }
             return
         }
+        let isSingle = keyColumns.count == 1
+        if isSingle, first.storage == .bytes { return assign(rows, texts: first) }
         withUnsafeTemporaryAllocation(of: Int.self, capacity: rows.count) { ends in
-            let isSingle = keyColumns.count == 1
             for (index, row) in rows.enumerated() {
                 if isSingle { key.append(first, at: row) } else { key.append(keyColumns, at: row) }
                 ends[index] = key.count
             }
             lookUp(rows, keyEnds: ends)
+        }
+    }
+
+    /// Finds the groups of a single string key without encoding it.
+    private func assign(_ rows: Selection, texts column: Column) {
+        let (nulls, texts, hasher) = (column.nulls, column.strings, KeyHasher())
+        withUnsafeTemporaryAllocation(of: KeyBytes.self, capacity: rows.count) { keys in
+            // Each NULL ends a run of lookups, so groups stay in the order of their first rows.
+            var start = 0
+            while start < rows.count {
+                var end = start
+                while end < rows.count, !nulls[rows[end]] {
+                    keys.initializeElement(at: end, to: hasher.key(text: texts[rows[end]]))
+                    end += 1
+                }
+                table.setTargets(
+                    of: Selection(rebasing: rows[start..<end]),
+                    keys: UnsafeBufferPointer(rebasing: keys[start..<end]), areTexts: true)
+                if end < rows.count { table.targets[rows[end]] = Cell(table.groupOfNull()) }
+                start = end + 1
+            }
         }
     }
 
@@ -166,5 +188,17 @@ final class Combiner {
         }
         made.pointee += table.groups.count
         table.removeAll()
+    }
+}
+
+extension KeyHasher {
+    /// Avoids a branch on the length if 16 bytes are readable, because they lie in the text's page.
+    @inline(__always)
+    fileprivate func key(text: Bytes) -> KeyBytes {
+        let smallestPage: UInt = 4096
+        guard let base = text.baseAddress, !text.isEmpty,
+            UInt(bitPattern: base) % smallestPage <= smallestPage - 16
+        else { return KeyBytes(text) }
+        return key(padded: base, text.count)
     }
 }

@@ -1,3 +1,4 @@
+internal import CMillrace
 internal import MillraceStreams
 internal import SQLValues
 
@@ -7,8 +8,6 @@ typealias Group = UnsafeMutablePointer<GroupHeader>
 /// The part of a group that does not depend on the calls.
 struct GroupHeader {
     var key: Bytes
-    /// The sum of the weights of the group's rows.
-    var rows: Int64 = 0
     /// The windows that the rows belong to.
     var span = WindowSpan(first: 0, last: 0)
     /// The encoded results that were last emitted.
@@ -21,6 +20,8 @@ struct GroupHeader {
     var hasSpan = false
     /// The list of retained values whose counts have changed.
     fileprivate var values: UnsafeMutablePointer<RetainedValue>?
+    /// The sum of the weights of the group's rows. It is last, to share a cache line with a cell.
+    var rows: Int64 = 0
 }
 
 /// The count of one value of a call that retains its values.
@@ -51,6 +52,7 @@ final class GroupTable {
     private let records = Arena()
     private let keys = Arena()
     private let index = KeyedTable<Group>()
+    private var nullGroup: Group?
     private let valueIndex = KeyedTable<UnsafeMutablePointer<RetainedValue>>()
     private let (valueKey, encoded) = (ValueWriter(), ValueWriter())
     private let selected = SelectionBuffer()
@@ -79,6 +81,7 @@ final class GroupTable {
         if index.count > 0 { index.removeAllKeepingCapacity() }
         if valueIndex.count > 0 { valueIndex.removeAllKeepingCapacity() }
         groups.removeAll(keepingCapacity: true)
+        nullGroup = nil
         for slot in slots { slot.accumulator.removeAll() }
         arena.reset()
         records.reset()
@@ -127,19 +130,40 @@ final class GroupTable {
         return group
     }
 
-    /// Sets the `targets` of rows from their keys, and prefetches for the later lookups.
-    func setTargets(of rows: Selection, keys: UnsafeBufferPointer<KeyBytes>) {
+    /// Sets the `targets` of rows from their keys, and prefetches for the later lookups and `add`.
+    /// - Parameter areTexts: the keys are strings without their tags. A table has only one kind.
+    func setTargets(of rows: Selection, keys: UnsafeBufferPointer<KeyBytes>, areTexts: Bool = false)
+    {
         let (index, targets) = (index, targets)
         index.withPrefetching(keys) { position in
             let key = keys[position]
-            targets[rows[position]] = Cell(index.find(key)?.pointee.value ?? insert(key))
+            let group = Cell(index.find(key)?.pointee.value ?? insert(key, isText: areTexts))
+            millrace_prefetch(group + MemoryLayout<GroupHeader>.size - 1)
+            millrace_prefetch(group + Self.aligned(MemoryLayout<GroupHeader>.size))
+            targets[rows[position]] = group
         }
     }
 
-    private func insert(_ key: KeyBytes) -> Group {
-        let group = makeGroup()
-        group.pointee.key = keys.copy(key.bytes)
+    /// The group of NULL in a table of texts, where no key can stand for it.
+    func groupOfNull() -> Group {
+        if let nullGroup { return nullGroup }
+        encoded.reset().appendNull()
+        let group = addGroup(key: encoded.bytes)
+        nullGroup = group
+        return group
+    }
+
+    @inline(never)
+    private func insert(_ key: KeyBytes, isText: Bool = false) -> Group {
+        if isText { encoded.reset().append(bytes: key.bytes) }
+        let group = addGroup(key: isText ? encoded.bytes : key.bytes)
         _ = index.insert(key, value: group)
+        return group
+    }
+
+    private func addGroup(key: Bytes) -> Group {
+        let group = makeGroup()
+        group.pointee.key = keys.copy(key)
         groups.append(group)
         return group
     }

@@ -45,6 +45,12 @@ package final class SelectionBuffer {
     package init() {}
     deinit { start.deallocate() }
 
+    func select(first count: Int) {
+        let start = start
+        for row in 0..<count { start[row] = row }
+        self.count = count
+    }
+
     package var rows: Selection { Selection(start: start, count: count) }
 
     package func removeAll() { count = 0 }
@@ -92,6 +98,16 @@ package final class BatchBuilder {
         (details + row).initialize(to: rowDetails)
         selection.append(row)
         return row
+    }
+
+    /// Passes on a batch whose first columns are borrowed from these rows of `input`.
+    /// - Precondition: no row was added, and the caller has set the other columns.
+    func pass(_ rows: Selection, of input: Batch) {
+        for (source, column) in zip(input.columns, columns) { column.set(from: source, rows: rows) }
+        let (details, sources) = (details, input.details)
+        for index in rows.indices { (details + index).initialize(to: sources[rows[index]]) }
+        selection.select(first: rows.count)
+        flush()
     }
 
     /// Passes on the batch unless `rows` more rows of ordinary size fit into it.

@@ -57,6 +57,23 @@ package final class Column {
         }
     }
 
+    /// Fills the first rows with these rows of a column that has the same storage. Bytes are
+    /// borrowed.
+    func set(from other: Column, rows: Selection) {
+        func gather<Value>(
+            _ source: UnsafeMutablePointer<Value>, _ target: UnsafeMutablePointer<Value>
+        ) {
+            for index in rows.indices { target[index] = source[rows[index]] }
+        }
+        gather(other.nulls, nulls)
+        switch storage {
+        case .integer: gather(other.integers, integers)
+        case .real: gather(other.reals, reals)
+        case .decimal: gather(other.decimals, decimals)
+        case .bytes: gather(other.strings, strings)
+        }
+    }
+
     /// A row's value. This allocates memory for strings and nested values.
     package subscript(row: Int) -> SQLValue {
         get {

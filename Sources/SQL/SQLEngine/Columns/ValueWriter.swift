@@ -103,6 +103,33 @@ package final class ValueWriter {
         append(raw: bytes)
     }
 
+    /// Appends the `TextParts` of a text as strings.
+    func append(partsOf text: Bytes, at separator: Bytes) {
+        if separator.count == 1, append(shortPartsOf: text, at: separator[0]) { return }
+        var parts = TextParts(text, separator: separator)
+        while let part = parts.next() { append(bytes: part) }
+    }
+
+    /// Copies the text backwards, and replaces each separator with the tag of the following part.
+    /// That needs no branch, which the processor would mispredict for most parts.
+    /// - Returns: false, without a change, if a part is too long for a tag of one byte.
+    private func append(shortPartsOf text: Bytes, at separator: UInt8) -> Bool {
+        let target = reserve(text.count + 1).assumingMemoryBound(to: UInt8.self)
+        var (position, tagBase) = (text.count, text.count + 128)
+        while position > 0 {
+            let (byte, tag) = (Int(text[position &- 1]), tagBase &- position)
+            guard tag < 254 else { return false }
+            // All bits are set at a separator, and none elsewhere.
+            let mask = ((byte ^ Int(separator)) &- 1) >> 8
+            target[position] = UInt8(truncatingIfNeeded: byte ^ ((byte ^ tag) & mask))
+            tagBase ^= (tagBase ^ (position &+ 127)) & mask
+            position &-= 1
+        }
+        target[0] = UInt8(truncatingIfNeeded: tagBase)
+        count += text.count + 1
+        return true
+    }
+
     @inline(__always)
     package func append(_ column: Column, at row: Int) {
         guard !column.nulls[row] else { return appendNull() }

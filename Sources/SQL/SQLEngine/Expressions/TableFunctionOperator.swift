@@ -67,25 +67,23 @@ final class TableFunctionOperator {
     ) {
         let (containers, fields) = (arguments.columns[0], added.dropLast(withOrdinality ? 1 : 0))
         let hasRows = if case .array(.row) = containers.type { true } else { false }
-        let (only, ordinals) = (fields.count == 1 && !hasRows ? fields.first : nil, added.last)
-        let output = output
+        let only = fields.count == 1 && !hasRows ? fields.first : nil
+        let texts = only.flatMap {
+            $0.storage == .bytes ? (nulls: $0.nulls, values: $0.strings) : nil
+        }
+        let (ordinals, output) = (withOrdinality ? added.last : nil, output)
         // The input's columns are copied for a whole batch, one column at a time.
         withUnsafeTemporaryAllocation(of: Int.self, capacity: Batch.capacity) { sources in
-            func passOn() {
-                let count = output.count
-                for (source, column) in zip(input.columns, output.columns) {
-                    for target in 0..<count {
-                        column.set(target, from: source, at: sources[target], borrows: true)
-                    }
-                }
-                output.flush()
-            }
+            var count = 0
             @inline(__always)
             func addRow(for row: Int) -> Int {
-                if output.isFull { passOn() }
-                let target = output.addRow(input.details[row])
-                sources[target] = row
-                return target
+                if count == Batch.capacity {
+                    output.pass(Selection(rebasing: sources[..<count]), of: input)
+                    count = 0
+                }
+                sources[count] = row
+                count += 1
+                return count - 1
             }
             for row in arguments.rows {
                 var reader = ValueReader(containers.nulls[row] ? .empty : containers.strings[row])
@@ -96,20 +94,25 @@ final class TableFunctionOperator {
                 }
                 while !reader.isAtEnd {
                     let target = addRow(for: row)
-                    if let only {
-                        reader.read(into: only, at: target, borrows: true)
+                    if let texts {
+                        let text = reader.bytes()
+                        (texts.nulls[target], texts.values[target]) = (text == nil, text ?? .empty)
                     } else {
                         var values = hasRows ? ValueReader(reader.bytes() ?? .empty) : reader
-                        for column in fields {
-                            values.read(into: column, at: target, borrows: true)
+                        if let only {
+                            values.read(into: only, at: target)
+                        } else {
+                            for column in fields {
+                                values.read(into: column, at: target, borrows: true)
+                            }
                         }
                         if !hasRows { reader = values }
                     }
                     position += 1
-                    if withOrdinality { ordinals?.set(target, integer: position) }
+                    ordinals?.set(target, integer: position)
                 }
             }
-            passOn()
+            output.pass(Selection(rebasing: sources[..<count]), of: input)
         }
     }
 

@@ -92,9 +92,8 @@ extension Functions {
                             + "REGEXP_SPLIT_TO_ARRAY"
                     }
                 }
-                var parts = TextParts(call.text(0), separator: call.text(1))
                 let output = frame.scratch.reset()
-                while !call.text(0).isEmpty, let part = parts.next() { output.append(bytes: part) }
+                if !call.text(0).isEmpty { output.append(partsOf: call.text(0), at: call.text(1)) }
                 try call.set(copying: output.bytes, frame)
             }
         },

@@ -159,6 +159,7 @@ extension FunctionFactory {
                 let (valid, expression) = try compiled(call)
                 return try expression.split(valid, limit: limit) { output.append(bytes: $0) }
             }
+            guard limit < .max else { return output.append(partsOf: text, at: separator) }
             var (parts, count, offset) = (TextParts(text, separator: separator), 1, 0)
             while let part = parts.next() {
                 guard count < limit else {
