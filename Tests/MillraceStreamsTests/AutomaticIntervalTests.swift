@@ -123,7 +123,7 @@ struct AutomaticIntervalTests {
 
     @Test func busyLaneUsesTheFullIntervalAndRecovers() throws {
         let run = try start(countWords)
-        #expect(load(run, milliseconds: 300, cpuShare: 0.2) >= 60)
+        #expect(load(run, milliseconds: 300, cpuShare: 0.45) >= 60)
         load(run, milliseconds: 400, cpuShare: 0.8)
         #expect((4...6).contains(load(run, milliseconds: 500, cpuShare: 0.8)))
         load(run, milliseconds: 150)
@@ -160,6 +160,14 @@ struct AutomaticIntervalTests {
                 let last = Instant.zero + .microseconds(round * 1237)
                 #expect(pacers[0].nextBatch(after: last) <= pacers[1].nextBatch(after: last))
             }
+        }
+    }
+
+    @Test func fastestPaceUsesTheDefaultPauseWhileCommitsQueue() throws {
+        var pacer = try #require(CommitPacer(.fastest, lanes: 4, longestPause: .seconds(1)))
+        for (commit, pause) in [(1000, 3), (1800, 6), (1000, 3)] {
+            for _ in 0..<40 { pacer.charge(commit: .microseconds(commit)) }
+            #expect(pacer.nextBatch(after: .zero) == .zero + .milliseconds(pause))
         }
     }
 

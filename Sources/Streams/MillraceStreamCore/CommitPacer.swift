@@ -46,8 +46,8 @@ package struct CommitPacer {
         let shortest: Duration
         switch pace {
         case .fixed: return nil
-        case .economical: (shortest, cpuFactor) = (.microseconds(1500) * max(Int(lanes), 4), 5)
-        case .fastest: (shortest, cpuFactor) = (.microseconds(750) * max(Int(lanes), 2), 4)
+        case .economical: (shortest, cpuFactor) = (Self.shortestPeriod * max(Int(lanes), 4), 5)
+        case .fastest: (shortest, cpuFactor) = (.microseconds(750) * max(Int(lanes), 2), 2)
         }
         self.lanes = Int(lanes)
         pauses = min(shortest, longestPause)...longestPause
@@ -57,7 +57,10 @@ package struct CommitPacer {
     package func nextBatch(after last: Instant) -> Instant {
         // After a commit, the brokers get time for the commits of the other lanes.
         let brokers = (fastest ?? .zero) + queued + queued * lanes / 2
-        let pause = min(max(brokers, pauses.lowerBound), pauses.upperBound)
+        // Lanes whose commits wait for each other gain nothing from less than the default pause.
+        let isCrowded = lanes > 1 && queued * 6 > pauses.lowerBound
+        let shortest = isCrowded ? Self.shortestPeriod * max(lanes, 4) : pauses.lowerBound
+        let pause = min(max(brokers, shortest), pauses.upperBound)
         let next = lanes > 1 ? Self.commonInstant(after: last, about: pause) : last + pause
         return min(max(paidUntil.cpu, paidUntil.changelog, next), last + pauses.upperBound)
     }
