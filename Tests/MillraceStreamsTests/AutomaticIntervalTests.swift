@@ -163,9 +163,9 @@ struct AutomaticIntervalTests {
         }
     }
 
-    @Test func fastestPaceUsesTheDefaultPauseWhileCommitsQueue() throws {
+    @Test func fastestPaceUsesTheDefaultPauseUnlessAllCommitsFit() throws {
         var pacer = try #require(CommitPacer(.fastest, lanes: 4, longestPause: .seconds(1)))
-        for (commit, pause) in [(1000, 3), (1800, 6), (1000, 3)] {
+        for (commit, pause) in [(500, 3), (1000, 6), (500, 3)] {
             for _ in 0..<40 { pacer.charge(commit: .microseconds(commit)) }
             #expect(pacer.nextBatch(after: .zero) == .zero + .milliseconds(pause))
         }

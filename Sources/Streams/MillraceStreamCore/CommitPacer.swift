@@ -57,8 +57,8 @@ package struct CommitPacer {
     package func nextBatch(after last: Instant) -> Instant {
         // After a commit, the brokers get time for the commits of the other lanes.
         let brokers = (fastest ?? .zero) + queued + queued * lanes / 2
-        // Lanes whose commits wait for each other gain nothing from less than the default pause.
-        let isCrowded = lanes > 1 && queued * 6 > pauses.lowerBound
+        // Less than the default pause helps only if the commits of all lanes fit into it in turn.
+        let isCrowded = lanes > 1 && ((fastest ?? .zero) + queued) * lanes > pauses.lowerBound
         let shortest = isCrowded ? Self.shortestPeriod * max(lanes, 4) : pauses.lowerBound
         let pause = min(max(brokers, shortest), pauses.upperBound)
         let next = lanes > 1 ? Self.commonInstant(after: last, about: pause) : last + pause
