@@ -10,6 +10,7 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 from typing import Any
 
 from Benchmarks.common.arguments import suite_parser
@@ -17,7 +18,9 @@ from Benchmarks.common.paired import PAIRS, Spread
 from Benchmarks.common.processes import BENCHMARKS, MILLRACE
 
 RECORD_BYTES, BATCH_RECORDS = 1024, 960
-LATENCY_SECONDS = 6
+LATENCY_SECONDS, LATENCY_MEGABYTES = 6, 64
+# A disk can stay busy with the blocks of deleted files, which would delay only the first system's syncs.
+SETTLING_SECONDS = 2
 
 
 def output(*command: object) -> str:
@@ -58,7 +61,8 @@ def measure(work: str, nodes: int, megabytes: int) -> list[float]:
         return json.loads(output(f"{work}/kload", *arguments, *target))
 
     try:
-        prepare(work, 2 * megabytes * nodes)
+        prepare(work, LATENCY_MEGABYTES * nodes)
+        time.sleep(SETTLING_SECONDS)
         latency = load("e2e", "-t", "latency", "-r", 5000, "-d", LATENCY_SECONDS, "-l", 0)["lat_ms"]
         _, usual_ms, _ = baseline(work, nodes, RECORD_BYTES, 200)
         _, sync_p50, sync_p99 = baseline(work, nodes, RECORD_BYTES, max(200, int(1000 * LATENCY_SECONDS / usual_ms)))
