@@ -140,6 +140,7 @@ struct PowerCutTests {
             keyBytesMax: 1 << 20, contexts: CodecContexts(), pace: { _ in true },
             deliver: { groups.append($0) })
         for group in groups { try log.replace(with: group, now: now) }
+        try log.finishDeferredSteps()
         #expect(log.segmentCount == 3 && log.byteCount == before / 2)
     }
 }

@@ -9,7 +9,7 @@ extension PartitionLog {
     /// Cleans all that may be cleaned.
     func clean(
         keyBytesMax: Int = 1 << 20, inSyncAgo: Duration? = .zero, now: Moment,
-        pace: (Int) -> Bool = { _ in true }
+        finishesSteps: Bool = true, pace: (Int) -> Bool = { _ in true }
     ) throws -> CleaningJob.Outcome? {
         let settled = lastStable(committed: endOffset)
         guard let dirt = try dirt(now: now, settled: settled) else { return nil }
@@ -19,7 +19,10 @@ extension PartitionLog {
             try job.perform(
                 keyBytesMax: keyBytesMax, contexts: CodecContexts(), pace: pace
             ) { group in
-                do throws(StorageError) { try replace(with: group, now: now) } catch {
+                do throws(StorageError) {
+                    try replace(with: group, now: now)
+                    if finishesSteps { try finishDeferredSteps() }
+                } catch {
                     fault = error
                 }
             }
@@ -170,15 +173,18 @@ struct CleaningTests {
         defer { golden.remove() }
         var config = LogConfig()
         (config.compacts, config.deletes, config.segmentBytes) = (true, false, 3_100)
+        let cache = OpenFileCache(capacity: 20)
         let ours = try golden.open(
-            before, in: try golden.directory(before, clean: true), config: config)
+            before, in: try golden.directory(before, clean: true), config: config, files: cache)
         let kafkas = try golden.open(
             after, in: try golden.directory(after, clean: true), config: config)
+        cache.closeAll()
         let opened = openIndexes(below: golden.root)
         for _ in 0..<2 {
             ours.forgetCleaning()
             _ = try #require(try ours.clean(now: moment()))
         }
+        cache.closeAll()
         #expect(openIndexes(below: golden.root) <= opened, "a cleaning leaves no file open")
         // What follows was not cleaned in the recording.
         func part(_ log: PartitionLog) throws -> [KeyedRecord] {

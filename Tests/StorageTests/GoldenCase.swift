@@ -165,13 +165,13 @@ struct GoldenCase {
         return try LogDirectory.open(own.path, fileSystem: files, nodeID: NodeID(1))
     }
 
-    func open(_ partition: String, in directory: LogDirectory, config: LogConfig = LogConfig())
-        throws -> PartitionLog
-    {
+    func open(
+        _ partition: String, in directory: LogDirectory, config: LogConfig = LogConfig(),
+        files: OpenFileCache = OpenFileCache(capacity: 20)
+    ) throws -> PartitionLog {
         try PartitionLog.open(
             name: String(partition.split(separator: "/").last ?? ""), topicID: nil, in: directory,
-            config: config, files: OpenFileCache(capacity: 20), contexts: CodecContexts(),
-            now: moment())
+            config: config, files: files, contexts: CodecContexts(), now: moment())
     }
 }
 

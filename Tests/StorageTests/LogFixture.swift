@@ -140,7 +140,7 @@ final class LogFixture {
         checkpoints.recoveryPoints = [name: log.recoveryPoint]
         checkpoints.startOffsets = [name: log.startOffset]
         checkpoints.highWatermarks = [name: log.endOffset]
-        checkpoints.cleanedOffsets = [name: log.cleanedOffset]
+        checkpoints.cleanedOffsets = [name: log.storedCleanedOffset]
         try directory.writeCheckpoints(checkpoints)
     }
 

@@ -62,6 +62,7 @@ struct TieredLogTests {
     private func drop(_ log: PartitionLog, before offset: Int64) throws {
         try log.beginDroppingSegments(before: Offset(offset), now: moment())?.perform()
         try log.settleLocalStart(now: moment().instant)
+        try log.finishDeferredSteps()
     }
 
     @Test func onlyClosedStableSegmentsAreUploaded() throws {

@@ -33,6 +33,7 @@ struct TruncationTests {
         }
         let before = fixture.files.count(.sync)
         try fixture.log.truncate(to: Offset(1), now: fixture.now)
+        try fixture.append()
         // The file that was cut, and the folder, whose other segments are gone.
         #expect(fixture.files.count(.sync) == before + 2)
     }

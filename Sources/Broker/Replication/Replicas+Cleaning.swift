@@ -59,6 +59,7 @@ extension Replicas {
             } catch {
                 note(error)
             }
+            collectRemovals(slot, now.instant)
         case .ended(let result):
             cleaning = nil
             if let partition {

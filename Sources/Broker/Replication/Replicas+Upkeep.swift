@@ -27,7 +27,7 @@ extension Replicas {
         tell(slot)
     }
 
-    private func collectRemovals(_ slot: PartitionSlot, _ now: Instant) {
+    func collectRemovals(_ slot: PartitionSlot, _ now: Instant) {
         guard let log = self[slot]?.log, let due = log.nextRemoval, due <= now,
             let job = log.dueRemovals(now: now)
         else { return }
@@ -70,7 +70,7 @@ extension Replicas {
             }
             checkpoints.highWatermarks[partition.name] = partition.highWatermark
             if partition.log.cleanedOffset > .zero {
-                checkpoints.cleanedOffsets[partition.name] = partition.log.cleanedOffset
+                checkpoints.cleanedOffsets[partition.name] = partition.log.storedCleanedOffset
             }
         }
         // Of a log that could not be opened what was found stays, for when it can.

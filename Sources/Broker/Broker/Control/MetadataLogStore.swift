@@ -62,6 +62,7 @@ package final class MetadataLogStore {
                 files: openFiles, contexts: CodecContexts(), now: now)
             // Nobody was told of what a power cut took: nothing counts before it is synced.
             try log.cutAtHole(now: now)
+            try log.finishDeferredSteps()
         } catch {
             throw MetadataStoreError(error.description)
         }
@@ -276,6 +277,7 @@ package final class MetadataLogStore {
     func truncate(to end: Offset, now: Moment) throws(MetadataStoreError) {
         do throws(StorageError) {
             try log.truncate(to: end, now: now)
+            try log.finishDeferredSteps()
         } catch {
             throw MetadataStoreError(error.description)
         }

@@ -23,6 +23,7 @@ package struct CleaningJob: Sendable {
         var offsetCount = 0
         var timeCount = 0
         var abortedCount = 0
+        var abortedChecksum: UInt32 = 0
     }
 
     /// What came of it.
@@ -49,6 +50,8 @@ package struct CleaningJob: Sendable {
     private static let namedMax = 1024
 
     let directory: LogDirectory
+    /// They give the segments of the previous cleaning their names.
+    let steps: DeferredSteps?
     /// Of the partition: `topic-0`.
     package let name: String
     let config: LogConfig
@@ -125,7 +128,8 @@ package struct CleaningJob: Sendable {
         // The files know their folder, and it them.
         defer { folder.files.closeAll() }
         let aborted = try Self.files { () throws(FileFault) in
-            try abortedTransactions(folder)
+            try steps?.perform()
+            return try abortedTransactions(folder)
         }
         let keys = KeyOffsets(
             bytesMax: keyBytesMax, offsets: firstDirty..<max(firstDirty, limit))
@@ -363,6 +367,7 @@ package struct CleaningJob: Sendable {
         }
         let aborted = cleaner.transactions.takeKept()
         group.abortedCount = aborted.count
+        group.abortedChecksum = AbortedIndexChecksums.checksum(aborted.flatMap(\.bytes))
         (group.size, group.offsetCount, group.timeCount) = try Self.files {
             () throws(FileFault) in try writer.finish(aborted)
         }

@@ -50,7 +50,8 @@ package final class OpenFileCache {
         return held.count <= heldMax
     }
 
-    func file(of slot: FileSlot) throws(FileFault) -> any OpenFile {
+    /// - Parameter suffix: ends the current name of a file that is about to be renamed.
+    func file(of slot: FileSlot, suffix: String = "") throws(FileFault) -> any OpenFile {
         if let file = slot.file {
             slot.wasUsed = true
             return file
@@ -60,21 +61,21 @@ package final class OpenFileCache {
             forget(entry)
             file = open
         } else {
-            file = try open(slot)
+            file = try open(slot.path + suffix, in: slot.folder)
         }
         slot.held = nil
         keep(file, in: slot)
         return file
     }
 
-    private func open(_ slot: FileSlot) throws(FileFault) -> any OpenFile {
+    private func open(_ path: String, in folder: LogFolder) throws(FileFault) -> any OpenFile {
         do throws(FileFault) {
-            return try slot.folder.fileSystem.open(slot.path, .readWrite)
+            return try folder.fileSystem(for: path).open(path, .readWrite)
         } catch {
             // Out of descriptors: those of idle logs are given back, before a log is given up.
             guard systemTooManyOpenFiles.contains(error.code), !slots.isEmpty else { throw error }
             closeAll()
-            return try slot.folder.fileSystem.open(slot.path, .readWrite)
+            return try folder.fileSystem(for: path).open(path, .readWrite)
         }
     }
 
@@ -143,63 +144,6 @@ package final class OpenFileCache {
     }
 }
 
-/// The folder of one partition: where its files are, and by what they are opened.
-final class LogFolder {
-    let directory: LogDirectory
-    let files: OpenFileCache
-    /// `topic-0`, or another name once the partition is marked for deletion.
-    var name: String
-
-    /// The roll whose files may not exist yet.
-    var roll: DeferredRoll?
-    /// The removed segments that may still have their names.
-    var renames: DeferredRenames?
-
-    /// Every file operation of the log comes after its last roll and renames. If they fail, the
-    /// directory is offline, and the append that started the roll reports the fault.
-    var fileSystem: any FileSystem {
-        do throws(FileFault) {
-            try finishRenames()
-            try finishRoll()
-        } catch { directory.takeOffline(error) }
-        return directory.fileSystem
-    }
-    var path: String { directory.path + "/" + name }
-
-    init(directory: LogDirectory, name: String, files: OpenFileCache) {
-        self.directory = directory
-        self.name = name
-        self.files = files
-    }
-
-    func finishRoll() throws(FileFault) { try roll.take()?.perform() }
-    func finishRenames() throws(FileFault) { try renames.take()?.perform() }
-
-    func path(_ file: String) -> String {
-        var path = directory.path
-        path.reserveCapacity(path.utf8.count + name.utf8.count + file.utf8.count + 2)
-        for part in ["/", name, "/", file] { path += part }
-        return path
-    }
-
-    /// Runs a file operation of the log; a fault takes the directory offline.
-    func guarded<T>(_ body: () throws(FileFault) -> T) throws(StorageError) -> T {
-        try checkOnline()
-        do throws(FileFault) {
-            return try body()
-        } catch {
-            directory.takeOffline(error)
-            throw .offline(directory: directory.path, cause: directory.offlineCause ?? error)
-        }
-    }
-
-    func checkOnline() throws(StorageError) {
-        if let cause = directory.offlineCause {
-            throw .offline(directory: directory.path, cause: cause)
-        }
-    }
-}
-
 /// A file of a segment that is opened when it is needed.
 final class FileSlot {
     let folder: LogFolder
@@ -222,9 +166,20 @@ final class FileSlot {
 
     var name: String { kind.name(of: baseOffset) + suffix }
     var path: String { folder.path(name) }
+    /// Whether a deferred step has yet to put the file at its path.
+    var isDeferred: Bool { folder.deferred?.changes(path) ?? false }
 
     func open() throws(FileFault) -> any OpenFile { try folder.files.file(of: self) }
     func close() { folder.files.close(self) }
+
+    /// Opens the file while its name still ends in `suffix`.
+    func openBeforeRename(from suffix: String) throws(FileFault) {
+        // Opening would replace a missing file with an empty one.
+        guard try folder.directory.fileSystem.attributes(path + suffix) != nil else {
+            throw FileFault(operation: "open", path: path + suffix, code: systemNoEntry)
+        }
+        _ = try folder.files.file(of: self, suffix: suffix)
+    }
 }
 
 /// The files of a segment, by suffix.

@@ -47,12 +47,17 @@ struct AbortedIndexChecksums {
         if bySegment.removeValue(forKey: base) != nil { isFileStale = true }
     }
 
+    /// Sets the checksum of a cleaned segment, whose index is not at its path yet.
+    mutating func set(_ checksum: UInt32, of base: Offset) {
+        if bySegment.updateValue(checksum, forKey: base) != checksum { isFileStale = true }
+    }
+
     /// Adds the missing checksums, and drops those of removed segments.
     /// - Parameter changed: a segment whose index may differ from its known checksum.
     /// - Returns: the file, if it must be written.
     mutating func update(
-        _ segments: [Segment], changed: Offset, in folder: LogFolder
-    ) throws(FileFault) -> DeferredRoll.Replacement? {
+        _ segments: [Segment], changed: Offset?, in folder: LogFolder
+    ) throws(FileFault) -> (path: String, bytes: [UInt8])? {
         var current: [Offset: UInt32] = [:]
         for segment in segments where segment.indexes.aborted?.count ?? 0 > 0 {
             let base = segment.baseOffset
@@ -77,25 +82,20 @@ struct AbortedIndexChecksums {
 
     private static func index(of base: Offset, in folder: LogFolder) throws(FileFault) -> [UInt8]? {
         let path = folder.path(SegmentFileKind.txnindex.name(of: base.rawValue))
-        return try folder.fileSystem.contents(path, max: .max)
+        return try folder.fileSystem(for: path).contents(path, max: .max)
     }
 
-    private static func checksum(_ bytes: [UInt8]) -> UInt32 {
+    static func checksum(_ bytes: [UInt8]) -> UInt32 {
         bytes.withUnsafeBytes { crc32c($0) }
     }
 }
 
 extension PartitionLog {
-    /// Saves the checksums after a segment was finished or replaced.
-    func saveAbortedChecksums(changed base: Offset) throws(FileFault) {
-        guard let (path, bytes) = try takeAbortedChecksums(changed: base) else { return }
-        try folder.fileSystem.replaceContents(path, with: bytes, durably: false)
-    }
-
-    /// Like `saveAbortedChecksums`, but the caller writes the file.
-    func takeAbortedChecksums(changed base: Offset) throws(FileFault) -> DeferredRoll.Replacement? {
-        let file = try abortedChecksums.update(segments, changed: base, in: folder)
-        if let file, !unsyncedFiles.contains(file.path) { unsyncedFiles.append(file.path) }
-        return file
+    /// Saves the checksums in a deferred step, after a segment was finished or replaced.
+    func saveAbortedChecksums(changed base: Offset?) throws(FileFault) {
+        guard let (path, bytes) = try abortedChecksums.update(segments, changed: base, in: folder)
+        else { return }
+        if !unsyncedFiles.contains(path) { unsyncedFiles.append(path) }
+        folder.deferSteps([.replace(path, with: bytes)])
     }
 }

@@ -66,6 +66,15 @@ final class IndexFile {
         handedCount = 0
     }
 
+    /// Whether a deferred step has yet to create the file.
+    var awaitsCreation: Bool { storedCount == 0 && slot.isDeferred }
+
+    /// Writes a file that does not exist yet in a deferred step. The entries also stay in memory.
+    func deferStore(beforeAppendsTo log: FileSlot? = nil) {
+        precondition(storedCount == 0, "the new file gets all entries")
+        slot.folder.deferSteps([.replace(slot.path, with: tail)], beforeAppendsTo: log)
+    }
+
     /// Drops the entries from `count` on, in memory and in the file.
     func truncate(to count: Int) throws(FileFault) {
         precondition(count >= 0 && count <= self.count, "an index is cut within its entries")

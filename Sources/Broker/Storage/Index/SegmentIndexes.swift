@@ -95,13 +95,18 @@ final class SegmentIndexes {
             entrySize: AbortedTransaction.size, storedCount: storedCount)
     }
 
-    /// Notes an aborted transaction whose marker comes next. It is in the file at once: cleaners
-    /// read it there.
-    func add(_ transaction: AbortedTransaction) throws(FileFault) {
+    /// Notes an aborted transaction whose marker comes next. It is in the file before the marker is
+    /// written, because cleaners read it there.
+    /// - Parameter log: the segment's file, if its next append can create the index.
+    func add(
+        _ transaction: AbortedTransaction, beforeAppendsTo log: FileSlot? = nil
+    ) throws(FileFault) {
         let index = aborted ?? abortedIndex(storedCount: 0)
+        let exists = aborted != nil && !index.awaitsCreation
         aborted = index
         index.append { $0.copyBytes(from: transaction.bytes) }
-        try index.store()
+        guard let log, !exists else { return try index.store() }
+        index.deferStore(beforeAppendsTo: log)
     }
 
     /// Removes the index of aborted transactions before it is rebuilt. An empty file would count as
@@ -245,8 +250,9 @@ final class SegmentIndexes {
 
     /// Writes what waits in memory.
     func store() throws(FileFault) {
-        try offsets.store()
-        try times.store()
+        for index in [offsets, times] {
+            if index.awaitsCreation { index.deferStore() } else { try index.store() }
+        }
     }
 
     func close() {

@@ -14,7 +14,7 @@ struct SideWrite: Sendable {
 package struct StagedAppend: Sendable {
     /// Counts appends of this log: `written` is told in this order.
     package let number: UInt64
-    /// Nil with a roll, or if the log has already written the bytes because too many files are held
+    /// Nil with a gate, or if the log has already written the bytes because too many files are held
     /// open.
     let file: (any OpenFile)?
     /// Where in the file the bytes go.
@@ -34,14 +34,13 @@ package struct StagedAppend: Sendable {
         let replacement: [UInt8]?
         let offsetWrite: SideWrite?
         let timeWrite: SideWrite?
-        /// Set while the segment's files may not exist.
-        let roll: DeferredRoll?
+        let gate: AppendGate?
 
         init(
             replacement: [UInt8]?, offsetWrite: SideWrite?, timeWrite: SideWrite?,
-            roll: DeferredRoll?
+            gate: AppendGate?
         ) {
-            (self.replacement, self.roll) = (replacement, roll)
+            (self.replacement, self.gate) = (replacement, gate)
             (self.offsetWrite, self.timeWrite) = (offsetWrite, timeWrite)
         }
 
@@ -55,8 +54,8 @@ package struct StagedAppend: Sendable {
     /// The bytes to write instead of the caller's, where the batch was encoded again.
     package var replacement: [UInt8]? { extras?.replacement }
 
-    /// Whether `perform` may create files, which can block even while writes are fast.
-    package var createsFiles: Bool { extras?.roll != nil }
+    /// Whether `perform` may create or sync files, which can block even while writes are fast.
+    package var createsFiles: Bool { extras?.gate != nil }
 
     /// The same as `perform`, unless the directory has failed: behind a batch that a full disk cut
     /// short, the next one would look like damage at the next start.
@@ -76,7 +75,7 @@ package struct StagedAppend: Sendable {
     /// - Parameter bytes: those that were staged; ignored where there is a replacement.
     package func perform(_ bytes: UnsafeRawBufferPointer) throws(FileFault) {
         var file = file
-        if let roll = extras?.roll { file = try roll.openLog() }
+        if let gate = extras?.gate { file = try gate.openLog() }
         guard let file else { return }
         if let replacement = extras?.replacement {
             try file.write(replacement, at: position)
@@ -139,11 +138,13 @@ package struct FlushJob: Sendable {
     /// Files that the job opens one at a time. Those that were deleted meanwhile are skipped.
     let paths: [String]
     let directories: [String]
+    let steps: DeferredSteps?
     let epochs: DeferredReplacement?
     let fileSystem: any FileSystem
 
     /// Writes the leader epochs. Syncs the files, then the directories that got new names. Blocks.
     package func perform() throws(FileFault) {
+        try steps?.perform()
         try epochs?.perform(in: fileSystem)
         for file in files { try file.sync() }
         for path in paths {
@@ -157,16 +158,16 @@ package struct FlushJob: Sendable {
     }
 }
 
-/// Files of removed segments whose `file.delete.delay.ms` has passed; for a disk thread.
+/// A log's deferred steps, and the files whose `file.delete.delay.ms` has passed; for a disk thread.
 package struct RemovalJob: Sendable {
     package let paths: [String]
     /// They come before the removal.
-    let renames: [DeferredRenames]
+    let steps: DeferredSteps?
     let fileSystem: any FileSystem
 
     /// Removes the files. Blocks.
     package func perform() throws(FileFault) {
-        for batch in renames { try batch.perform() }
+        try steps?.perform()
         for path in paths { try fileSystem.removeIfPresent(path) }
     }
 }

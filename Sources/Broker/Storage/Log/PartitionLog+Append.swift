@@ -166,7 +166,9 @@ extension PartitionLog {
         if epochs.entries.last?.start == header.baseOffset { areEpochsUnsaved = true }
         let aborted = producerStates.update(header, marker: marker, now: now.instant)
         guard let aborted else { return }
-        try folder.guarded { () throws(FileFault) in try segment.indexes.add(aborted) }
+        try folder.guarded { () throws(FileFault) in
+            try segment.indexes.add(aborted, beforeAppendsTo: segment.log)
+        }
     }
 
     /// A staged append keeps its files open. If the shard holds too many, the bytes are written now
@@ -176,11 +178,11 @@ extension PartitionLog {
         maxTimestamp: Timestamp, replacement: [UInt8]?, now: Moment, write: Writer
     ) throws(StorageError) -> StagedAppend {
         try folder.guarded { () throws(FileFault) in
-            let roll = folder.roll
-            var file = roll == nil ? try segment.log.open() : nil
-            let mayHold = roll == nil && folder.files.allowsHolding
+            let gate = folder.gate
+            var file = gate == nil ? try segment.log.open() : nil
+            let mayHold = gate == nil && folder.files.allowsHolding
             // A write must not overtake an earlier one, which holds this file anyway.
-            let writesNow = roll == nil && !mayHold && pending.last?.isWritten != false
+            let writesNow = gate == nil && !mayHold && pending.last?.isWritten != false
             if writesNow, let file = file.take() {
                 if let replacement {
                     try file.write(replacement, at: position)
@@ -193,10 +195,10 @@ extension PartitionLog {
             let offsetWrite = mayHold ? try segment.indexes.offsets.takeWrite() : nil
             let timeWrite = mayHold ? try segment.indexes.times.takeWrite() : nil
             var extras: StagedAppend.Extras?
-            if replacement != nil || offsetWrite != nil || timeWrite != nil || roll != nil {
+            if replacement != nil || offsetWrite != nil || timeWrite != nil || gate != nil {
                 extras = StagedAppend.Extras(
                     replacement: replacement, offsetWrite: offsetWrite, timeWrite: timeWrite,
-                    roll: roll)
+                    gate: gate)
             }
             stagedEndOffset = last + 1
             pending.append(
@@ -225,7 +227,7 @@ extension PartitionLog {
         if let extras = done.extras {
             if let write = extras.offsetWrite { done.segment.indexes.offsets.confirm(write) }
             if let write = extras.timeWrite { done.segment.indexes.times.confirm(write) }
-            if extras.roll === folder.roll { folder.roll = nil }
+            if extras.gate === folder.gate { folder.gate = nil }
         }
         unflushedBytes &+= append.byteCount
         endOffset = done.end
@@ -238,7 +240,7 @@ extension PartitionLog {
     @discardableResult
     package func failed(_ fault: FileFault) -> Bool {
         isFlushing = false
-        cancelRolls()
+        folder.cancelSteps()
         pending.removeAll()
         return folder.directory.takeOffline(fault)
     }

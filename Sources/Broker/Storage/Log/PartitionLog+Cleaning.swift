@@ -64,7 +64,7 @@ extension PartitionLog {
         precondition(!isCleaning, "a log is cleaned once at a time")
         (isCleaning, isCleaningVoid) = (true, false)
         return CleaningJob(
-            directory: folder.directory, name: folder.name, config: config,
+            directory: folder.directory, steps: folder.deferred, name: folder.name, config: config,
             sources: segments.prefix { $0.baseOffset < dirt.limit }.map(\.source),
             bases: segments.map(\.baseOffset), limit: dirt.limit,
             firstDirty: max(cleanedOffset, startOffset), horizonsEnd: horizonsEnd,
@@ -92,8 +92,14 @@ extension PartitionLog {
     package func cleaningEnded(_ outcome: CleaningJob.Outcome?) -> Bool {
         isCleaning = false
         guard let outcome, !isCleaningVoid else { return false }
+        earlierCleanedOffset = cleanedOffset
         (cleanedOffset, horizonsEnd) = (outcome.end, max(horizonsEnd, outcome.end))
         return true
+    }
+
+    /// The value of `cleanedOffset` for a checkpoint, which must not run ahead of the files.
+    package var storedCleanedOffset: Offset {
+        folder.deferred == nil ? cleanedOffset : min(cleanedOffset, earlierCleanedOffset)
     }
 
     /// All of the log counts as dirty again.
@@ -105,40 +111,28 @@ extension PartitionLog {
         _ range: Range<Int>, by group: CleaningJob.Group, now: Moment
     ) throws(StorageError) {
         let base = segments[range.lowerBound].baseOffset
-        let kinds = [SegmentFileKind.log, .index, .timeindex, .txnindex]
+        let segment = Segment(
+            folder: folder, baseOffset: base, size: group.size, offsetCount: group.offsetCount,
+            timeCount: group.timeCount, abortedCount: group.abortedCount, now: now.timestamp)
+        let indexes = [segment.indexes.offsets, segment.indexes.times, segment.indexes.aborted]
+        let slots = [segment.log] + indexes.compactMap { $0?.slot }
+        // With the files open, readers do not wait for the renames.
         try folder.guarded { () throws(FileFault) in
-            for kind in kinds {
-                try renameIfPresent(kind, of: base, from: group.suffix, to: ".swap")
-            }
+            for slot in slots { try slot.openBeforeRename(from: group.suffix) }
         }
+        func renames(from old: String, to new: String) -> [DeferredSteps.Step] {
+            slots.map { .rename($0.path + old, to: $0.path + new, mayBeMissing: false) }
+        }
+        folder.deferSteps(renames(from: group.suffix, to: ".swap"))
         // Whoever is sending from them has them open. For longer a fast cleaning would fill the
         // disk.
         try remove(
             segments: range, now: now.instant, keepsSnapshotOf: base,
             suffix: group.suffix + ".deleted", delayMax: .seconds(1))
-        try folder.guarded { () throws(FileFault) in
-            for kind in kinds.reversed() {
-                try renameIfPresent(kind, of: base, from: ".swap", to: "")
-            }
-        }
-        segments.insert(
-            Segment(
-                folder: folder, baseOffset: base, size: group.size, offsetCount: group.offsetCount,
-                timeCount: group.timeCount, abortedCount: group.abortedCount, now: now.timestamp),
-            at: range.lowerBound)
-        try folder.guarded { () throws(FileFault) in try saveAbortedChecksums(changed: base) }
-    }
-
-    private func renameIfPresent(
-        _ kind: SegmentFileKind, of base: Offset, from old: String, to new: String
-    ) throws(FileFault) {
-        let path = folder.path(kind.name(of: base.rawValue))
-        do throws(FileFault) {
-            try folder.fileSystem.rename(path + old, to: path + new)
-        } catch {
-            // Only the index of aborted transactions may be missing.
-            guard kind == .txnindex, error.isMissing else { throw error }
-        }
+        folder.deferSteps(renames(from: ".swap", to: "").reversed())
+        segments.insert(segment, at: range.lowerBound)
+        if group.abortedCount > 0 { abortedChecksums.set(group.abortedChecksum, of: base) }
+        try folder.guarded { () throws(FileFault) in try saveAbortedChecksums(changed: nil) }
     }
 }
 

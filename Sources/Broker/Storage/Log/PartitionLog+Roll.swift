@@ -15,59 +15,41 @@ extension PartitionLog {
         // A replica may copy gaps that a cleaning left. They stay within segments: between two they
         // would be taken for a hole after a kill.
         let isNear = last - stagedEndOffset <= Int64(Int32.max)
-        try deferRoll(at: isNear ? stagedEndOffset : first, now: now.timestamp)
+        try roll(at: isNear ? stagedEndOffset : first, now: now.timestamp)
     }
 
-    /// Begins a new segment at the staged end or beyond it, and creates its files.
+    /// Begins a new segment at the staged end or beyond it. Deferred steps create its files.
     func roll(at offset: Offset, now: Timestamp) throws(FileFault) {
-        try deferRoll(at: offset, now: now)
-        try folder.finishRoll()
-    }
-
-    private func deferRoll(at offset: Offset, now: Timestamp) throws(FileFault) {
         precondition(offset >= stagedEndOffset, "a segment begins at the log's end")
-        try folder.finishRoll()
         let former = active
-        var replacements: [DeferredRoll.Replacement] = []
         if former.size == 0 {
             // Nothing was appended: the new one takes its place, under another name.
             if former.baseOffset == offset { return }
             former.close()
-            for name in former.fileNames() {
-                try folder.fileSystem.removeIfPresent(folder.path(name))
-            }
+            folder.deferSteps(former.fileNames().map { .remove(folder.path($0)) })
             segments.removeLast()
         } else {
             try former.finish()
-            if let file = try takeAbortedChecksums(changed: former.baseOffset) {
-                replacements.append(file)
-            }
+            try saveAbortedChecksums(changed: former.baseOffset)
         }
-        replacements.append(takeSnapshot(at: offset))
+        saveSnapshot(at: offset)
         let segment = Segment(folder: folder, baseOffset: offset, now: now)
-        folder.roll = DeferredRoll(segment, after: replacements, in: folder.fileSystem)
+        folder.deferSteps(
+            [
+                .create(segment.indexes.offsets.slot.path, .replace),
+                .create(segment.indexes.times.slot.path, .replace),
+                .create(segment.log.path, .readWrite),
+            ], beforeAppendsTo: segment.log)
         unsyncedNames += 1
         segments.append(segment)
         tail.removeAll()
     }
 
-    /// Drops the appends in flight that would open a path: the directory may get another owner.
-    func cancelRolls() {
-        for index in 0..<pending.count { pending[index].extras?.roll?.cancel() }
-        folder.roll.take()?.cancel()
-    }
-
-    /// Writes what is known of the producers, as of the staged end.
-    func writeSnapshot(at offset: Offset) throws(FileFault) {
-        let (path, bytes) = takeSnapshot(at: offset)
-        try folder.fileSystem.replaceContents(path, with: bytes, durably: false)
-    }
-
-    /// The caller writes the file, and the next flush syncs it.
-    private func takeSnapshot(at offset: Offset) -> DeferredRoll.Replacement {
+    /// Writes the producers as of the staged end in a deferred step. The next flush syncs the file.
+    func saveSnapshot(at offset: Offset) {
         let path = folder.path(SegmentFileKind.snapshot.name(of: offset.rawValue))
         unsyncedFiles.append(path)
-        return (path, ProducerSnapshotFile.encode(producerStates))
+        folder.deferSteps([.replace(path, with: ProducerSnapshotFile.encode(producerStates))])
     }
 
     /// How much earlier than `segment.ms` a segment is rolled: not at random, but differently for

@@ -43,7 +43,7 @@ extension PartitionLog {
                 maxTimestamp: now, byteCount: Int64(slice?.byteCount ?? 0),
                 nonce: Int64(nonce() >> 1)),
             index: description, path: segments[index].log.path, position: slice?.position ?? 0,
-            chunkBytes: chunkBytes, fileSystem: folder.fileSystem)
+            chunkBytes: chunkBytes, fileSystem: folder.fileSystem(for: segments[index].log.path))
     }
 
     /// Closes the active segment if it has been idle for `local.retention.ms` or has expired.
@@ -114,7 +114,9 @@ extension PartitionLog {
     }
 
     private func lastWrite(of segment: Segment) throws(FileFault) -> Timestamp? {
-        try folder.fileSystem.attributes(segment.log.path).map { Timestamp($0.modifiedMs) }
+        guard segment.written > 0 || !segment.log.isDeferred else { return segment.createdAt }
+        let path = segment.log.path
+        return try folder.fileSystem(for: path).attributes(path).map { Timestamp($0.modifiedMs) }
     }
 
     private var liveBytes: Int64 { closedBytes(from: startOffset) + active.size }
@@ -177,7 +179,7 @@ extension PartitionLog {
     /// The encoded `LocalStart`, for a follower.
     package func localStartSlice() throws(StorageError) -> LogSlice? {
         let bytes = try folder.guarded { () throws(FileFault) in
-            try folder.fileSystem.contents(folder.path(LocalStart.fileName), max: .max)
+            try directory.fileSystem.contents(folder.path(LocalStart.fileName), max: .max)
         }
         return bytes.map { LogSlice($0, $0.indices, at: localStartOffset) }
     }

@@ -77,7 +77,7 @@ extension PartitionLog {
             if count == segments.count { try roll(at: stagedEndOffset, now: now.timestamp) }
         }
         guard count > 0 else { return 0 }
-        try remove(segments: 0..<count, now: now.instant, defersRenames: true)
+        try remove(segments: 0..<count, now: now.instant)
         if segments[0].baseOffset > startOffset {
             startOffset = segments[0].baseOffset
             if epochs.truncateStart(to: startOffset) { areEpochsUnsaved = true }
@@ -85,7 +85,8 @@ extension PartitionLog {
         return count
     }
 
-    /// Renames the segments' files to `.deleted`; they go after `file.delete.delay.ms`.
+    /// Renames the segments' files to `.deleted` in deferred steps. They are removed after
+    /// `file.delete.delay.ms`.
     ///
     /// - Parameters:
     ///   - replaced: where another segment takes the place; the producers' snapshot stays.
@@ -93,46 +94,39 @@ extension PartitionLog {
     ///     may still wait to be removed: a name that is taken over frees their blocks at once,
     ///     which takes long.
     ///   - delayMax: how long the files stay at most.
-    ///   - defersRenames: leaves the renames to the next job of `dueRemovals`, or to the log's next
-    ///     file operation if that comes first.
     func remove(
         segments range: Range<Int>, now: Instant, keepsSnapshotOf replaced: Offset? = nil,
-        suffix: String = ".deleted", delayMax: Duration = .milliseconds(Int64.max),
-        defersRenames: Bool = false
+        suffix: String = ".deleted", delayMax: Duration = .milliseconds(Int64.max)
     ) throws(StorageError) {
         let paths = segments[range].flatMap { segment in
             segment.fileNames(withSnapshot: segment.baseOffset != replaced).map(folder.path)
         }
-        let renames = try folder.guarded { () throws(FileFault) in
-            try folder.finishRenames()
-            let renames = DeferredRenames(paths, adding: suffix, in: folder.fileSystem)
-            for segment in segments[range] { segment.close() }
-            if !defersRenames { try renames.perform() }
-            return renames
-        }
-        if defersRenames {
-            folder.renames = renames
-            removals.insert(Removal(due: .zero, paths: [], renames: renames), at: 0)
-        }
+        try folder.checkOnline()
+        for segment in segments[range] { segment.close() }
+        folder.deferSteps(paths.map { .rename($0, to: $0 + suffix, mayBeMissing: true) })
         segments.removeSubrange(range)
         unsyncedNames += 1
         let delay = min(delayMax, .milliseconds(max(0, config.fileDeleteDelayMs)))
         let place = removals.firstIndex { $0.due > now + delay } ?? removals.count
-        let removal = Removal(due: now + delay, paths: paths.map { $0 + suffix }, renames: renames)
-        removals.insert(removal, at: place)
+        removals.insert(Removal(due: now + delay, paths: paths.map { $0 + suffix }), at: place)
     }
 
     /// When `dueRemovals` next has something.
-    package var nextRemoval: Instant? { removals.first?.due }
+    package var nextRemoval: Instant? { folder.hasUnscheduledSteps ? .zero : removals.first?.due }
 
-    /// Files whose delay has passed: for a disk thread. Each is given once.
+    /// Deferred steps, and files whose delay has passed: for a disk thread. Each is given once.
     package func dueRemovals(now: Instant) -> RemovalJob? {
-        let due = removals.prefix { $0.due <= now }
-        guard !due.isEmpty else { return nil }
+        guard let nextRemoval, nextRemoval <= now else { return nil }
+        let (due, steps) = (removals.prefix { $0.due <= now }, folder.takeUnscheduled())
+        guard !due.isEmpty || steps != nil else { return nil }
         defer { removals.removeFirst(due.count) }
         return RemovalJob(
-            paths: due.flatMap(\.paths), renames: due.compactMap(\.renames),
-            fileSystem: folder.directory.fileSystem)
+            paths: due.flatMap(\.paths), steps: steps, fileSystem: directory.fileSystem)
+    }
+
+    /// Performs the file operations that the log has left to other threads. Blocks on the disk.
+    package func finishDeferredSteps() throws(StorageError) {
+        try folder.guarded { () throws(FileFault) in try folder.finishSteps() }
     }
 
     // Flush
@@ -140,7 +134,8 @@ extension PartitionLog {
     /// Whether the topic's flush settings ask for a flush now, or a segment was finished since the
     /// last. A flush waits for the append that creates a segment's files.
     package func needsFlush(now: Instant) -> Bool {
-        guard endOffset > flushedOffset, !isFlushing, folder.roll == nil else { return false }
+        guard endOffset > flushedOffset, !isFlushing, folder.gate == nil || pending.isEmpty
+        else { return false }
         if keepsHole { return true }
         if endOffset - flushedOffset >= config.flushMessages { return true }
         if segments.count > 1, active.baseOffset > flushedOffset { return true }
@@ -179,12 +174,11 @@ extension PartitionLog {
 
     private func flushJob(sparesActive: Bool = false) throws(StorageError) -> FlushJob {
         let job = try folder.guarded { () throws(FileFault) in
-            try folder.finishRoll()
             deferEpochsToFlush()
             var files: [any OpenFile] = []
             var paths = unsyncedFiles
             func add(_ slot: FileSlot) throws(FileFault) {
-                guard allowsHoldingFiles else { return paths.append(slot.path) }
+                guard allowsHoldingFiles, !slot.isDeferred else { return paths.append(slot.path) }
                 files.append(try slot.open())
             }
             for segment in segments[segmentIndex(for: recoveryPoint)...] {
@@ -204,7 +198,7 @@ extension PartitionLog {
                 end: sparesActive ? min(endOffset, active.baseOffset) : endOffset,
                 isLarge: unflushedBytes > FlushJob.smallBytesMax,
                 segment: active.baseOffset, files: files, paths: paths, directories: directories,
-                epochs: flushingEpochs, fileSystem: folder.fileSystem)
+                steps: folder.deferred, epochs: flushingEpochs, fileSystem: directory.fileSystem)
         }
         unflushedBytes = 0
         unsyncedFiles = []
@@ -225,160 +219,6 @@ extension PartitionLog {
         unflushedSince = endOffset > flushedOffset ? now : nil
     }
 
-    // Truncation
-
-    /// Cuts the log at `offset` (a follower, or a quorum replica): the batch that holds it and all
-    /// after it are gone, and epochs that begin there or later, with or without records.
-    ///
-    /// No append may be in flight (`hasAppendsInFlight`); a flush may be under way. Where less is
-    /// left than was flushed, the recovery point on disk speaks of what was cut: it must be written
-    /// again before the log grows by a segment. So must the start offset where it went back.
-    /// - Parameter keepsProducers: breaks a rule in a simulation: what is known of producers speaks
-    ///   of what was cut.
-    package func truncate(
-        to offset: Offset, now: Moment, keepsProducers: Bool = false
-    ) throws(StorageError) {
-        precondition(pending.isEmpty, "no append is in flight when a log is cut")
-        guard offset < endOffset else {
-            if epochs.truncateEnd(to: endOffset) { areEpochsUnsaved = true }
-            return
-        }
-        try settleLocalStart(now: now.instant)
-        // Nothing before the start can be read: what the leader has there is to come whole.
-        guard offset >= startOffset, offset > segments[0].baseOffset || offset == boundary else {
-            // A later start offset would give up the remote records before it.
-            return try restart(at: boundary == nil ? offset : min(offset, startOffset), now: now)
-        }
-        let index = segmentIndex(for: offset)
-        // Before anything goes: it may find damage.
-        let position = try position(ofBatchWith: offset, in: segments[index])
-        let wasFlushed = mayBeOnDisk(from: offset)
-        // A kill during the truncation must not look like lost records.
-        endEntry?.end = .zero
-        defer { endEntry?.end = endOffset }
-        if index + 1 < segments.count {
-            try remove(segments: index + 1..<segments.count, now: now.instant)
-            // Their names would be back after a power cut, beside what is written in their place.
-            if wasFlushed { try syncFolder() }
-        }
-        let segment = active
-        tail.removeAll()
-        let end = try folder.guarded { () throws(FileFault) in
-            try segment.indexes.truncate(to: offset)
-            let file = try segment.log.open()
-            try file.truncate(to: position)
-            // What is written there next may be lost with the power: then what was cut would be
-            // back in its place, sound and of an earlier epoch.
-            if wasFlushed { try file.sync() }
-            segment.reset(size: position)
-            return try TailScan.end(of: segment)
-        }
-        guard let end else {
-            throw .malformed(path: segment.log.path, reason: "no valid end offset after truncation")
-        }
-        (endOffset, stagedEndOffset) = (end, end)
-        flushedOffset = min(flushedOffset, end)
-        (cleanedOffset, horizonsEnd) = (min(cleanedOffset, end), min(horizonsEnd, end))
-        startOffset = min(startOffset, end)
-        try noteCut(to: end)
-        if epochs.truncateEnd(to: end) { areEpochsUnsaved = true }
-        if !keepsProducers { try reloadProducers(now: now) }
-    }
-
-    /// Cuts the log at `holeAtOpening`, for a leader to send all from there on: asked for what
-    /// follows the log's end alone, it would never send what is missing.
-    package func cutAtHole(now: Moment) throws(StorageError) {
-        guard let hole = holeAtOpening else { return }
-        try truncate(to: hole, now: now)
-        foundHole = nil
-    }
-
-    /// Notes that records are missing, unless nothing ever was in their place: a process that was
-    /// killed leaves at most an empty segment behind what it had not written.
-    package func noteHole() throws(StorageError) {
-        guard let hole = holeAtOpening,
-            segments.contains(where: { $0.baseOffset > hole && $0.size > 0 })
-        else { return }
-        try folder.guarded { () throws(FileFault) in try folder.directory.noteLoss() }
-    }
-
-    /// Nobody is known to have what is missing: what lies behind it stays. The next flush is due,
-    /// and a checkpoint after it: a hole that is found again counts against what came since.
-    package func keepHole() {
-        guard let hole = holeAtOpening else { return }
-        (foundHole, keepsHole) = (nil, true)
-        flushedOffset = min(flushedOffset, hole)
-    }
-
-    private func syncFolder() throws(StorageError) {
-        try folder.guarded { () throws(FileFault) in
-            try folder.fileSystem.syncDirectory(folder.path)
-        }
-    }
-
-    private func noteCut(to end: Offset) throws(StorageError) {
-        isCleaningVoid = true
-        if isFlushing { cutDuringFlush = min(cutDuringFlush ?? end, end) }
-        try folder.guarded { () throws(FileFault) in try CleanedRange.limit(to: end, in: folder) }
-    }
-
-    private func position(
-        ofBatchWith offset: Offset, in segment: Segment
-    ) throws(StorageError) -> Int64 {
-        guard let slice = try read(from: offset, maxBytes: 1, upTo: endOffset, minOneBatch: true),
-            slice.segmentBaseOffset == segment.baseOffset
-        else { return segment.written }
-        // Logs part between batches. One that begins before may be damaged, and claim offsets that
-        // it does not have: all that is committed behind it would go.
-        guard slice.baseOffset < offset else { return slice.position }
-        var scanner = BatchScanner(slice.file, from: slice.position, to: segment.written)
-        let step = try folder.guarded { () throws(FileFault) in try scanner.nextBatch() }
-        if case .bad(let position, let reason) = step {
-            throw .malformed(
-                path: segment.log.path,
-                reason: "at byte \(position): \(reason); the log was not truncated")
-        }
-        return slice.position
-    }
-
-    /// Empties the log and begins at `offset`. As for `truncate`, no append may be in flight.
-    package func restart(at offset: Offset, now: Moment) throws(StorageError) {
-        precondition(pending.isEmpty, "no append is in flight when a log is cut")
-        endEntry?.end = .zero
-        defer { endEntry?.end = endOffset }
-        try settleLocalStart(now: now.instant)
-        try remove(segments: 0..<segments.count, now: now.instant)
-        try removeLocalStart()
-        if mayBeOnDisk(from: startOffset) { try syncFolder() }
-        let segment = Segment(folder: folder, baseOffset: offset, now: now.timestamp)
-        try folder.guarded { () throws(FileFault) in
-            // What they say of producers is not true of what comes in the same place.
-            for entry in try folder.fileSystem.list(folder.path)
-            where SegmentFileKind.parse(entry.name)?.kind == .snapshot {
-                try folder.fileSystem.removeIfPresent(folder.path(entry.name))
-            }
-            try segment.create()
-        }
-        segments = [segment]
-        (startOffset, endOffset, stagedEndOffset, foundHole) = (offset, offset, offset, nil)
-        (flushedOffset, cleanedOffset, horizonsEnd) = (offset, offset, offset)
-        flushedSegment = offset
-        unflushedSince = nil
-        try noteCut(to: offset)
-        tail.removeAll()
-        producerStates.removeAll()
-        epochs = LeaderEpochs()
-        try folder.guarded { () throws(FileFault) in try writeEpochs(durably: true) }
-    }
-
-    /// Breaks a rule in a simulation: all producers are new.
-    package func forgetProducers() { producerStates.removeAll() }
-
-    func reloadProducers(now: Moment) throws(StorageError) {
-        var loader = LogLoader(folder: folder, config: config, now: now)
-        producerStates = try loader.producers(of: segments, end: endOffset)
-    }
-
     // End
 
     /// Clean stop: indexes are final, the producers are in a snapshot, and everything is durable.
@@ -392,13 +232,13 @@ extension PartitionLog {
         cancelFlushingEpochs()
         _ = localStartJob.take()?.file.cancel()
         try folder.guarded { () throws(FileFault) in
-            try folder.finishRenames()
             try active.finish()
             try saveAbortedChecksums(changed: active.baseOffset)
             // Else it would say what is found without it: nothing.
             if endOffset > segments[0].baseOffset || !producerStates.isEmpty {
-                try writeSnapshot(at: endOffset)
+                saveSnapshot(at: endOffset)
             }
+            try folder.finishSteps()
             if !syncs, areEpochsUnsaved { try writeEpochs(durably: false) }
         }
         if syncs {
@@ -426,8 +266,7 @@ extension PartitionLog {
     }
 
     private func putAside(as mark: FolderMark, _ id: Uuid) throws(StorageError) -> String {
-        cancelRolls()
-        folder.renames.take()?.cancel()
+        folder.cancelSteps()
         cancelFlushingEpochs()
         _ = localStartJob.take()?.file.cancel()
         for segment in segments { segment.close() }

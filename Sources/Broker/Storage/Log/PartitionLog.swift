@@ -26,7 +26,6 @@ package final class PartitionLog {
     struct Removal {
         let due: Instant
         let paths: [String]
-        var renames: DeferredRenames?
     }
 
     let folder: LogFolder
@@ -106,6 +105,8 @@ package final class PartitionLog {
     }
     /// Before it no key has an earlier record any more, but for what `min.compaction.lag.ms` keeps.
     package internal(set) var cleanedOffset: Offset
+    /// `cleanedOffset` before the last cleaning, whose segments may not have their names yet.
+    var earlierCleanedOffset: Offset
     /// Before it this replica has set the horizons of deletions: it has cleaned so far once.
     var horizonsEnd: Offset
     /// Bytes of torn or corrupt batches that were cut at opening.
@@ -147,6 +148,7 @@ package final class PartitionLog {
         // A power cut may have brought back what a cleaning had removed.
         horizonsEnd = min(loaded.end, folder.directory.found.cleanedOffsets[folder.name] ?? .zero)
         cleanedOffset = folder.directory.wasStoppedCleanly ? horizonsEnd : .zero
+        earlierCleanedOffset = cleanedOffset
         bytesCutAtOpening = loaded.bytesCut
         (abortedChecksums, rebuiltIndexCount) = (loaded.abortedChecksums, loaded.rebuiltIndexCount)
         foundHole = loaded.hole
@@ -158,7 +160,7 @@ package final class PartitionLog {
     }
 
     deinit {
-        cancelRolls()
+        folder.cancelSteps()
         _ = localStartJob?.file.cancel()
         cancelFlushingEpochs()
         for segment in segments { segment.close() }
