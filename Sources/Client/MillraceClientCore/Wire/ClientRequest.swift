@@ -171,8 +171,21 @@ package enum ClientResponse: Equatable, Sendable {
             for index in response.responses[topic].partitions.indices {
                 let records = response.responses[topic].partitions[index].records
                 guard case .frame(let range)? = records else { continue }
+                // A full response ends in a cut batch. Dropping it here saves a second copy.
+                var end = range.lowerBound
+                let (lengthOffset, overhead) = (8, 12)
+                while end + overhead <= range.upperBound {
+                    let length = frame.loadUnaligned(
+                        fromByteOffset: end + lengthOffset, as: Int32.self
+                    ).bigEndian
+                    // The reader reports an invalid length.
+                    let next = length > 0 ? end + overhead + Int(length) : range.upperBound
+                    guard next <= range.upperBound else { break }
+                    end = next
+                }
+                let kept = end > range.lowerBound ? range.lowerBound..<end : range
                 response.responses[topic].partitions[index].records = .bytes(
-                    Array(UnsafeRawBufferPointer(rebasing: frame[range])))
+                    Array(UnsafeRawBufferPointer(rebasing: frame[kept])))
             }
         }
         return .fetch(response)
