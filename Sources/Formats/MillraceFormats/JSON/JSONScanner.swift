@@ -148,7 +148,7 @@ struct JSONScanner {
         (entries + count).initialize(
             to: JSONEntry(
                 word: word, start: UInt32(truncatingIfNeeded: start), kind: kind, scale: scale))
-        count += 1
+        count &+= 1
     }
 
     @inline(never) private mutating func grow() {
@@ -219,7 +219,7 @@ struct JSONScanner {
     private static func hash(_ name: UnsafePointer<UInt8>, _ length: Int) -> UInt64 {
         var word = eightBytes(name)
         if length < 8 {
-            word &= ~(~0 << UInt64(truncatingIfNeeded: 8 * length))
+            word &= ~(~0 &<< UInt64(truncatingIfNeeded: 8 &* length))
         } else {
             let last = eightBytes(name + length - 8)
             word = word &* 31 &+ (last << 29 | last >> 35)
@@ -341,9 +341,9 @@ struct JSONScanner {
         }
         while text[at] &- UInt8(ascii: "0") <= 9 {
             value = value &* 10 &+ UInt64(text[at] &- UInt8(ascii: "0"))
-            at += 1
+            at &+= 1
         }
-        return at - first
+        return at &- first
     }
 
     /// A number that only its text tells exactly.
@@ -366,30 +366,30 @@ struct JSONScanner {
     /// first quote; it is never longer than the text.
     /// - Returns: its length, and whether it is valid Unicode.
     @inline(__always) private func string(_ at: inout Int) throws -> (length: Int, isValid: Bool) {
-        let start = at + 1
-        at = start
-        var seen: UInt64 = 0
-        while true {
-            let word = eightBytes(text + at)
-            let marks = endMarks(word)
-            if marks == 0 {
-                seen |= word
-                at += 8
-                // A call pays off only for long strings, which are usually values.
-                if at - start == 16 { at += millrace_json_plain_prefix(text + at, end - at) }
-                continue
-            }
-            // The bytes below the lowest mark, and the one that is marked.
-            seen |= word & (marks ^ (marks &- 1))
-            at += marks.trailingZeroBitCount >> 3
-            guard text[at] == UInt8(ascii: "\""), seen & 0x8080_8080_8080_8080 == 0 else {
-                let (end, length, isValid) = try richString(start)
-                at = end
-                return (length, isValid)
-            }
-            at += 1
-            return (at - 1 - start, true)
+        let start = at &+ 1
+        /// Like `endMarks`, and also marks the bytes above 0x7F.
+        func marks(at offset: Int) -> UInt64 {
+            let word = eightBytes(text + start + offset)
+            return endMarks(word) | word & 0x8080_8080_8080_8080
         }
+        let length: Int
+        if case let first = marks(at: 0), first != 0 {
+            length = first.trailingZeroBitCount &>> 3
+        } else if case let second = marks(at: 8), second != 0 {
+            length = 8 &+ second.trailingZeroBitCount &>> 3
+        } else {
+            // A call pays off only for long strings, which are usually values.
+            length = 16 &+ millrace_json_plain_prefix(text + start + 16, end &- start &- 16)
+        }
+        guard text[start &+ length] == UInt8(ascii: "\"") else {
+            // With a call on `self`, the compiler copies the whole scanner for every string.
+            let rich = try JSONScanner(text: text, end: end, entries: entries, capacity: 0)
+                .richString(start)
+            at = rich.end
+            return (rich.length, rich.isValid)
+        }
+        at = start &+ length &+ 1
+        return (length, true)
     }
 
     /// A string with escapes or with other letters than those of ASCII.
