@@ -262,7 +262,8 @@ final class RecordScan: WarningScan {
             }
             var result = DecodedRecord.row
             if let bytes { result = try decoder.decode(bytes, into: row) }
-            guard result != .nothing, keyResult != .nothing else { return output.removeLastRow() }
+            // `!=` would be an unspecialized call.
+            if result == .nothing || keyResult == .nothing { return output.removeLastRow() }
             if hasExtras { try extras?.read(record, details, into: row) }
             if !primaryKey.isEmpty { try checkPrimaryKey(at: row) }
             if result == .repairedRow || keyResult == .repairedRow {

@@ -92,6 +92,10 @@ final class JSONRowDecoder: RowDecoder {
             {
                 field.pointee.nulls[row] = false
                 field.pointee.values.assumingMemoryBound(to: UInt64.self)[row] = entry.word
+            } else if entry.kind == .string, type.kind == .string, entry.scale == 0,
+                let column = field.pointee.column
+            {
+                column._withUnsafeGuaranteedRef { $0.set(row, copying: json.bytes(name + 1)) }
             } else {
                 try read(field, in: json, value: name + 1, row: row)
             }
@@ -129,7 +133,14 @@ final class JSONRowDecoder: RowDecoder {
 
     private func setNull(_ field: JSONField, row: Int) {
         guard field.column == nil else { return field.nulls[row] = true }
-        for part in field.parts { setNull(part, row: row) }
+        for index in 0..<field.parts.count {
+            // A call would copy the part.
+            if field.parts[index].column == nil {
+                setNull(field.parts[index], row: row)
+            } else {
+                field.parts[index].nulls[row] = true
+            }
+        }
     }
 
     private func read(

@@ -338,11 +338,31 @@ extension FunctionFactory {
     fileprivate func formatting(isLenient: Bool) -> RowFunction {
         let cache = timeFormats(isLenient: isLenient)
         let zone = zone(of: operands[0].type)
-        return { [frame] call in
-            let (time, format) = (call.integer(0), try cache.compiled(call.text(1)))
+        var showsWholeSeconds = false
+        if case .bytes(let pattern)? = operands[1].literalValue {
+            showsWholeSeconds = !pattern.contains(UInt8(ascii: "S"))
+        }
+        // Consecutive events usually fall into the same second.
+        var lastSecond: Int64?
+        let lastText = ValueWriter()
+        return { [frame, showsWholeSeconds] call in
+            let time = call.integer(0)
+            let second = Civil.floorDivide(time, 1_000_000)
+            if second == lastSecond {
+                let count = lastText.count
+                let copy = UnsafeMutableBufferPointer(
+                    start: try frame.allocate(count), count: count)
+                _ = copy.initialize(fromContentsOf: lastText.bytes)
+                return call.set(text: Bytes(copy))
+            }
+            let format = try cache.compiled(call.text(1))
             let wall = zone?.wallMicros(ofInstant: time) ?? time
             let target = try frame.allocate(format.maxLength)
             let count = format.write(wall, offset: (wall &- time) / 1_000_000, to: target)
+            if showsWholeSeconds {
+                lastSecond = second
+                lastText.reset().append(raw: Bytes(start: target, count: count))
+            }
             call.set(text: Bytes(start: target, count: count))
         }
     }
