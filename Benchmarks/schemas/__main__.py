@@ -5,9 +5,12 @@ import random
 import resource
 import sys
 import tempfile
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from Benchmarks.common.arguments import positive, suite_parser
+from Benchmarks.common.paired import PAIRS, Spread, run_in_turn
 from Benchmarks.common.processes import MILLRACE, Node, run, running_node
 
 FORMATS = ("json", "avro-confluent", "proto-registry")
@@ -37,11 +40,13 @@ def measure(node: Node, script: str) -> tuple[float, str]:
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before, rows
 
 
-def report(title: str, results: list[tuple[float, str]]) -> None:
-    if len({rows for _, rows in results}) > 1:
+def report(title: str, work: Callable[[str], tuple[float, str]]) -> None:
+    results = run_in_turn({kind: partial(work, kind) for kind in FORMATS}, PAIRS)
+    if len({rows for runs in results.values() for _, rows in runs}) > 1:
         sys.exit(f"bench: {title}: the formats give different rows")
-    print(f"{title}: " + ", ".join(f"{kind} {seconds:.2f} s ({seconds / results[0][0]:.2f})"
-                                   for kind, (seconds, _) in zip(FORMATS, results, strict=True)))
+    times = {kind: [seconds for seconds, _ in runs] for kind, runs in results.items()}
+    print(f"{title}: json {Spread.of(times['json'])} s, "
+          + ", ".join(f"{kind} {Spread.of_ratios(times[kind], times['json'])} x json" for kind in FORMATS[1:]), flush=True)
 
 
 def main() -> None:
@@ -56,9 +61,18 @@ def main() -> None:
             file.writelines(order(number, source) + "\n" for number in range(options.records))
         node.fill("orders", [node.work / "orders"])
         copy = table("orders", "orders", "json") + "INSERT INTO t SELECT * FROM orders"
-        report("copying from JSON", [measure(node, table("t", kind, kind) + copy) for kind in FORMATS])
+        copies = dict.fromkeys(FORMATS, 0)
+
+        def on_last_copy(query: str, kind: str) -> tuple[float, str]:
+            return measure(node, table("t", f"{kind}-{copies[kind]}", kind) + query)
+
+        def make_copy(kind: str) -> tuple[float, str]:
+            copies[kind] += 1
+            return on_last_copy(copy, kind)
+
+        report("copying from JSON", make_copy)
         for title, query in QUERIES.items():
-            report(title, [min(measure(node, table("t", kind, kind) + query) for _ in range(3)) for kind in FORMATS])
+            report(title, partial(on_last_copy, query))
 
 
 if __name__ == "__main__":

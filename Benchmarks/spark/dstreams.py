@@ -1,7 +1,9 @@
 """Measure the CPU time of a DStream word count for each batch, with the broker's."""
 import random
+from functools import partial
 from pathlib import Path
 
+from Benchmarks.common.paired import PAIRS, Spread, run_in_turn
 from Benchmarks.common.peers import Peer
 from Benchmarks.common.processes import run, tree_cpu
 from Benchmarks.common.targets import Row
@@ -26,27 +28,30 @@ def write_batches(bench: Bench, name: str, lines: int, count: int) -> Path:
     return directory
 
 
-def cpu_per_batch(bench: Bench, words: int, interval: int, count: int) -> dict[str, float]:
-    name, lines, seconds = f"dstream{words}", words // LINE_WORDS, {}
+def cpu_per_batch(bench: Bench, words: int, interval: int, count: int) -> dict[str, list[float]]:
+    name, lines = f"dstream{words}", words // LINE_WORDS
     directory, arguments = write_batches(bench, name, lines, WARM_UP + count), [str(lines), str(interval)]
     commands: dict[str, list[str | Path]] = {"Millrace": bench.submit(PROGRAM, name, *arguments, settings=""),
                                              "Spark": [bench.spark or "", PROGRAM, directory, *arguments]}
-    for system in bench.systems:
+
+    def measure(system: str) -> float:
         with Peer(system, bench.spark or "", name, 2, bench.node.work, commands[system]) as peer:
             totals = []
             for batch in range(1, WARM_UP + count + 1):
                 if (counted := int(peer.expect("batch"))) != batch * words:
                     raise SystemExit(f"bench: {system} has counted {counted} words in {batch} batches of {words}")
                 totals.append(peer.cpu() + (tree_cpu(bench.node.pid) if system == "Millrace" else 0))
-        seconds[system] = (totals[-1] - totals[WARM_UP - 1]) / count
-    return seconds
+        return (totals[-1] - totals[WARM_UP - 1]) / count
+
+    return run_in_turn({system: partial(measure, system) for system in bench.systems}, PAIRS)
 
 
 def dstreams(bench: Bench, line: int) -> list[Row]:
-    large, small = cpu_per_batch(bench, 1_000_000, 4, 6), cpu_per_batch(bench, 1000, 1, 30)
-    rows = [Row(line, "DStream batch of 1,000 words", small["Millrace"], 0.1, "CPU-s",
-                f"Spark: {small['Spark']:.3g}" if "Spark" in small else ""),
-            Row(line, "DStream batch of 1,000,000 words", large["Millrace"], None, "CPU-s", "")]
-    if "Spark" in large:
-        rows.append(Row(line, "the same", large["Millrace"] / large["Spark"], 0.5, "x Spark", f"Spark: {large['Spark']:.3g}"))
+    rows = []
+    for words, interval, count, cpu_target, ratio_target in (1000, 1, 30, 0.1, None), (1_000_000, 4, 6, None, 0.5):
+        cpu = cpu_per_batch(bench, words, interval, count)
+        rows.append(Row(line, f"DStream batch of {words:,} words", Spread.of(cpu["Millrace"]), cpu_target, "CPU-s", ""))
+        if "Spark" in cpu:
+            rows.append(Row(line, "the same", Spread.of_ratios(cpu["Millrace"], cpu["Spark"]), ratio_target, "x Spark",
+                            f"Spark: {Spread.of(cpu['Spark'])}"))
     return rows

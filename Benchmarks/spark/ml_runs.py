@@ -2,11 +2,14 @@
 import json
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
+from Benchmarks.common.paired import PAIRS, Spread, run_in_turn
 from Benchmarks.common.peers import FIXED_COST_RECORDS, WARM_UP_SHARE, Peer
 from Benchmarks.common.targets import Row
 from Benchmarks.spark.bench import CLIENT, DATASET_NUMBERS, Bench
@@ -60,24 +63,32 @@ def workload(bench: Bench, line: int, name: str, records: int) -> list[Row]:
     copies = records // len(lines)
     training, small = write(work, lines), write(work, lines[:FIXED_COST_RECORDS])
     warm_up, full = write(work, lines, max(1, copies // WARM_UP_SHARE)), write(work, lines, copies)
-    fit, per_row = {}, {}
-    for system in bench.systems:
-        spark = bench.spark if system == "Spark" else None
-        command: list[str | Path] = [spark, PROGRAM, name] if spark else bench.submit(PROGRAM, name)
-        with Peer(system, spark or CLIENT, name, 1, work, command) as peer:
-            peer.expect("ready")
-            fit[system] = max(min(measure(peer, "fit", training) for _ in range(3)), 0.01)
-            for step in "parse", "score":
-                _, fixed, total = (measure(peer, step, data) for data in (warm_up, small, full))
-                per_row[system, step] = max(total - fixed, 0.01) / full.rows * 1e6
-    parse, score = per_row["Millrace", "parse"], per_row["Millrace", "score"]
-    rows = [Row(line, f"{name}, scoring", score, None, "µs/row", ""),
-            Row(line, f"{name}, scoring", score / parse, 3, "x parsing", f"parsing: {parse:.2f} µs/row"),
-            Row(line, f"{name}, fitting {training.rows:,} rows", fit["Millrace"], None, "CPU-s", "")]
+    with ExitStack() as stack:
+        peers = {}
+        for system in bench.systems:
+            spark = bench.spark if system == "Spark" else None
+            command: list[str | Path] = [spark, PROGRAM, name] if spark else bench.submit(PROGRAM, name)
+            peers[system] = stack.enter_context(Peer(system, spark or CLIENT, name, 1, work, command))
+            peers[system].expect("ready")
+            measure(peers[system], "fit", training)
+
+        def per_row(system: str, step: str) -> Callable[[], float]:
+            _, fixed = (measure(peers[system], step, data) for data in (warm_up, small))
+            return lambda: max(measure(peers[system], step, full) - fixed, 0.01) / full.rows * 1e6
+
+        fit = run_in_turn({system: partial(measure, peer, "fit", training) for system, peer in peers.items()}, PAIRS)
+        score = run_in_turn({"parsing": per_row("Millrace", "parse")} | {system: per_row(system, "score") for system in peers},
+                            PAIRS)
+
+    def relative(step: str, results: dict[str, list[float]], other: str, target: float, unit: str) -> Row:
+        return Row(line, f"{name}, {step}", Spread.of_ratios(results["Millrace"], results[other]), target, f"x {other}",
+                   f"{other}: {Spread.of(results[other])} {unit}")
+
+    rows = [Row(line, f"{name}, scoring", Spread.of(score["Millrace"]), None, "µs/row", ""),
+            relative("scoring", score, "parsing", 3, "µs/row"),
+            Row(line, f"{name}, fitting {training.rows:,} rows", Spread.of(fit["Millrace"]), None, "CPU-s", "")]
     if "Spark" in fit:
-        baseline = f"Spark: {per_row['Spark', 'score']:.2f} µs/row; parsing: {per_row['Spark', 'parse']:.2f}"
-        rows += [Row(line, f"{name}, scoring", score / per_row["Spark", "score"], 0.33, "x Spark", baseline),
-                 Row(line, f"{name}, fitting", fit["Millrace"] / fit["Spark"], 1, "x Spark", f"Spark: {fit['Spark']:.2f} CPU-s")]
+        rows += [relative("scoring", score, "Spark", 0.33, "µs/row"), relative("fitting", fit, "Spark", 1, "CPU-s")]
     return rows
 
 

@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 from harness.large_queries import STATEFUL, LargeInput
 
+from Benchmarks.common.paired import PAIRS, Spread
 from Benchmarks.common.peers import FIXED_COST_RECORDS
 from Benchmarks.common.pool_jobs import run_job
 from Benchmarks.common.processes import BUILT, MILLRACE
@@ -18,7 +19,6 @@ from Benchmarks.spark.bench import DATASET_NUMBERS, Bench, Timing
 Variant = TypeVar("Variant")
 Result = TypeVar("Result")
 
-ROUNDS = 3
 IN_MEMORY = "state=memory memory=16g"
 FIRST_ROWS = """SET 'state.backend.type' = '{backend}';
 CREATE TABLE e (id STRING, p AS PROCTIME()) WITH ('connector' = 'kafka', 'topic' = 'events', 'format' = 'json');
@@ -32,13 +32,15 @@ def large_input(bench: Bench, records: int) -> Iterator[Any]:
     data.delete()
 
 
-def ratio(line: int, name: str, own: float, other: float, target: float | None, unit: str, at_least: bool = False) -> Row:
-    return Row(line, name, max(own, 0.01) / max(other, 0.01), target, unit, f"{own:.2f} and {other:.2f} s", at_least)
+def ratio(line: int, name: str, own: Sequence[float], other: Sequence[float], target: float | None, unit: str,
+          at_least: bool = False) -> Row:
+    ratios = Spread.of_ratios((max(value, 0.01) for value in own), (max(value, 0.01) for value in other))
+    return Row(line, name, ratios, target, unit, f"{Spread.of(own).median:.2f} and {Spread.of(other).median:.2f} s", at_least)
 
 
 def alternate(variants: Sequence[Variant], measure: Callable[[Variant], Result]) -> list[list[Result]]:
     """The results of each variant. The variants take turns, because the speed of a virtual machine drifts."""
-    rounds = [[measure(variant) for variant in variants] for _ in range(ROUNDS)]
+    rounds = [[measure(variant) for variant in variants] for _ in range(PAIRS)]
     return [list(results) for results in zip(*rounds, strict=True)]
 
 
@@ -57,7 +59,7 @@ def timings(bench: Bench, name: str, records: int, variants: list[tuple[str, Pat
 
 def against_build(bench: Bench, line: int, name: str, records: int, baseline: Path) -> Row:
     # A build without `spark.millrace.threads` refuses the setting, and uses one thread.
-    own, other = (min(run.cpu for run in runs) - fixed.cpu
+    own, other = ([run.cpu - fixed.cpu for run in runs]
                   for fixed, runs in timings(bench, name, records, [("threads=1", BUILT), ("", baseline)]))
     return ratio(line, f"{name}, CPU on one thread", own, other, 1.1, "x baseline")
 
@@ -76,7 +78,7 @@ def disk(bench: Bench, line: int, records: int) -> list[Row]:
                        for runs in alternate(["threads=1 memory=16m", f"threads=1 {IN_MEMORY}"], partial(data.measure, query))]
                for query in STATEFUL}
         cpu["SQL deduplication"] = alternate(["rocksdb", "hashmap"], sql)
-    return [ratio(line, f"{query}, CPU on disk", min(own), min(other), 3, "x memory") for query, (own, other) in cpu.items()]
+    return [ratio(line, f"{query}, CPU on disk", own, other, 3, "x memory") for query, (own, other) in cpu.items()]
 
 
 def threads(bench: Bench, line: int, records: int) -> list[Row]:
@@ -85,10 +87,14 @@ def threads(bench: Bench, line: int, records: int) -> list[Row]:
     found: dict[str, list[Any]] = {"join": [runs for _, runs in joins]}
     with large_input(bench, records) as data:
         found |= {query: alternate(variants, partial(data.measure, query)) for query in ("batch_join", "udf")}
-    fastest = {query: [min(runs, key=lambda run: run.seconds) for runs in pair] for query, pair in found.items()}
-    return [row for query, (one, two) in fastest.items() for row in (
-        ratio(line, f"{query}, two threads", one.seconds, two.seconds, 1.6, "x as fast", at_least=True),
-        Row(line, f"{query}, busy cores", two.cpu / two.seconds, None, "cores", f"One thread: {one.cpu / one.seconds:.2f}"))]
+
+    def cores(runs: list[Any]) -> Spread:
+        return Spread.of(run.cpu / run.seconds for run in runs)
+
+    return [row for query, (one, two) in found.items() for row in (
+        ratio(line, f"{query}, two threads", [run.seconds for run in one], [run.seconds for run in two], 1.6, "x as fast",
+              at_least=True),
+        Row(line, f"{query}, busy cores", cores(two), None, "cores", f"One thread: {cores(one)}"))]
 
 
 def restart(bench: Bench, line: int, records: int) -> list[Row]:
@@ -98,9 +104,12 @@ def restart(bench: Bench, line: int, records: int) -> list[Row]:
 
     with large_input(bench, records) as data:
         data.run("deduplication", "state=rocksdb")
-        with_copy, into_memory = seconds("state=rocksdb"), seconds(IN_MEMORY)
-        shutil.rmtree(os.environ["MILLRACE_STATE_DIR"])
-        full = seconds("state=rocksdb")
+        with_copy, into_memory, full = [], [], []
+        for _ in range(PAIRS):
+            with_copy.append(seconds("state=rocksdb"))
+            into_memory.append(seconds(IN_MEMORY))
+            shutil.rmtree(os.environ["MILLRACE_STATE_DIR"])
+            full.append(seconds("state=rocksdb"))
         data.check("deduplication")
     return [ratio(line, "restart with a local copy", with_copy, full, 0.33, "x full restore"),
             ratio(line, "restart with a local copy", with_copy, into_memory, None, "x restore into memory")]

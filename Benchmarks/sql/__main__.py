@@ -17,6 +17,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from Benchmarks.common.arguments import interpreter, names, positive, suite_parser
+from Benchmarks.common.paired import PAIRS
 from Benchmarks.sql import nexmark_jobs, nexmark_scripts, parquet_runs, sql_runs
 
 SECTIONS = ["queries", "job", "first-row", "python", "nexmark", "nexmark-jobs", "parquet"]
@@ -27,11 +28,11 @@ def parse_options() -> argparse.Namespace:
     add = parser.add_argument
     add("--only", type=names("section", SECTIONS), default=SECTIONS, metavar="NAME,...", help="run only these sections")
     add("--events", type=positive, help=f"generate this many events (default: 2000000; nexmark-jobs: {nexmark_jobs.EVENTS})")
-    add("--reps", type=positive, help="report the best of this many runs (default: 3); nexmark-jobs: the median (default: 1)")
+    add("--reps", type=positive, help=f"report the median of this many runs (default: {PAIRS}; nexmark-jobs: 1)")
     add("--queries", type=names("query", nexmark_scripts.NAMES), default=nexmark_scripts.NAMES, metavar="NAME,...",
         help="nexmark, nexmark-jobs: run only these queries, such as q4,q9")
     add("--flink", type=interpreter, metavar="PYTHON",
-        help="queries, job, nexmark-jobs: also run Flink, from an interpreter with apache-flink")
+        help="job, nexmark-jobs: also run Flink, from an interpreter with apache-flink")
     options = parser.parse_args()
     if options.events and options.events < 1000:
         parser.error(f"--events is {options.events}; use at least 1000")
@@ -44,7 +45,7 @@ def main() -> None:
     work = Path(tempfile.mkdtemp(prefix="millrace-sql-"))
     # Under root, the worker runs jobs as another user.
     work.chmod(0o755)
-    with sql_runs.cluster(options.events or 2_000_000, options.reps or 3, work) as bench:
+    with sql_runs.cluster(options.events or 2_000_000, options.reps or PAIRS, work) as bench:
         if set(options.only) - {"nexmark", "nexmark-jobs", "parquet"}:
             sql_runs.measure_flat_events(bench, options.only, options.flink)
         if "nexmark" in options.only:

@@ -66,6 +66,9 @@ def run_job(bench: Bench, name: str, script: str, events: Events) -> Cost:
 
     def has_finished() -> bool:
         peaks.append(child_peak_mib(bench.worker_pid))
+        # While the job has a process, frequent commands would compete with it and add to the broker's CPU time.
+        if peaks[-1] and len(peaks) % 20:
+            return False
         [job] = json.loads(run(*node.command("job", "list", "-o", "json")))
         if job["state"] in ("failing", "crash-looping") or job["restarts"]:
             sys.exit(f"sql: {name} failed: {job['trouble']}")

@@ -2,13 +2,13 @@
 import json
 import sys
 from decimal import Decimal
+from functools import partial
 
 import duckdb
 import pyarrow.parquet as pq
 from sql.sql_support import difference
 
-from Benchmarks.common.peers import fastest
-from Benchmarks.sql.sql_runs import Bench, verdict
+from Benchmarks.sql.sql_runs import Bench, duckdb_cpu
 
 GOAL = 3
 # A Parquet row is much cheaper than a JSON event, so the file has more rows.
@@ -36,16 +36,11 @@ def compare_parquet(bench: Bench) -> None:
     table = f"CREATE TABLE sales ({COLUMNS}) WITH ('connector' = 'filesystem', 'path' = '{quoted}', 'format' = 'parquet');"
     print(f"parquet: CPU seconds for {rows:,} rows from pyarrow ({path.stat().st_size / 1e6:.0f} MB), "
           f"compared with DuckDB {duckdb.__version__}", flush=True)
-
-    def run_duckdb(query: str) -> tuple[float, list[tuple[object, ...]]]:
-        return fastest(bench.repetitions, lambda: connection.execute(query).fetchall())
-
     for name, query in QUERIES.items():
-        peer, expected = run_duckdb(query)
+        expected = connection.execute(query).fetchall()
         found = [tuple(json.loads(line, parse_float=Decimal).values()) for line in bench.bounded(table + query).splitlines()]
         if problem := difference(found, expected):
             sys.exit(f"sql: the result of the Parquet query {name} differs from DuckDB's: {problem}")
-        own = bench.cpu(table + query)
-        print(f"  {name:<12} Millrace {own:6.2f}  DuckDB {peer:6.2f}  {own / peer:5.2f} x DuckDB, {verdict(own / peer, GOAL)}",
-              flush=True)
+        bench.compare(name, {"Millrace": partial(bench.cpu_once, table + query),
+                             "DuckDB": partial(duckdb_cpu, connection, query)}, GOAL)
     path.unlink()

@@ -7,16 +7,18 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import partial
 from pathlib import Path
 
 import duckdb
 from harness.waiting import wait_until
 from sql.sql_support import difference
 
-from Benchmarks.common.peers import Peer, fastest
+from Benchmarks.common.paired import Spread, run_in_turn
+from Benchmarks.common.peers import Peer
 from Benchmarks.common.processes import MILLRACE, TIMEOUT_SECONDS, Node, run, tree_cpu
 from Benchmarks.sql import nexmark_scripts
 from Benchmarks.sql.sql_workloads import COLUMNS, QUERIES, Query, declaration, discarding, write_events
@@ -55,15 +57,30 @@ class Bench:
     def bounded(self, text: str) -> str:
         return run(*self.node.command("sql", "--bounded", "--lanes=1", "-o", "json", "-f", self.script(text)))
 
+    def cpu_once(self, text: str, prepare: Callable[[], object] = lambda: None) -> float:
+        """Return the CPU seconds of a bounded run, including its Python process."""
+        prepare()
+        before = children_cpu()
+        self.bounded(text)
+        return children_cpu() - before
+
     def cpu(self, text: str, prepare: Callable[[], object] = lambda: None) -> float:
-        """Return the CPU seconds of the fastest bounded run, including its Python process."""
-        times = []
-        for _ in range(self.repetitions):
-            prepare()
-            before = children_cpu()
-            self.bounded(text)
-            times.append(children_cpu() - before)
-        return min(times)
+        return Spread.of(self.cpu_once(text, prepare) for _ in range(self.repetitions)).median
+
+    def compare(self, name: str, systems: dict[str, Callable[[], float]], goal: float) -> None:
+        """Print each system's CPU seconds, and Millrace's relative to the peer's."""
+        times = run_in_turn(systems, self.repetitions)
+        line = f"  {name:<12} " + "  ".join(f"{system} {Spread.of(values)}" for system, values in times.items())
+        for peer in times.keys() - {"Millrace"}:
+            ratio = Spread.of_ratios(times["Millrace"], times[peer])
+            line += f"  {ratio} x {peer}, {verdict(ratio.median, goal)}"
+        print(line, flush=True)
+
+
+def duckdb_cpu(connection: duckdb.DuckDBPyConnection, query: str) -> float:
+    started = time.process_time()
+    connection.execute(query).fetchall()
+    return time.process_time() - started
 
 
 def open_duckdb(events: Path) -> duckdb.DuckDBPyConnection:
@@ -85,32 +102,13 @@ def check_results(bench: Bench, sample: Path) -> None:
             sys.exit(f"sql: the result of {query.name} differs from DuckDB's: {problem}")
 
 
-def measure_flink(bench: Bench, python: str, events: Path, sample: Path) -> dict[str, float]:
-    """Return the CPU seconds of each query in one warm JVM."""
-    def cpu(query: Query, source: Path) -> float:
-        table = declaration(f"'connector' = 'filesystem', 'path' = 'file://{source}'")
-        return peer.run(bench.script(table + discarding(query.text)), bench.node.work)[0]
-
-    with Peer("Flink_SQL", python, "queries", 1, bench.node.work) as peer:
-        print(f"Running Flink {peer.expect('ready')}", flush=True)
-        for query in QUERIES:
-            cpu(query, sample)
-        return {query.name: min(cpu(query, events) for _ in range(bench.repetitions)) for query in QUERIES}
-
-
-def compare_queries(bench: Bench, events: Path, flink: dict[str, float]) -> None:
+def compare_queries(bench: Bench, events: Path) -> None:
     print(f"queries: CPU seconds, compared with DuckDB {duckdb.__version__}", flush=True)
     connection = open_duckdb(events)
-
-    def duckdb_cpu(query: Query) -> float:
-        hashed = f"SELECT bit_xor(hash(COLUMNS(*))) FROM ({query.for_duckdb})"
-        return fastest(bench.repetitions, lambda: connection.execute(hashed).fetchall())[0]
-
     for query in QUERIES:
-        own, peer = bench.cpu(topic_table("events") + discarding(query.text)), duckdb_cpu(query)
-        other = f"  Flink {flink[query.name]:6.2f}" if flink else ""
-        print(f"  {query.name:<12} Millrace {own:6.2f}  DuckDB {peer:6.2f}{other}  {own / peer:5.2f} x DuckDB, "
-              f"{verdict(own / peer, query.goal)}", flush=True)
+        hashed = f"SELECT bit_xor(hash(COLUMNS(*))) FROM ({query.for_duckdb})"
+        bench.compare(query.name, {"Millrace": partial(bench.cpu_once, topic_table("events") + discarding(query.text)),
+                                   "DuckDB": partial(duckdb_cpu, connection, hashed)}, query.goal)
 
 
 def committed_offset(node: Node, job: str) -> int:
@@ -146,17 +144,29 @@ def run_job(bench: Bench, query: Query, name: str) -> tuple[float, float]:
     return cpu, first_commit
 
 
-def compare_jobs(bench: Bench, flink: dict[str, float]) -> None:
+def compare_jobs(bench: Bench, flink_python: str | None, events: Path, sample: Path) -> None:
     print("job: CPU seconds of an exactly-once job with one lane, including its worker", flush=True)
-    first_commits = []
-    for query in QUERIES:
-        runs = [run_job(bench, query, f"{query.name}-{number}") for number in range(bench.repetitions)]
-        cpu = min(runs)[0]
-        first_commits += [seconds for _, seconds in runs]
-        line = f"  {query.name:<12} Millrace {cpu:6.2f}"
-        if peer := flink.get(query.name):
-            line += f"  Flink {peer:6.2f}  {cpu / peer:5.2f} x Flink, {verdict(cpu / peer, 0.5)}"
-        print(line, flush=True)
+    first_commits: list[float] = []
+
+    def job_cpu(query: Query) -> float:
+        cpu, seconds = run_job(bench, query, f"{query.name}-{len(first_commits)}")
+        first_commits.append(seconds)
+        return cpu
+
+    def flink_cpu(query: Query, source: Path) -> float:
+        table = declaration(f"'connector' = 'filesystem', 'path' = 'file://{source}'")
+        return flink.run(bench.script(table + discarding(query.text)), bench.node.work)[0]
+
+    with ExitStack() as stack:
+        if flink_python:
+            flink = stack.enter_context(Peer("Flink_SQL", flink_python, "queries", 1, bench.node.work))
+            print(f"Running Flink {flink.expect('ready')}", flush=True)
+        for query in QUERIES:
+            systems: dict[str, Callable[[], float]] = {"Millrace": partial(job_cpu, query)}
+            if flink_python:
+                flink_cpu(query, sample)
+                systems["Flink"] = partial(flink_cpu, query, events)
+            bench.compare(query.name, systems, 0.5)
     median = sorted(first_commits)[len(first_commits) // 2]
     print(f"  submission to first commit: median {median:.2f} s, {verdict(median, 2)}", flush=True)
 
@@ -176,7 +186,7 @@ def first_row(bench: Bench) -> None:
             process.kill()
             if not line:
                 sys.exit(f"sql: the query printed no row: {process.communicate()[1].decode(errors='replace')}")
-    print(f"first-row: {min(times):.3f} s with schema inference, {verdict(min(times), 0.3)}", flush=True)
+    print(f"first-row: {Spread.of(times)} s with schema inference, {verdict(Spread.of(times).median, 0.3)}", flush=True)
 
 
 def python_call(bench: Bench) -> None:
@@ -200,19 +210,16 @@ def nexmark(bench: Bench, names: list[str]) -> None:
 def measure_flat_events(bench: Bench, sections: list[str], flink_python: str | None) -> None:
     events, sample = bench.node.work / "events.json", bench.node.work / "sample.json"
     write_events(events, bench.events)
-    print(f"{bench.events:,} events, {events.stat().st_size / 1e6:.0f} MB, best of {bench.repetitions}", flush=True)
+    print(f"{bench.events:,} events, {events.stat().st_size / 1e6:.0f} MB, median of {bench.repetitions}", flush=True)
     bench.node.fill("events", [events])
-    flink: dict[str, float] = {}
     if "queries" in sections or "job" in sections:
         with events.open("rb") as file:
             sample.write_bytes(b"".join(itertools.islice(file, SAMPLE_EVENTS)))
         check_results(bench, sample)
-        if flink_python:
-            flink = measure_flink(bench, flink_python, events, sample)
     if "queries" in sections:
-        compare_queries(bench, events, flink)
+        compare_queries(bench, events)
     if "job" in sections:
-        compare_jobs(bench, flink)
+        compare_jobs(bench, flink_python, events, sample)
     if "first-row" in sections:
         first_row(bench)
     if "python" in sections:

@@ -17,6 +17,7 @@ from harness.ports import free_port
 from stores.store_servers import MariaDB, MongoDB, OpenSearch
 
 from Benchmarks.common.arguments import names, positive, suite_parser
+from Benchmarks.common.paired import PAIRS, Spread
 from Benchmarks.common.peers import Peer
 from Benchmarks.common.processes import MILLRACE
 from Benchmarks.common.targets import Row, print_table
@@ -89,12 +90,13 @@ def measure(store: Store, files: dict[int, Path]) -> list[Row]:
             peer.expect("ready")
             store.write(peer, files[rows], rows)
             memory[rows] = peak_memory(peer.process.pid)
-            for _ in range(2 if rows == large else 0):
+            for _ in range(PAIRS if rows == large else 0):
                 own.append(store.write(peer, files[rows], rows))
                 plain.append(store.write_plainly(files[rows], rows))
-    line, rate = STORES.index(store.name) + 1, large / min(own)
+    line, rate = STORES.index(store.name) + 1, large / Spread.of(own).median
     return [Row(line, store.name, rate, None, "rows/s", ""),
-            Row(line, store.name, min(plain) / min(own), 0.7, "x loop", f"loop: {large / min(plain):,.0f} rows/s", at_least=True),
+            Row(line, store.name, Spread.of_ratios(plain, own), 0.7, "x loop",
+                f"loop: {large / Spread.of(plain).median:,.0f} rows/s", at_least=True),
             Row(line, f"{store.name}, {large:,} rows", memory[large], None, "MiB", f"{small:,} rows: {memory[small]:,.0f} MiB")]
 
 

@@ -1,6 +1,5 @@
 """Measure a broker's CPU time for uncompressed 1 KiB records, with and without schema validation."""
 import json
-import statistics
 import sys
 import tempfile
 from pathlib import Path
@@ -8,6 +7,7 @@ from pathlib import Path
 from confluent_kafka import Producer
 
 from Benchmarks.common.arguments import positive, suite_parser
+from Benchmarks.common.paired import PAIRS, Spread
 from Benchmarks.common.processes import Node, run, running_node, tree_cpu
 
 VALUE = b"\0\0\0\0\1".ljust(1024, b"x")
@@ -35,7 +35,7 @@ def measure(node: Node, topic: str, records: int, validates: bool) -> float:
 def main() -> None:
     parser = suite_parser(__doc__)
     parser.add_argument("--records", type=positive, default=800_000)
-    parser.add_argument("--rounds", type=positive, default=5)
+    parser.add_argument("--rounds", type=positive, default=PAIRS)
     options = parser.parse_args()
     seconds: dict[bool, list[float]] = {False: [], True: []}
     with tempfile.TemporaryDirectory() as work, running_node(Path(work)) as node:
@@ -44,9 +44,8 @@ def main() -> None:
             validates = number % 4 in (1, 2)
             seconds[validates].append(measure(node, f"records-{number}", options.records, validates))
     for validates, values in seconds.items():
-        print(f"validation {'on' if validates else 'off'}: median {statistics.median(values):.2f} s of broker CPU "
-              f"({min(values):.2f} to {max(values):.2f})")
-    print(f"ratio: {statistics.median(seconds[True]) / max(statistics.median(seconds[False]), 0.01):.2f}")
+        print(f"validation {'on' if validates else 'off'}: {Spread.of(values)} s of broker CPU")
+    print(f"ratio: {Spread.of_ratios(seconds[True], (max(value, 0.01) for value in seconds[False]))}")
 
 
 if __name__ == "__main__":
