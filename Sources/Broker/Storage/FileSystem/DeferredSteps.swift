@@ -50,7 +50,7 @@ final class DeferredSteps: Sendable {
         }
     }
 
-    /// Performs each step once. It waits for another thread that is doing so, and repeats its fault.
+    /// Performs each step once. It waits for a thread that is doing so, and repeats its fault.
     /// A fault takes the directory offline.
     func perform() throws(FileFault) {
         try status.withLock { status throws(FileFault) in try perform(&status) }

@@ -15,7 +15,7 @@ final class LogFolder {
     /// The deferred steps, unless all are done.
     var deferred: DeferredSteps? { steps?.isEmpty == false ? steps : nil }
 
-    /// Performs the deferred steps first. If they fail, the directory is offline, and the log's next
+    /// Performs the deferred steps first. If they fail, the directory is offline, and the next
     /// operation reports the fault.
     var fileSystem: any FileSystem {
         try? finishSteps()

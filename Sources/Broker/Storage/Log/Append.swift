@@ -158,7 +158,7 @@ package struct FlushJob: Sendable {
     }
 }
 
-/// A log's deferred steps, and the files whose `file.delete.delay.ms` has passed; for a disk thread.
+/// A log's deferred steps, and files whose `file.delete.delay.ms` has passed; for a disk thread.
 package struct RemovalJob: Sendable {
     package let paths: [String]
     /// They come before the removal.

@@ -64,7 +64,7 @@ extension PartitionLog {
         if defersSync { folder.deferSteps([.sync(segment.log.path)], beforeAppendsTo: segment.log) }
     }
 
-    /// Whether the sync of a truncation can wait for the next append. That requires that neither the
+    /// Whether a truncation's sync can wait for the next append. That requires that neither the
     /// recovery point nor the cleaned range covers the removed records. Otherwise the remaining
     /// records are already on disk, so the sync is small.
     private func canDeferSync(ofCutAt offset: Offset) throws(StorageError) -> Bool {
