@@ -143,6 +143,7 @@ final class ShardHarness {
             case .checkpoint(_, _, isUrgent: false) where losesCheckpoints: break
             case .checkpoint(let directory, let checkpoints, _):
                 #expect(throws: Never.self) { try directory.writeCheckpoints(checkpoints) }
+            case .remove(let job): #expect(throws: Never.self) { try job.perform() }
             case .removeTree(let path, _, _): removed.append(path)
             case .remote(let job): remoteJobs.append((shard, job))
             case .call(let call): calls.append(call)
