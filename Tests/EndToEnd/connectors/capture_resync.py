@@ -175,8 +175,13 @@ def check_repairs():
     # The open transaction holds the snapshot back, so that the kill hits the resync.
     with server.connect() as blocker, blocker.transaction():
         blocker.execute("DELETE FROM items WHERE id = 3")
-        job("upgrade", "copy", finer.path, "--resync", "--wait", "1s", error=...)
-        expect_status("the resync", lambda found: "a resync is in progress" in "".join(found["warnings"]))
+        # A short --wait would also limit the check of the new script.
+        with subprocess.Popen([options.millrace, "job", "upgrade", "-b", cluster.bootstrap, "copy", finer.path,
+                               "--resync"]) as upgrade:
+            try:
+                expect_status("the resync", lambda found: "a resync is in progress" in "".join(found["warnings"]))
+            finally:
+                upgrade.kill()
         assert len(lake.rows(f"{options.dir}/lake/default/mirror")) == 40
         cluster.local("kill", "worker-1")
         cluster.local("start", "worker-1")
