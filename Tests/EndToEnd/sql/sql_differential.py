@@ -43,7 +43,8 @@ oracle.executemany("INSERT INTO u VALUES (?, ?, ?)", [list(row.values()) for row
 
 failures, compared, with_rows, start = 0, 0, 0, time.monotonic()
 for seed in range(options.first, options.first + options.queries):
-    if options.seconds and time.monotonic() - start > options.seconds:
+    # The final check of the generator needs a sample, however short the time is.
+    if options.seconds and compared >= 30 and time.monotonic() - start > options.seconds:
         break
     query = Generator(seed).query()
     ours, theirs = dialects(query.text)
