@@ -91,8 +91,8 @@ extension PartitionLog {
         try folder.guarded { () throws(FileFault) in try folder.directory.noteLoss() }
     }
 
-    /// Nobody is known to have what is missing: what lies behind it stays. The next flush is due,
-    /// and a checkpoint after it: a hole that is found again counts against what came since.
+    /// Keeps the records after a hole, because no replica is known to have the missing ones. It
+    /// requests a flush and then a checkpoint, so that recovery does not report the hole again.
     package func keepHole() {
         guard let hole = holeAtOpening else { return }
         (foundHole, keepsHole) = (nil, true)
