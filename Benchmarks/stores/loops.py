@@ -73,7 +73,7 @@ LOOPS: dict[str, Callable[[Any, str, Path], None]] = {
 
 def count(store: str, server: Any, table: str) -> int:
     if store == "delta":
-        return int(deltalake.DeltaTable(table).to_pyarrow_dataset().count_rows())
+        return sum(batch.num_rows for batch in deltalake.DeltaTable(table).scan())
     if store == "mysql":
         return int(server.execute(f"SELECT COUNT(*) FROM {table}")[0][0])
     if store == "mongodb":

@@ -17,8 +17,10 @@ CREATE TABLE orders ({COLUMNS}) WITH (
 # A group leaves the result when it has its third row.
 PAIRS = "SELECT MOD(id, 4), COUNT(*), MAX(note) FROM orders GROUP BY MOD(id, 4) HAVING COUNT(*) < 3"
 PAIR_COLUMNS = "bucket BIGINT, n BIGINT, note STRING, PRIMARY KEY (bucket) NOT ENFORCED"
-READ_DELTA = """import deltalake, sys
-rows = deltalake.DeltaTable(sys.argv[1]).to_pyarrow_table().to_pylist() if deltalake.DeltaTable.is_deltatable(sys.argv[1]) else []
+# `to_pyarrow_table` can abort the interpreter at its exit (delta-io/delta-rs#2184). `scan` does not use Arrow's threads.
+READ_DELTA = """import deltalake, pyarrow, sys
+exists = deltalake.DeltaTable.is_deltatable(sys.argv[1])
+rows = pyarrow.table(deltalake.DeltaTable(sys.argv[1]).scan()).to_pylist() if exists else []
 print([{key: value.isoformat() if key == "at" and value else value for key, value in row.items()} for row in rows])"""
 
 
