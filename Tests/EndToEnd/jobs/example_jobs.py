@@ -57,8 +57,8 @@ class Job:
         kind = self.outputs[message.topic]
         self.found[kind][canonical(json.loads(message.value)) if kind == "results" else message.value] += 1
 
-    def differences(self):
-        for kind, expected in self.model.expected().items():
+    def differences(self, model):
+        for kind, expected in model.expected().items():
             missing, extra = expected - self.found[kind], self.found[kind] - expected
             if missing or extra or not expected:
                 yield (f"{self.name} {' '.join(self.arguments())}: of {expected.total()} {kind}, {missing.total()} are "
@@ -66,17 +66,26 @@ class Job:
 
 
 class Feeder(threading.Thread):
-    """Sends the models' records until `finish`. Hold `lock` to read a model."""
+    """Sends the models' records until `finish`. Read a model through `snapshot`."""
 
     def __init__(self, cluster, jobs):
         super().__init__(daemon=True)
         self.jobs, self.lock, self.stopping = jobs, threading.Lock(), threading.Event()
         self.producer = KafkaProducer(**cluster.kafka_python(enable_idempotence=True, acks="all", linger_ms=20))
         self.sent = []
+        self.acknowledged, self.longest_pause = {}, 0
 
     def run(self):
         while not self.stopping.wait(TICK_SECONDS):
             self.send(lambda model: model.tick())
+
+    def snapshot(self, job):
+        """Copy a job's model, so that input continues while the reference is computed.
+
+        After a pause of 30 s, the job treats a partition as idle, and can report other records as late than the reference does.
+        """
+        with self.lock:
+            return job.model.snapshot()
 
     def send(self, generate):
         for job in self.jobs:
@@ -86,7 +95,12 @@ class Feeder(threading.Thread):
             for record in job.model.records[first:]:
                 future = self.producer.send(job.prefix + record.topic, record.value, record.key,
                                             partition=record.partition, timestamp_ms=record.timestamp)
-                self.sent.append((record, future))
+                self.sent.append((record, future.add_callback(self.measure_pause)))
+
+    def measure_pause(self, written):
+        now, partition = time.monotonic(), (written.topic, written.partition)
+        self.longest_pause = max(self.longest_pause, now - self.acknowledged.get(partition, now))
+        self.acknowledged[partition] = now
 
     def finish(self, timeout):
         self.stopping.set()
@@ -152,8 +166,8 @@ class Scenario:
 
     def wait_for_output(self, description):
         """Wait for as many records of each kind as the input up to now yields."""
-        with self.feeder.lock:
-            goals = {job: {kind: records.total() for kind, records in job.model.expected().items()} for job in self.jobs}
+        models = {job: self.feeder.snapshot(job) for job in self.jobs}
+        goals = {job: {kind: records.total() for kind, records in model.expected().items()} for job, model in models.items()}
         # Before the end, at least one record of each kind is required, so that no comparison is empty.
         least = 0 if self.feeder.stopping.is_set() else 1
         self.wait(description, lambda job: all(job.found[kind].total() >= max(goal, least) for kind, goal in goals[job].items()))
@@ -229,7 +243,7 @@ class Scenario:
         self.wait("the end of the output", lambda job: all(
             self.consumer.position(partition) >= end for partition, end in ends.items() if partition.topic in job.outputs))
         self.consumer.close()
-        if any(any(job.differences()) for job in self.jobs):
+        if any(any(job.differences(job.model)) for job in self.jobs):
             raise Failure("the output differs from the reference")
 
     def run(self):
@@ -237,14 +251,15 @@ class Scenario:
         for step in ["start", *self.options.steps]:
             getattr(self, step)()
             self.wait_for_output(f"output after the step '{step}'")
-            print(f"{time.monotonic() - started:.0f} s: {step}, {self.lanes} lanes", flush=True)
+            print(f"{time.monotonic() - started:.0f} s: {step}, {self.lanes} lanes, "
+                  f"longest pause of the input {self.feeder.longest_pause:.0f} s", flush=True)
         self.finish()
         results = ", ".join(f"{job.found['results'].total()} of {job.name} ({job.state})" for job in self.jobs)
         print(f"{len(self.feeder.sent)} records in {time.monotonic() - started:.0f} s; results: {results}: ok")
 
     def diagnosis(self):
-        with self.feeder.lock:
-            lines = [line for job in self.jobs for line in job.differences()]
+        lines = [line for job in self.jobs for line in job.differences(self.feeder.snapshot(job))]
+        lines.append(f"The longest pause in the input of a partition was {self.feeder.longest_pause:.0f} s.")
         lines += [self.command(verb, job.name, check=False) for job in self.jobs for verb in ("describe", "progress", "logs")]
         return "\n".join([*lines, self.cluster.logs(5)])
 

@@ -2,7 +2,9 @@
 
 All times are multiples of STEP. Ties are therefore frequent: records exactly at a watermark, a gap, a join bound or a deadline.
 """
+import bisect
 import collections
+import copy
 import itertools
 import json
 
@@ -38,6 +40,11 @@ class Model:
         self.offsets = collections.Counter()
         self.records = []
         self.bad = []
+
+    def snapshot(self):
+        model = copy.copy(self)
+        model.records, model.bad = list(self.records), list(self.bad)
+        return model
 
     def add(self, topic, partition, fields=None, value=None, key=None, timestamp=None):
         if fields is not None:
@@ -119,8 +126,11 @@ class AdAttribution(Model):
     def results(self, records):
         for ad, group in grouped(records, "ad").items():
             views, clicks = ([record.fields for record in group if record.topic == topic] for topic in self.streams)
-            pairs = [(view["id"], click["id"]) for view in views for click in clicks
-                     if abs(view["time"] - click["time"]) <= self.within]
+            clicks.sort(key=lambda click: click["time"])
+            times = [click["time"] for click in clicks]
+            pairs = [(view["id"], click["id"]) for view in views
+                     for click in clicks[bisect.bisect_left(times, view["time"] - self.within):
+                                         bisect.bisect_right(times, view["time"] + self.within)]]
             matched = set(itertools.chain(*pairs))
             if self.join in ("left", "full"):
                 pairs += [(view["id"], None) for view in views if view["id"] not in matched]
@@ -168,9 +178,12 @@ class EnrichOrders(Model):
         for record in self.records:
             if record.topic == "customers" and (record.fields or record.value is None):
                 versions[record.key.decode()].append((record.timestamp, record.offset, record.fields))
+        for history in versions.values():
+            history.sort()
         for order in (record.fields for record in records):
-            _, _, row = max((version for version in versions[order["customer"]] if version[0] <= order["time"]),
-                            default=(0, 0, None))
+            history = versions[order["customer"]]
+            known = bisect.bisect_right(history, order["time"], key=lambda version: version[0])
+            row = history[known - 1][2] if known else None
             if row or self.join == "left":
                 yield {"id": order["id"], "customer": order["customer"], "address": row and row["address"]}
 
