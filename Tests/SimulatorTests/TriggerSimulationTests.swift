@@ -7,7 +7,8 @@ import Testing
 @Suite struct TriggerSimulationTests {
     @Test(arguments: Cases.divided(1...12 as ClosedRange<UInt64>, quick: 3))
     func triggersEqualALoopOverTheirInput(seed: UInt64) throws {
-        let summary = try Simulation(seed: seed, hasTriggers: true).run(seconds: 30)
+        // A host's crash can stop the input for the producer's request timeout of 30 s.
+        let summary = try Simulation(seed: seed, hasTriggers: true).run(seconds: 45)
         #expect(summary.violation == nil, "\(summary)")
         #expect(summary.commits > 5 && summary.read > 50, "\(summary)")
     }
