@@ -225,7 +225,10 @@ class OpenSearch(Server):
 
     def rows(self, index):
         """At most 10,000 documents, each with its `_id`. None of them if the index is missing."""
-        self.request("POST", f"/{index}/_refresh?ignore_unavailable=true")
-        self.request("GET", "/_cluster/health?wait_for_status=yellow&wait_for_no_initializing_shards=true")
-        hits = self.request("GET", f"/{index}/_search?size=10000&ignore_unavailable=true")["hits"]["hits"]
+        if not self.request("GET", f"/{index}?ignore_unavailable=true"):
+            return []
+        # A new index is listed before its shard can be searched.
+        self.request("GET", f"/_cluster/health/{index}?wait_for_active_shards=1&wait_for_no_initializing_shards=true&timeout=100s")
+        self.request("POST", f"/{index}/_refresh")
+        hits = self.request("GET", f"/{index}/_search?size=10000")["hits"]["hits"]
         return [{"_id": hit["_id"], **hit["_source"]} for hit in hits]
