@@ -40,7 +40,8 @@ class Catalog:
         for test, markers in json.loads(listing.read_text()).items():
             if next((tier for tier in SWIFT_PREFIXES if tier in markers), "test") != self.tier:
                 continue
-            lane = Lane.ALONE if "alone" in markers else Lane.BACKGROUND if "compiles" in markers else Lane.SHARED
+            # A build uses every core. At low priority, it would reach its timeout while it waits for the other tests.
+            lane = Lane.ALONE if "alone" in markers or "compiles" in markers else Lane.SHARED
             task = self.task(test.removeprefix("Tests/EndToEnd/"), [PYTEST, "-q", "--tb=short", test], lane, needs)
             task.command.append(f"--junitxml={task.report}")
             tasks.append(task)
