@@ -66,24 +66,26 @@ import Testing
 
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
-        "controller.compareLastEpochOnly": 11, "node.openEarly": 19,
-        "controller.admitFenced": 17, "controller.ignoreBrokerEpochs": 21,
-        "controller.ignorePartitionEpoch": 14, "controller.declineIsFinal": 21,
-        "controller.registrationFirst": 6, "replicas.listUnproved": 6,
-        "replicas.joinBelowEpochStart": 6, "replicas.ignoreBrokerEpochs": 6,
-        "replicas.unknownProducerAtAnySequence": 9, "replicas.countEarlierLives": 14,
-        "transactions.answerUndecided": 29, "transactions.admitUnverified": 4,
-        "replicas.keepProducersOfCut": 57, "transactions.markUndecided": 19,
-        "replicas.keepCompactedHoles": 8,
-        "node.deliverGivenUp": 5, "node.trustOldMetadata": 326,
-        "transactions.tellUnproved": 29, "transactions.refuseUnconfirmed": 29,
-        "transactions.takeLateMarkers": 31, "transactions.trustOvertaken": 3,
+        "controller.admitFenced": 17, "controller.compareLastEpochOnly": 11,
+        "controller.declineIsFinal": 22, "controller.electAnybody": 3,
+        "controller.ignoreBrokerEpochs": 21, "controller.ignorePartitionEpoch": 15,
+        "controller.keepAfterLoss": 8, "controller.registrationFirst": 6, "node.coordinateEarly": 6,
+        "node.deliverGivenUp": 5, "node.openEarly": 21, "node.trustOldMetadata": 45,
+        "replicas.acknowledgeUnsynced": 2, "replicas.admitFenced": 3,
+        "replicas.countEarlierLives": 15, "replicas.exposeOwnEnd": 6,
+        "replicas.ignoreBrokerEpochs": 6, "replicas.joinBelowEpochStart": 6,
+        "replicas.keepCompactedHoles": 8, "replicas.keepProducersOfCut": 57,
+        "replicas.listUnproved": 6, "replicas.unknownProducerAtAnySequence": 9,
+        "transactions.admitUnverified": 5, "transactions.answerUndecided": 39,
+        "transactions.forgetRefused": 3, "transactions.markUndecided": 19,
+        "transactions.refuseUnconfirmed": 29, "transactions.takeLateMarkers": 31,
+        "transactions.tellUnproved": 29, "transactions.trustOvertaken": 3,
     ]
 
     /// Checks all injected bugs but two. An appended response of an earlier epoch harms no whole
     /// cluster, whose fetchers forget what they asked (`RandomHistoryTests`), an end that comes
     /// again takes hundreds of seeds (`TransactionParticipantTests`), and the quorum's rules have a
-    /// simulator of their own.
+    /// simulator of their own. `SpreadSimulationTests` runs the query that trigger bugs need.
     @Test(.slow)
     func slowCaseBrokenRules() throws {
         // `RestoreSimulationTests` detects the last one.
@@ -91,7 +93,8 @@ import Testing
             "replicas.appendStaleAnswers", "transactions.endNextOffsets", "node.trustEpochs",
         ]
         for rule in BrokenRules.names
-        where !rule.hasPrefix("quorum.") && !unnoticed.contains(rule) {
+        where !["quorum.", "triggers."].contains(where: rule.hasPrefix) && !unnoticed.contains(rule)
+        {
             try notice(rule, from: Self.noticedFrom[rule] ?? 1, within: 100)
         }
     }
@@ -187,7 +190,9 @@ import Testing
         ]
         let hasTransactions = rule.hasPrefix("transactions.") || ofTransactions.contains(rule)
         let storageFaults = Self.storageRules[rule]
-        for seed in first..<first + seeds {
+        // This bug needs a long isolation, which every 16th seed makes frequent.
+        let step: UInt64 = rule == "node.trustOldMetadata" ? 16 : 1
+        for seed in (0..<seeds).map({ first + $0 * step }) {
             let summary = try Simulation(
                 seed: seed, hasTransactions: hasTransactions, storageFaults: storageFaults,
                 tiers: rule == "replicas.dropUncovered",
