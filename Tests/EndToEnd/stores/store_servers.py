@@ -228,7 +228,7 @@ class OpenSearch(Server):
         if not self.request("GET", f"/{index}?ignore_unavailable=true"):
             return []
         # A new index is listed before its shard can be searched.
-        self.request("GET", f"/_cluster/health/{index}?wait_for_active_shards=1&wait_for_no_initializing_shards=true&timeout=100s")
+        self.request("GET", f"/_cluster/health/{index}?wait_for_active_shards=1&timeout=100s")
         self.request("POST", f"/{index}/_refresh")
         hits = self.request("GET", f"/{index}/_search?size=10000")["hits"]["hits"]
         return [{"_id": hit["_id"], **hit["_source"]} for hit in hits]
