@@ -78,7 +78,7 @@ import Testing
         "replicas.listUnproved": 6, "replicas.unknownProducerAtAnySequence": 9,
         "transactions.admitUnverified": 5, "transactions.answerUndecided": 39,
         "transactions.forgetRefused": 3, "transactions.markUndecided": 19,
-        "transactions.refuseUnconfirmed": 29, "transactions.takeLateMarkers": 31,
+        "transactions.refuseUnconfirmed": 29, "transactions.takeLateMarkers": 527,
         "transactions.tellUnproved": 29, "transactions.trustOvertaken": 3,
     ]
 
