@@ -133,6 +133,7 @@ def test_state_survives_an_upgrade_and_returns_to_a_savepoint(pool):  # noqa: F8
 
 
 @pytest.mark.slow
+@pytest.mark.alone
 def test_memory_and_batch_time_do_not_grow(millrace, cluster, directory, run):
     result = run(millrace, "spark", "submit", *PYTHON, "-b", cluster().bootstrap, HERE / "dstream_scale.py", "batches",
                  directory / "checkpoint", timeout=1800)
