@@ -67,8 +67,13 @@ def backpressure():
         return any(connector["isPaused"] for connector in lane.get("connectors", []))
 
     wait("slow", "the source pauses", lambda: is_paused() and "sink all" in lane.get("waitingFor", ""))
-    sink = next(connector for connector in lane["connectors"] if connector["name"] == "all")
-    assert sink["isFailing"] and "is missing" in sink["lastError"] and sink["backlog"] > 1000, sink
+
+    def sink():
+        return next(connector for connector in lane["connectors"] if connector["name"] == "all")
+
+    # The lane and each connector report from their own threads, so the sink's part of a status can be one report older.
+    wait("slow", "the sink reports its backlog", lambda: is_paused() and sink()["backlog"] > 1000)
+    assert sink()["isFailing"] and "is missing" in sink()["lastError"], sink()
     end = end_offset("slow.in.numbers")
     create_outputs("slow")
     wait("slow", "the source continues", lambda: len(lines("slow", "all")) > end + 1000)
