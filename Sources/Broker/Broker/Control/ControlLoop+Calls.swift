@@ -182,6 +182,7 @@ extension ControlLoop {
             return true
         }
         calls.remote[ticket] = call
+        calls.remote[ticket]?.destination = quorum.leader
         effects.append(.call(made))
         return true
     }

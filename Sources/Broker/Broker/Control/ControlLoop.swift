@@ -208,7 +208,7 @@ package final class ControlLoop {
         guard known != knownController || quorum.epoch != knownEpoch else { return }
         (knownController, knownEpoch) = (known, quorum.epoch)
         guard known != .none else { return }
-        calls.retryAll(at: now.instant)
+        calls.retryAll(with: known, at: now.instant)
         stepLife(.controllerFound)
         registerAsController()
         // Another leader is told once it has served this node as the voter that it is.

@@ -65,6 +65,8 @@ struct ControllerCalls {
         var request: ControllerRequest
         /// After it the call fails with NOT_CONTROLLER.
         var deadline: Instant
+        /// The node that a remote call was sent to.
+        var destination = NodeID.none
 
         /// Whether the call travels in an Envelope. Kafka accepts one only with a client's
         /// address, so this node's own requests go directly.
@@ -117,8 +119,16 @@ struct ControllerCalls {
         retryAt = min(retryAt, now + Self.retryDelay)
     }
 
-    /// A controller has become known, so waiting calls are due.
-    mutating func retryAll(at now: Instant) { retryAt = now }
+    /// A controller has become known, so waiting calls are due. So are those sent to a former
+    /// controller: a frozen or powered-off host keeps its connections open and never responds.
+    mutating func retryAll(with controller: NodeID, at now: Instant) {
+        let stranded = remote.filter { $1.purpose.isRepeated && $1.destination != controller }
+        for (ticket, call) in stranded.sorted(by: { $0.key < $1.key }) {
+            remote[ticket] = nil
+            waiting.append(call)
+        }
+        retryAt = now
+    }
 
     /// Removes the calls whose retry is due.
     mutating func takeDue(at now: Instant) -> [Call] {
