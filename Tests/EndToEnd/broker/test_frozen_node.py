@@ -38,6 +38,26 @@ def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
             producer.kill()
 
 
+def test_brokers_leave_a_frozen_controller(cluster, millrace):
+    """A forwarded request and the allocation of producer ids go to the next controller, without waiting for their timeout."""
+    nodes = cluster(3, settings=["request.timeout.ms=600000"])
+    subprocess.run([millrace, "topic", "create", "events", "--partitions=1", "-b", nodes.bootstrap], check=True)
+    nodes.wait_until_in_sync("events", 3)
+    controller = nodes.controller()
+    others = ",".join(address for node, address in zip(nodes.ids, nodes.bootstrap.split(",")) if node != controller)
+
+    def run(*words):
+        return subprocess.run([millrace, *words, "-b", others, "--timeout=10m"], input="first\n", stdout=subprocess.PIPE,
+                              text=True, check=True, timeout=60).stdout
+
+    nodes.local("pause", controller)
+    with ThreadPoolExecutor() as pool:
+        commands = [pool.submit(run, "produce", "events"), pool.submit(run, "topic", "create", "more", "--replication-factor=2")]
+    assert [command.exception() for command in commands] == [None, None]
+    assert run("consume", "events", "--offset=earliest", "-c", "1") == "first\n"
+    wait_until("the new topic", lambda: "more" in run("topic", "list").split())
+
+
 def send_with_librdkafka(nodes, interval_ms, outcomes, stop):
     """Run transactions with default settings. A fatal error is raised."""
     name = f"librdkafka-{interval_ms}"
