@@ -1,13 +1,12 @@
 """The sources, checkpoints and jobs of DStreams. test_programs.py compares their results with Spark's."""
 import collections
-import contextlib
 import json
 import re
-import threading
 import time
 from pathlib import Path
 
 import pytest
+from harness.background import repeating
 from spark.test_jobs import PYTHON, pool  # noqa: F401
 
 HERE = Path(__file__).parent
@@ -39,21 +38,8 @@ class Words:
         self.pool.admin("produce", "words", "-K:", text="".join(f"{key}:w{key}\n" for key in range(KEYS)))
         self.rounds += 1
 
-    @contextlib.contextmanager
     def flowing(self):
-        stop = threading.Event()
-
-        def send():
-            while not stop.wait(0.2):
-                self.send()
-
-        thread = threading.Thread(target=send)
-        thread.start()
-        try:
-            yield
-        finally:
-            stop.set()
-            thread.join()
+        return repeating(self.send, 0.2)
 
     def read(self):
         return {int(file.stem): json.loads(file.read_text()) for file in sorted(self.files.glob("*.json"))}

@@ -1,12 +1,10 @@
 """One PySpark job in several processes."""
 import collections
-import contextlib
 import json
 import os
 import re
 import signal
 import subprocess
-import threading
 import time
 from pathlib import Path
 
@@ -14,6 +12,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 from harness import ROOT
+from harness.background import repeating
 from harness.bare_job import PYTHON as INTERPRETER
 from harness.bare_job import BareJob
 from harness.waiting import wait_for_value
@@ -138,22 +137,9 @@ class Numbers:
         self.pool.admin("produce", "numbers", "-K:", text=text)
         self.count += count
 
-    @contextlib.contextmanager
     def flowing(self):
         """Keep triggers running, so that a fault interrupts one."""
-        stop = threading.Event()
-
-        def send():
-            while not stop.wait(0.05):
-                self.send()
-
-        thread = threading.Thread(target=send)
-        thread.start()
-        try:
-            yield
-        finally:
-            stop.set()
-            thread.join()
+        return repeating(self.send, 0.05)
 
     def wait(self, what, read, accept):
         return self.pool.wait("app", what, read, accept)
