@@ -44,7 +44,7 @@ def test_brokers_leave_a_frozen_controller(cluster, millrace):
     subprocess.run([millrace, "topic", "create", "events", "--partitions=1", "-b", nodes.bootstrap], check=True)
     nodes.wait_until_in_sync("events", 3)
     controller = nodes.controller()
-    others = ",".join(address for node, address in zip(nodes.ids, nodes.bootstrap.split(",")) if node != controller)
+    others = ",".join(address for node, address in zip(nodes.ids, nodes.bootstrap.split(","), strict=True) if node != controller)
 
     def run(*words):
         return subprocess.run([millrace, *words, "-b", others, "--timeout=10m"], input="first\n", stdout=subprocess.PIPE,
