@@ -55,7 +55,7 @@ def check_refusals():
     for message, action in [
         (r"\(KMeans\); use StreamingKMeans", lambda: KMeans.train(sc.emptyRDD(), 2)),
         (r"\(NaiveBayes\); use StreamingLogistic", lambda: NaiveBayes.train(sc.emptyRDD())),
-        (r"\(ALS\); use scikit-learn", lambda: ALS.train(sc.emptyRDD(), 2)),
+        (r"\(ALS\); use pyspark.ml on a DataFrame", lambda: ALS.train(sc.emptyRDD(), 2)),
         (r"\(HashingTF\); .*HashingVectorizer", HashingTF),
         (r"\(RowMatrix\); use local", lambda: RowMatrix(sc.emptyRDD())),
         ("function loadVectors", lambda: MLUtils.loadVectors(sc, "vectors")),
