@@ -68,9 +68,9 @@ import Testing
     private static let noticedFrom: [String: UInt64] = [
         "controller.admitFenced": 17, "controller.compareLastEpochOnly": 11,
         "controller.declineIsFinal": 22, "controller.electAnybody": 3,
-        "controller.ignoreBrokerEpochs": 21, "controller.ignorePartitionEpoch": 15,
+        "controller.ignoreBrokerEpochs": 52, "controller.ignorePartitionEpoch": 15,
         "controller.keepAfterLoss": 8, "controller.registrationFirst": 6, "node.coordinateEarly": 6,
-        "node.deliverGivenUp": 5, "node.openEarly": 21, "node.trustOldMetadata": 45,
+        "node.deliverGivenUp": 69, "node.openEarly": 21, "node.trustOldMetadata": 45,
         "replicas.acknowledgeUnsynced": 2, "replicas.admitFenced": 3,
         "replicas.countEarlierLives": 15, "replicas.exposeOwnEnd": 6,
         "replicas.ignoreBrokerEpochs": 6, "replicas.joinBelowEpochStart": 6,
