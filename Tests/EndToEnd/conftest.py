@@ -21,7 +21,7 @@ PRIVATE_HOST += ["--map-root-user"] if os.geteuid() else []
 CAPABILITIES = {
     "namespaces": ("permission to create namespaces", [*PRIVATE_HOST, "true"]),
     "mount": ("root, to mount a file system", ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", tempfile.gettempdir()]),
-    "lab": ("root, to create the hosts of deploy/lab", [*PRIVATE_HOST, LAB, "check"]),
+    "lab": ("root and cgroup2, to create the hosts of deploy/lab; run `deploy/lab/lab check`", [*PRIVATE_HOST, LAB, "check"]),
 }
 
 
