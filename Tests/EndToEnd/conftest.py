@@ -17,6 +17,8 @@ HERE = Path(__file__).parent
 LAB = ROOT / "deploy/lab/lab"
 PRIVATE_HOST = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
 PRIVATE_HOST += ["--map-root-user"] if os.geteuid() else []
+# A command's timeout detects a hang. Beside other slow tests, a command may get only a seventh of a core.
+SLOW_TIMEOUT_FACTOR = 3
 # What `pytest.mark.needs` accepts: a description, and a command that succeeds if the machine has it.
 CAPABILITIES = {
     "namespaces": ("permission to create namespaces", [*PRIVATE_HOST, "true"]),
@@ -128,10 +130,12 @@ def excerpt(text):
 
 
 @pytest.fixture
-def run(directory):
+def run(request, directory):
     """Run a command and end what it leaves behind. Fail unless it exits with `status`; None accepts any."""
 
     def run(*command, timeout=120, status=0, env=(), cwd=None):
+        if request.node.get_closest_marker("slow"):
+            timeout *= SLOW_TIMEOUT_FACTOR
         supervised = [sys.executable, "-IS", supervise.__file__, "--timeout", timeout, *command]
         variables = {**os.environ, "PYTHONPATH": str(HERE), "XDG_STATE_HOME": str(directory.with_name("state")), **dict(env)}
         out, err = directory.with_name("stdout.log"), directory.with_name("stderr.log")
