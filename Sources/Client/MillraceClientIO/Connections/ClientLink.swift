@@ -107,6 +107,12 @@ final class ClientLink: ConnectionHandler {
         write(request)
     }
 
+    /// Removes the requests that wait for the connection or a login. The caller must finish them.
+    func removeUnsent() -> [PendingRequest] {
+        defer { waiting = [] }
+        return waiting
+    }
+
     /// Nothing more is sent from now on.
     func close(_ why: String) {
         isClosed = true

@@ -6,6 +6,7 @@ internal import Synchronization
 /// a new client would know only the bootstrap servers, which may be down by then.
 final class DiscoveredBrokers: Sendable {
     private let latest = Mutex<[BrokerAddress]>([])
+    let lookups = Mutex(FencingLookups())
 
     var addresses: [BrokerAddress] { latest.withLock { $0 } }
 

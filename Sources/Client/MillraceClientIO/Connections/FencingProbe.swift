@@ -2,6 +2,7 @@ internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceProtocol
+internal import Synchronization
 
 /// Closes the connection to a silent broker once the cluster has fenced that broker.
 ///
@@ -12,7 +13,8 @@ final class FencingProbe {
     static let firstDelay = Duration.seconds(1)
     /// The least time between two checks of a request.
     static let interval = Duration.milliseconds(250)
-    private static let timeout = Duration.seconds(2)
+    /// How often a probe checks for the result of another probe's lookup.
+    private static let pollInterval = Duration.milliseconds(25)
 
     private let router: Router
     private var suspects: [PendingRequest] = []
@@ -28,20 +30,41 @@ final class FencingProbe {
     func check(_ request: PendingRequest) {
         suspects.append(request)
         guard suspects.count == 1 else { return }
-        var lookup = DescribeClusterRequest()
-        lookup.includeFencedBrokers = true
         router.avoided = request.link?.address
-        router.send(.describeCluster, lookup, versionMax: 2, to: .any, timeout: Self.timeout) {
-            [unowned self] result in
-            let brokers = (try? Self.brokers(in: result.get())) ?? []
-            // Deferred, so that no connection is closed while it delivers a response.
-            router.loop.schedule(at: router.loop.now) { [weak self] in self?.finish(brokers) }
+        awaitLookup(since: router.loop.now)
+    }
+
+    private func awaitLookup(since: Instant) {
+        suspects.removeAll(where: \.isDone)
+        guard !suspects.isEmpty else { return }
+        let now = router.loop.now
+        switch router.discovered.lookups.withLock({ $0.step(since: since, now: now) }) {
+        case .lookUp: lookUp(at: now)
+        case .use(let brokers): finish(brokers)
+        case .wait:
+            router.loop.schedule(at: now + Self.pollInterval) { [weak self] in
+                self?.awaitLookup(since: since)
+            }
         }
     }
 
-    private static func brokers(
-        in answer: ClientLink.Answer
-    ) throws -> [(address: BrokerAddress, isFenced: Bool)] {
+    private func lookUp(at start: Instant) {
+        var lookup = DescribeClusterRequest()
+        lookup.includeFencedBrokers = true
+        router.send(
+            .describeCluster, lookup, versionMax: 2, to: .any, timeout: FencingLookups.timeout
+        ) { [unowned self] result in
+            let brokers = (try? Self.brokers(in: result.get())) ?? []
+            let now = router.loop.now
+            router.discovered.lookups.withLock {
+                $0.end(startedAt: start, now: now, brokers: brokers)
+            }
+            // Deferred, so that no connection is closed while it delivers a response.
+            router.loop.schedule(at: now) { [weak self] in self?.finish(brokers) }
+        }
+    }
+
+    private static func brokers(in answer: ClientLink.Answer) throws -> FencingLookups.Brokers {
         var reader = ByteReader(answer.frame)
         try reader.skip(answer.bodyStart)
         return try DescribeClusterResponse(from: &reader, version: answer.version).brokers.map {
@@ -49,7 +72,7 @@ final class FencingProbe {
         }
     }
 
-    private func finish(_ brokers: [(address: BrokerAddress, isFenced: Bool)]) {
+    private func finish(_ brokers: FencingLookups.Brokers) {
         // Connections are not reused, because their broker may be the next one to freeze.
         router.close()
         fenced = Set(brokers.filter(\.isFenced).map(\.address))

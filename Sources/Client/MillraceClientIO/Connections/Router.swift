@@ -39,6 +39,7 @@ package final class Router {
     }
 
     var connectTimeout: Duration { settings.connectTimeout }
+    var discovered: DiscoveredBrokers { settings.discovered }
 
     /// Notes where a broker is.
     package func locate(_ node: NodeID, host: String, port: Int32) {
@@ -149,10 +150,13 @@ package final class Router {
                 return giveUp(request, at: last + timeout, afterSilence: timeout)
             }
             if let link, let silence = link.silence {
-                request.finish(.failure(.unreachable(link.why(silence))))
-            } else {
-                request.finish(.failure(.timedOut(request.api.name, cause: throttle)))
+                // The connection has its own timeout. Starting again would repeat the handshake
+                // with a broker that may be too busy to finish one.
+                let error = ClientError.unreachable(link.why(silence))
+                for each in [request] + link.removeUnsent() { each.finish(.failure(error)) }
+                return
             }
+            request.finish(.failure(.timedOut(request.api.name, cause: throttle)))
             // What is behind it would wait as long.
             link?.close("the \(request.api.name) request timed out")
         }
