@@ -11,6 +11,7 @@ import time
 from hosts import HostedCluster, Hosts
 from harness.load import Load
 from pages import NODES, WORKERS, follow
+from harness.waiting import wait_for_value
 from harness.words import Words
 
 parser = argparse.ArgumentParser()
@@ -25,8 +26,12 @@ def note(what):
     print(f"{time.monotonic() - begin:.1f} s: {what}", flush=True)
 
 
-def warnings():
-    return [each["kind"] for each in json.loads(hosts.run("millrace", "cluster", "health", "-o", "json"))["warnings"]]
+def expect_warnings(*kinds):
+    """The first check in which no request timed out must have exactly these warnings."""
+    found = wait_for_value("a complete health check",
+                           lambda: json.loads(hosts.run("millrace", "cluster", "health", "-o", "json"))["warnings"],
+                           lambda warnings: all(each["remedy"] != "run the check again" for each in warnings))
+    assert tuple(each["kind"] for each in found) == kinds, found
 
 
 def start_open_cluster():
@@ -46,13 +51,13 @@ try:
     program = pathlib.Path(options.millrace).with_name("WordCount")
     hosts.run("millrace", "job", "submit", program, "--cert", "cluster/submitter.crt", "--key", "cluster/submitter.key")
     words.counted()
-    assert warnings() == ["open_access"]
+    expect_warnings("open_access")
     note("open")
 
     follow(hosts, "Prepare the nodes")
     before.progress()
     words.counted()
-    assert warnings() == ["open_access"]
+    expect_warnings("open_access")
     note("prepared")
 
     follow(hosts, "Move the clients")
@@ -68,7 +73,7 @@ try:
     note("clients and workers moved")
 
     follow(hosts, "Enforce")
-    assert warnings() == []
+    expect_warnings()
     acknowledged += after.finish()
     refusal = hosts.run("sh", "-c", f"! millrace topic list --timeout 3s -b {anonymous.bootstrap} --ca {anonymous.ca} 2>&1")
     assert "certificate" in refusal, refusal
