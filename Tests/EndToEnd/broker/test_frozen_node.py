@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from harness.waiting import wait_for_value, wait_until
+from harness.words import Words
 
 INTERVALS_MS = (100, 400, 1000, 3000, 5000)
 PARTITIONS = 3
@@ -56,6 +57,33 @@ def test_brokers_leave_a_frozen_controller(cluster, millrace):
     assert [command.exception() for command in commands] == [None, None]
     assert run("consume", "events", "--offset=earliest", "-c", "1") == "first\n"
     wait_until("the new topic", lambda: "more" in run("topic", "list").split())
+
+
+def connections_of(process):
+    """The local and the remote address of each established connection."""
+    lines = subprocess.check_output(["ss", "-Htnp", "state", "established"], text=True).splitlines()
+    return {tuple(line.split()[2:4]) for line in lines if f"pid={process.pid}," in line}
+
+
+def test_job_does_not_flood_silent_brokers_with_connections(cluster, millrace, directory):
+    """Overloaded brokers would never recover if each waiting lane added handshakes to their load."""
+    nodes, lanes = cluster(3), 8
+    words = Words(nodes, nodes.logs)
+    with subprocess.Popen([millrace.with_name("WordCount"), "-b", nodes.bootstrap, f"--lanes={lanes}"], cwd=directory) as job:
+        try:
+            wait_until("some input", lambda: words.sent)
+            words.counted()
+            nodes.local("pause", *nodes.ids)
+            before, seen, end = connections_of(job), set(), time.monotonic() + 8
+            while time.monotonic() < end:
+                seen |= connections_of(job)
+                time.sleep(0.5)
+            nodes.local("resume", *nodes.ids)
+            words.finish()
+        finally:
+            job.kill()
+    # A lane replaces each of its six connections at most once in this time. The job's other clients add a few.
+    assert 0 < len(seen - before) <= 10 * lanes
 
 
 def send_with_librdkafka(nodes, interval_ms, outcomes, stop):
