@@ -1,17 +1,20 @@
 internal import Glibc
 internal import MillraceNet
-internal import Server
+package import Server
+internal import Synchronization
 
 /// Ports of the loopback address that nobody listens on.
-enum FreePorts {
+package enum FreePorts {
     /// Below what Linux gives to outgoing connections, and above what services are known for. A
     /// port of a node that is down must not become the local end of another's connection: the node
     /// could not start again, and who dials it could even reach himself.
     private static let range: ClosedRange<UInt16> = 15_000...32_000
     private static let triesMax = 20_000
+    /// A cluster gets its ports in several calls, before any of its processes listens.
+    private static let tried = Mutex<Set<UInt16>>([])
 
-    /// So many different ones. Another process may still take one before it is used.
-    static func take(_ count: Int) throws(CommandError) -> [UInt16] {
+    /// Returns ports that no other call returns. Another process may take one before it is used.
+    package static func take(_ count: Int) throws(CommandError) -> [UInt16] {
         var sockets: [Int32] = []
         defer { for descriptor in sockets { close(descriptor) } }
         var ports: [UInt16] = []
@@ -37,6 +40,10 @@ enum FreePorts {
     }
 
     private static func bind(_ descriptor: Int32, to port: UInt16) -> Bool {
+        guard tried.withLock({ $0.insert(port).inserted }) else {
+            errno = EADDRINUSE
+            return false
+        }
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_port = port.bigEndian
