@@ -81,7 +81,7 @@ let targets: [Target] = [
     library("SQL/SQLValues", "CMillraceRegex"),
     library("SQL/SQLEngine", "CMillrace CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
-    library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .assets),
+    library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .python),
     library("SQL/SQLConnectors", "@client @schemas MillraceStreams MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg @sql SQLPython"),
     library("SQL/SQLRuntime", "CMillrace @client @lanes Millrace MillraceGraph MillraceRocksDB @sql SQLPython SQLConnectors"),
 
@@ -221,6 +221,8 @@ enum Option {
     case schemas
     /// Embeds the files in `Assets`.
     case assets
+    /// Embeds the package `Sources/Python/_millrace`.
+    case python
     /// Generates the commit id and the build time for `--version`.
     case version
     /// Skips the optimizer in release builds, for code that never handles records.
@@ -257,13 +259,13 @@ func settings(_ options: [Option]) -> [SwiftSetting] {
             case .uncheckedExclusivity: .unsafeFlags(["-enforce-exclusivity=unchecked"], release)
             case .staticRuntime: .unsafeFlags(["-static-stdlib"])
             case .testable: .unsafeFlags(["-enable-testing"], release)
-            case .schemas, .assets, .version: nil
+            case .schemas, .assets, .python, .version: nil
             }
         }
 }
 
 func plugins(_ options: [Option]) -> [Target.PluginUsage] {
-    let names: [Option: String] = [.schemas: "SchemaPlugin", .assets: "AssetPlugin", .version: "VersionPlugin"]
+    let names: [Option: String] = [.schemas: "SchemaPlugin", .assets: "AssetPlugin", .python: "AssetPlugin", .version: "VersionPlugin"]
     return options.compactMap { names[$0] }.map { .plugin(name: $0) }
 }
 

@@ -51,7 +51,7 @@ def entry_points(project: dict[str, Any]) -> str:
 
 def write_python_files(tree: Path, version: str, tag: str) -> Path:
     """Write the Python packages and the metadata, and return the directory of the metadata."""
-    for package in (HERE / "millrace", ROOT / "Sources/SQL/SQLPython/Assets/_millrace"):
+    for package in (ROOT / "Sources/Python/millrace", ROOT / "Sources/Python/_millrace"):
         shutil.copytree(package, tree / package.name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("millrace.pth", "_millrace_finder.py"):
         shutil.copyfile(HERE / name, tree / name)

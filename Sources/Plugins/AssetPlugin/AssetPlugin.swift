@@ -20,13 +20,14 @@ struct AssetPlugin: BuildToolPlugin {
         "codemirror.LICENSE.txt": "doc/libjs-codemirror/copyright",
     ].mapValues { "/usr/share/\($0)" }.sorted { $0.key < $1.key }
 
-    /// Arguments: the asset directory, the output file, and a NAME=PATH for each library file.
+    /// Arguments: the asset directory, the prefix of its files' names, the output file, and a
+    /// NAME=PATH for each library file.
     private static let script = #"""
         set -e
         marks='########'
         fail() { echo "error: $*" >&2; exit 1; }
-        assets=$1 output=$2
-        shift 2
+        assets=$1 prefix=$2 output=$3
+        shift 3
         embed() {
             iconv -f UTF-8 -t UTF-8 "$2" >/dev/null 2>&1 ||
                 fail "cannot embed $2: assets must be UTF-8 text"
@@ -45,14 +46,18 @@ struct AssetPlugin: BuildToolPlugin {
                 embed "${entry%%=*}" "${entry#*=}"
             done
             find "$assets" -name '.*' -prune -o -name __pycache__ -prune -o -type f -printf '%P\n' |
-                LC_ALL=C sort | while read -r path; do embed "$path" "$assets/$path"; done
+                LC_ALL=C sort | while read -r path; do embed "$prefix$path" "$assets/$path"; done
             echo ']'
         } >"$output.new"
         cmp -s "$output.new" "$output" || mv "$output.new" "$output"
         """#
 
     func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
-        let assets = target.directoryURL.appending(path: "Assets")
+        let root = context.package.directoryURL
+        let (assets, prefix) =
+            target.name == "SQLPython"
+            ? (root.appending(path: "Sources/Python/_millrace"), "_millrace/")
+            : (target.directoryURL.appending(path: "Assets"), "")
         let output = context.pluginWorkDirectoryURL.appending(path: "EmbeddedAssets.swift")
         // Directories are inputs too: their modification time reveals added and removed files.
         let own = FileManager.default.enumerator(
@@ -62,7 +67,7 @@ struct AssetPlugin: BuildToolPlugin {
             [assets] + libraries.map { URL(filePath: $0.value) }
             + (own?.compactMap { $0 as? URL } ?? []).sorted { $0.path < $1.path }
             .filter { !$0.pathComponents.contains("__pycache__") }
-        let paths = [assets.path, output.path] + libraries.map { "\($0.key)=\($0.value)" }
+        let paths = [assets.path, prefix, output.path] + libraries.map { "\($0.key)=\($0.value)" }
         return [
             .buildCommand(
                 displayName: "Embedding the assets of \(target.name)",

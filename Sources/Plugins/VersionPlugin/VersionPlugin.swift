@@ -11,8 +11,10 @@ struct VersionPlugin: BuildToolPlugin {
         let root = context.package.directoryURL
         let script = root.appending(path: "Sources/Plugins/record-build")
         let output = context.pluginWorkDirectoryURL.appending(path: "BuildCommit.swift")
-        let modules = ([target] + target.recursiveTargetDependencies).map(\.directoryURL)
-            .sorted { $0.path < $1.path }
+        let targets = [target] + target.recursiveTargetDependencies
+        let embedsPython = targets.contains { $0.name == "SQLPython" }
+        let python = embedsPython ? [root.appending(path: "Sources/Python/_millrace")] : []
+        let modules = (targets.map(\.directoryURL) + python).sorted { $0.path < $1.path }
         // The command runs when one of these changes. The script decides whether the build is new.
         let inputs = [root, script] + gitDirectories(of: root) + modules + modules.flatMap(files)
         return [

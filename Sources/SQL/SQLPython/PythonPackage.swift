@@ -1,14 +1,14 @@
 internal import CMillrace
 @preconcurrency internal import Glibc
 
-/// The files of the Python package in `Assets/_millrace`.
+/// The files of the Python package in `Sources/Python/_millrace`.
 ///
 /// A process reads them from an inherited file in memory, so they have no size limit, need no
 /// directory, and cannot be changed by another user. This archive holds the package's root, and
 /// then each file's relative path and text. A zero byte separates the parts.
 struct PythonPackage {
     private static let name = "_millrace"
-    /// Names the directory `Assets`, whose files then replace the embedded ones.
+    /// Names the directory `Sources/Python`, whose files then replace the embedded ones.
     private static let variable = "MILLRACE_PYTHON_ASSETS"
 
     /// The directory that tracebacks show. For embedded files, it is below the executable's path.
@@ -93,7 +93,7 @@ struct PythonPackage {
     private static func unreadable(_ path: String, error: Int32) -> PythonLauncher.Failure {
         .setup(
             "cannot read \(path): \(String(cString: strerror(error))); set \(variable) to the "
-                + "absolute path of Sources/SQL/SQLPython/Assets, or unset it")
+                + "absolute path of Sources/Python, or unset it")
     }
 
     private static func unwritable() -> PythonLauncher.Failure {

@@ -11,7 +11,7 @@ from harness import ROOT
 PROGRAMS = ("millrace", "millrace-sql", "millrace-registry")
 PRINT_VERSION = '#include <stdio.h>\nint main(void) { puts("millrace 9.8.7"); }\n'
 # What the backend reads besides the executables and the manual.
-BUILD_FILES = ("pyproject.toml", "LICENSE", "Package.swift", ".ci", "deploy", "Sources/SQL/SQLPython/Assets")
+BUILD_FILES = ("pyproject.toml", "LICENSE", "Package.swift", ".ci", "deploy", "Sources/Python")
 RELEASE = Path("/etc/debian_version")
 on_debian_12 = pytest.mark.skipif(not RELEASE.exists() or not RELEASE.read_text().startswith("12."),
                                   reason="only Debian 12 builds portable packages")

@@ -97,7 +97,7 @@ def test_a_missing_interpreter_or_client_is_named(millrace, no_broker, directory
 
 
 def test_a_directory_replaces_the_embedded_package(millrace, no_broker, directory, run):
-    shutil.copytree(ROOT / "Sources/SQL/SQLPython/Assets", directory / "assets")
+    shutil.copytree(ROOT / "Sources/Python", directory / "assets")
     changed = directory / "assets/_millrace/spark/program.py"
     changed.write_text("def main(arguments):\n    print(__file__)\n")
     (directory / "app.py").touch()
