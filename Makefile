@@ -30,7 +30,7 @@ unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [
 
 e2e: deps ## Run end-to-end tests against built executables: make e2e F=name [BIN=.build/debug]
 	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') exec python3 -I Tests/EndToEnd/harness/supervise.py \
-		.venv/clients/bin/pytest -v --tb=short \
+		.venv/test/bin/python -m pytest -v --tb=short \
 		$(if $(F),$(if $(findstring ::,$(value F)),Tests/EndToEnd/,-k )'$(subst ','\'',$(value F))')
 
 test-python: ## Test the embedded Python package from its sources, without a build: make test-python [F=name]
@@ -80,7 +80,7 @@ $(BENCH_ALIASES):
 
 screenshot: deps ## Regenerate the README's screenshot, docs/images/dashboard.png
 	$(call release,millrace millrace-sql)
-	@.venv/browser/bin/python deploy/demo/screenshot
+	@.venv/test/bin/python deploy/demo/screenshot
 
 lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-exempt.txt, and the code rules
 	@.ci/deps lint

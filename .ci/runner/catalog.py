@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .tasks import LOGS, ROOT, Cost, Lane, Task
 
-PYTEST = str(ROOT / ".venv/clients/bin/pytest")
+PYTEST = str(ROOT / ".venv/test/bin/pytest")
 PACKAGE_TESTS = "Tests/Python"
 # Swift tests get their tier from the start of their name. Another test starts each `childWith` test in a new process.
 SWIFT_PREFIXES = {"slow": "slowCase", "soak": "soak"}

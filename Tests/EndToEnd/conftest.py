@@ -1,5 +1,6 @@
 """Fixtures of the end-to-end tests. docs/contributing/development.md describes how to run them."""
 import atexit
+import contextlib
 import functools
 import json
 import os
@@ -11,29 +12,52 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness import ROOT, supervise
+from harness import ROOT, private_host, supervise
+from harness.private_host import PRIVATE_HOST
 
 HERE = Path(__file__).parent
 LAB = ROOT / "deploy/lab/lab"
-PRIVATE_HOST = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
-PRIVATE_HOST += ["--map-root-user"] if os.geteuid() else []
 # A command's timeout detects a hang. Beside other slow tests, a command may get only a seventh of a core.
 SLOW_TIMEOUT_FACTOR = 3
-# What `pytest.mark.needs` accepts: a description, and a command that succeeds if the machine has it.
+# Seconds for an ordinary test with its fixtures. `pytest.mark.timeout` overrides it.
+TEST_TIMEOUT = 600
+# The capabilities that `pytest.mark.needs` accepts: a description, and a command that succeeds if the machine has it.
 CAPABILITIES = {
     "namespaces": ("permission to create namespaces", [*PRIVATE_HOST, "true"]),
     "mount": ("root, to mount a file system", ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", tempfile.gettempdir()]),
     "lab": ("root and cgroup2, to create the hosts of deploy/lab; run `deploy/lab/lab check`", [*PRIVATE_HOST, LAB, "check"]),
 }
 
+# A failed assertion in a helper module also prints its values.
+pytest.register_assert_rewrite(*(f"{path.parent.name}.{path.stem}" for path in HERE.glob("*/*.py")
+                                 if f"{path.parent.name}.{path.stem}" not in sys.modules))
 
-def pytest_addoption(parser):
+
+def pytest_addoption(parser, pluginmanager):
+    pluginmanager.register(private_host)
     parser.addoption("--list-tests", metavar="FILE", help="write the collected tests and their markers as JSON")
 
 
+def needs_of(item):
+    return [name for mark in item.iter_markers("needs") for name in mark.args]
+
+
+def describe(item):
+    """What .ci/runner needs to know about a test."""
+    return {"markers": [mark.name for mark in item.iter_markers()], "needs": needs_of(item),
+            "shares": "shared_directory" in item.fixturenames}
+
+
+def pytest_itemcollected(item):
+    is_long = item.get_closest_marker("slow") or item.get_closest_marker("soak")
+    if not is_long and "script" not in item.fixturenames and not item.get_closest_marker("timeout"):
+        item.add_marker(pytest.mark.timeout(TEST_TIMEOUT))
+
+
+@pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
     if path := config.getoption("--list-tests"):
-        Path(path).write_text(json.dumps({item.nodeid: [mark.name for mark in item.iter_markers()] for item in items}))
+        Path(path).write_text(json.dumps({item.nodeid: describe(item) for item in items}))
     elif not (config.option.keyword or config.option.markexpr or any("::" in argument for argument in config.args)):
         long = [item for item in items if item.get_closest_marker("slow") or item.get_closest_marker("soak")]
         config.hook.pytest_deselected(items=long)
@@ -46,25 +70,33 @@ def has(capability):
 
 
 def pytest_runtest_setup(item):
-    for mark in item.iter_markers("needs"):
-        if not has(mark.args[0]):
-            pytest.skip(f"requires {CAPABILITIES[mark.args[0]][0]}")
+    for name in needs_of(item):
+        if name in CAPABILITIES and not has(name):
+            pytest.skip(f"requires {CAPABILITIES[name][0]}")
+
+
+def copy_logs(source, kept):
+    for parent, _, names in os.walk(source):
+        for name in names:
+            # Segments also end in .log.
+            if re.search(r"(^|\.)log$", name) and not name[:20].isdigit():
+                target = kept / Path(parent).relative_to(source) / name
+                target.parent.mkdir(parents=True, exist_ok=True)
+                with contextlib.suppress(FileNotFoundError):  # a running server deleted it
+                    shutil.copyfile(Path(parent, name), target)
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
     """Keep the logs of a failed test."""
     report = yield
-    if report.failed and (source := getattr(item, "funcargs", {}).get("directory")):
+    fixtures = getattr(item, "funcargs", None) or {}
+    sources = [fixtures[name].parent for name in ("shared_directory", "directory") if name in fixtures]
+    if report.failed and sources:
         kept = ROOT / ".build/test-logs" / re.sub(r"[^\w.-]+", "_", item.nodeid.removeprefix("Tests/EndToEnd/"))
         shutil.rmtree(kept, ignore_errors=True)
-        for parent, _, names in os.walk(source.parent):
-            for name in names:
-                # Segments also end in .log.
-                if re.search(r"(^|\.)log$", name) and not name[:20].isdigit():
-                    target = kept / Path(parent).relative_to(source.parent) / name
-                    target.parent.mkdir(parents=True, exist_ok=True)
-                    shutil.copyfile(Path(parent, name), target)
+        for source in sources:
+            copy_logs(source, kept)
         report.sections.append(("Logs", str(kept)))
     return report
 
@@ -72,44 +104,64 @@ def pytest_runtest_makereport(item):
 @pytest.fixture(scope="session")
 def millrace():
     """The executable under test. The other executables of its build are in the same directory."""
-    path = Path(os.environ.get("MILLRACE_BIN") or ROOT / ".build/release").resolve() / "millrace"
+    path = Path(os.environ.get("MILLRACE_BIN") or ROOT / ".build/quick/release").resolve() / "millrace"
     if not path.exists():
-        pytest.exit(f"{path} does not exist; run `make build`, or name a directory of executables in BIN or MILLRACE_BIN", 1)
+        pytest.exit(f"{path} does not exist; run `make quick`, or name a directory of executables in BIN or MILLRACE_BIN", 1)
     return path
+
+
+@contextlib.contextmanager
+def temporary_directory(name):
+    parent = Path(tempfile.mkdtemp(prefix="millrace-"))
+    parent.chmod(0o755)
+    (parent / name).mkdir()
+    yield parent / name
+    shutil.rmtree(parent, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def private_state():
+    """Give the processes that start meanwhile their own state directories."""
+    path = Path(tempfile.mkdtemp(prefix="millrace-state-"))
+    path.chmod(0o1777)
+    with pytest.MonkeyPatch.context() as patch, temporary_directory("state") as home:
+        patch.setenv("MILLRACE_STATE_DIR", str(path))
+        patch.setenv("XDG_STATE_HOME", str(home))
+        yield path
+    shutil.rmtree(path, ignore_errors=True)
 
 
 @pytest.fixture
 def directory():
     """An empty directory with a short path, which other users can enter."""
-    parent = Path(tempfile.mkdtemp(prefix="millrace-"))
-    parent.chmod(0o755)
-    (parent / "test").mkdir()
-    yield parent / "test"
-    shutil.rmtree(parent, ignore_errors=True)
+    with temporary_directory("test") as path:
+        yield path
+
+
+@pytest.fixture(scope="module")
+def shared_directory():
+    """Like `directory`, for the fixtures that the tests of one file share. Those tests run in one process."""
+    with temporary_directory("all") as path, private_state():
+        yield path
 
 
 @pytest.fixture(autouse=True)
-def state_directory(monkeypatch):
+def state_directory():
     """The test's own directory for local copies of state and for spill files, which other users can write to."""
-    path = Path(tempfile.mkdtemp(prefix="millrace-state-"))
-    path.chmod(0o1777)
-    monkeypatch.setenv("MILLRACE_STATE_DIR", str(path))
-    yield path
-    shutil.rmtree(path, ignore_errors=True)
+    with private_state() as path:
+        yield path
 
 
 @pytest.fixture(autouse=True)
 def lab_cgroups(request):
     """A lab's processes and mounts end with its private host, however the test ends. Its empty cgroups would remain."""
     yield
-    if any(mark.args == ("lab",) for mark in request.node.iter_markers("needs")):
+    if "lab" in needs_of(request.node):
         subprocess.run([LAB, "sweep"], check=True)
 
 
-@pytest.fixture
-def cluster(millrace, directory):
-    """Start a local cluster, with the arguments of `Cluster`. It is stopped after the test."""
-    from harness.cluster import Cluster  # most tests start a script instead, and save the time to import the clients
+def clusters(millrace, directory):
+    from harness.cluster import Cluster  # tests without a cluster save the time to import the clients
 
     started = []
 
@@ -121,6 +173,24 @@ def cluster(millrace, directory):
     for each in started:
         atexit.unregister(each.end)
         each.end()
+
+
+@pytest.fixture
+def cluster(millrace, directory):
+    """Start a local cluster, with the arguments of `Cluster`. It is stopped after the test."""
+    yield from clusters(millrace, directory)
+
+
+@pytest.fixture(scope="module")
+def shared_cluster(millrace, shared_directory):
+    """Like `cluster`, for a fixture with the scope "module". The cluster is stopped after the file's last test."""
+    yield from clusters(millrace, shared_directory)
+
+
+@pytest.fixture(scope="module")
+def shared_node(shared_cluster):
+    """One node with the default settings, for all tests of a file."""
+    return shared_cluster()
 
 
 def excerpt(text):
@@ -153,17 +223,17 @@ def run(request, directory):
 
 @pytest.fixture
 def script(request, millrace, directory, run):
-    """Run a script from the test's directory in a Python environment of .venv.
+    """Run a script from the test's directory. Write new tests as ordinary functions instead.
 
     The script gets `--millrace` and an empty `--dir`, starts its own cluster, and prints `NAME: ok` at its end.
     `private_host` gives it its own network, mounts and process ids.
     """
     runs = iter(range(1_000_000))
 
-    def script(name, *arguments, environment="clients", timeout=120, private_host=False):
+    def script(name, *arguments, timeout=120, private_host=False):
         work = directory / str(next(runs))
         work.mkdir()
-        result = run(*(PRIVATE_HOST if private_host else []), ROOT / f".venv/{environment}/bin/python",
+        result = run(*(PRIVATE_HOST if private_host else []), sys.executable,
                      request.path.with_name(name), "--millrace", millrace, "--dir", work, *arguments, timeout=timeout)
         assert ": ok" in result.stdout, excerpt(result.stdout + result.stderr)
         shutil.rmtree(work, ignore_errors=True)

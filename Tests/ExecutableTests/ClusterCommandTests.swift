@@ -350,7 +350,7 @@ struct ClusterCommandTests {
 
     @Test func aHangingTransactionIsFoundAndAborted() async throws {
         let made = try await Program.run(
-            Program.venv("clients/bin/python"),
+            Program.venv("test/bin/python"),
             [
                 Recordings.root.appending(path: "golden").path, "replay",
                 Recordings.root.appending(path: "hanging.json").path, "--bootstrap",

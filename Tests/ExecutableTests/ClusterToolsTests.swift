@@ -40,7 +40,7 @@ struct ClusterToolsTests {
                 print(connection.getresponse().read().decode(), end="")
                 """
             return try await Program.run(
-                Program.venv("clients/bin/python"), ["-c", script]
+                Program.venv("test/bin/python"), ["-c", script]
             ).output
         }
 

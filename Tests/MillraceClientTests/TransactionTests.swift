@@ -92,7 +92,7 @@ import Testing
             """
         let node = try #require(LocalNode.current)
         let result = try await Program.run(
-            Program.venv("clients/bin/python"), ["-c", script, node.tls, node.ca, topic],
+            Program.venv("test/bin/python"), ["-c", script, node.tls, node.ca, topic],
             timeout: .seconds(90))
         #expect(result.status == 0, "\(result.errors)")
         return result.output.split(separator: "\n").map(String.init)

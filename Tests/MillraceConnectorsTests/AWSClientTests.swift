@@ -23,7 +23,7 @@ import Testing
         defer { try? FileManager.default.removeItem(at: directory) }
         let script = Program.root.appending(path: "Tests/EndToEnd/connectors/aws_signatures.py")
         let server = try RunningProgram.start(
-            Program.venv("connectors/bin/python"),
+            Program.venv("test/bin/python"),
             [script.path, directory.path, "DUMMYKEYID", "dummy/secret+key"],
             output: directory.appending(path: "log"),
             environment: ["AWS_EC2_METADATA_DISABLED": "true"])

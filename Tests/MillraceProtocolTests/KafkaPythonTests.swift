@@ -73,7 +73,7 @@ struct KafkaPythonTests {
 
     @Test func kafkaPython3AgreesForEachMessageThatItHas() async throws {
         try await compare(
-            "clients/bin/python",
+            "test/bin/python",
             exceptions: [
                 // An answer with an error, such as these random ones, is read as version 0.
                 "ApiVersionsResponse 1", "ApiVersionsResponse 2", "ApiVersionsResponse 3",

@@ -25,7 +25,7 @@ package enum Program {
         return directory.appending(path: name)
     }
 
-    /// A file of an installed Python environment, such as `clients/bin/python`.
+    /// A file of an installed Python environment, such as `test/bin/python`.
     package static func venv(_ path: String) -> URL { root.appending(path: ".venv/\(path)") }
 
     /// A new empty folder, for the caller to remove.

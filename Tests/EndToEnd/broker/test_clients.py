@@ -3,6 +3,7 @@ import pytest
 from harness import ROOT
 
 
+@pytest.mark.core
 def test_idle_http_connections_affect_neither_storage_nor_probes(script):
     script("http_limit.py")
 
@@ -19,6 +20,7 @@ def test_default_lz4_level_uses_the_fast_compressor(script):
     script("compressed_batches.py", "--case", "level")
 
 
+@pytest.mark.core
 def test_names_are_escaped_for_display_and_compared_by_bytes(script):
     script("client_names.py")
 
@@ -45,9 +47,11 @@ def test_doctor_settings_work_for_every_key_format(script):
     script("doctor.py", "--all", timeout=600)
 
 
+@pytest.mark.core
 def test_client_gets_the_address_of_its_listener(script):
     script("two_listeners.py", "--config", ROOT / "deploy/config/two-listeners.properties")
 
 
+@pytest.mark.core
 def test_consumers_read_in_their_rack_and_low_disks_take_no_replicas(script):
     script("follower_fetch.py")

@@ -4,15 +4,18 @@ from harness import soak
 from harness.marks import slow
 
 
+@pytest.mark.core
 def test_checker_detects_lost_and_repeated_records(script):
     script("judge_test.py")
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("client", ["kafka-python", slow("librdkafka"), slow("java")])
 def test_producer_survives_loss_of_leader_and_majority(script, client):
     script("cluster_faults.py", "--client", client, "--tls", "--faults", "kill:leader,kill:majority")
 
 
+@pytest.mark.core
 def test_nothing_is_lost_or_repeated_through_each_fault(script):
     script("cluster_faults.py", "--client", "librdkafka", "--tls", "--faults",
            "pause:leader,kill:controller,stop:leader,kill:follower,kill:all,pause:controller", timeout=300)
@@ -26,6 +29,7 @@ def test_other_producers_survive_each_fault(script, client, first):
            f"{first}kill:controller,kill:follower,kill:all,stop:each", timeout=300)
 
 
+@pytest.mark.core
 def test_dead_process_is_detected_before_its_session_expires(script):
     script("cluster_faults.py", "--client", "librdkafka", "--tls", "--session", "20000", "--faults",
            "kill:leader,kill:controller")
@@ -41,10 +45,12 @@ def test_groups_of_all_clients_survive_coordinator_kills(script):
     script("cluster_groups.py")
 
 
+@pytest.mark.core
 def test_empty_disk_is_not_elected_over_older_logs(script):
     script("lost_disk.py")
 
 
+@pytest.mark.core
 def test_static_voters_elect_a_leader(script):
     script("static_voters.py")
 
@@ -53,6 +59,7 @@ def test_produce_and_consume_commands_survive_faults(script):
     script("cluster_commands.py")
 
 
+@pytest.mark.core
 def test_compacted_topic_keeps_the_last_record_of_each_key(script):
     script("compaction.py")
 

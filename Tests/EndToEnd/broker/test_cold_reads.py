@@ -4,6 +4,7 @@ import struct
 import time
 from pathlib import Path
 
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
 from harness.page_cache import evict
@@ -22,6 +23,7 @@ def fetched_bytes(connection, partition):
     return size
 
 
+@pytest.mark.core
 def test_short_fetch_waits_for_the_disk(cluster):
     local = cluster(settings=[f"millrace.shards={PARTITIONS}"])
     local.admin.create_topics([NewTopic("cold", PARTITIONS, 1)])["cold"].result(30)

@@ -53,6 +53,7 @@ def nodes(millrace, directory):
             node.process.wait()
 
 
+@pytest.mark.core
 def test_broker_keeps_its_logs_after_a_controller_restore(millrace, directory, nodes):
     controller, broker = nodes
 

@@ -15,6 +15,7 @@ INTERVALS_MS = (100, 400, 1000, 3000, 5000)
 PARTITIONS = 3
 
 
+@pytest.mark.core
 def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
     """Millrace's own client leaves a broker when that is fenced, without waiting for its request timeout."""
     nodes = cluster(3)
@@ -39,6 +40,7 @@ def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
             producer.kill()
 
 
+@pytest.mark.core
 def test_brokers_leave_a_frozen_controller(cluster, millrace):
     """A forwarded request and the allocation of producer ids go to the next controller, without waiting for their timeout."""
     nodes = cluster(3, settings=["request.timeout.ms=600000"])

@@ -7,6 +7,7 @@ def test_clients_use_the_consumer_protocol(script):
     script("consumer_groups.py")
 
 
+@pytest.mark.core
 def test_committed_offsets_survive_rebalances_and_a_coordinator_kill(script):
     script("consumer_group_faults.py")
 

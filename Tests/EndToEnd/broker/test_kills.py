@@ -20,6 +20,7 @@ def interrupt(cluster, run):
     return interrupt
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("verb, times, shards, seed", [
     ("kill", 2, 1, 1), ("kill", 1, 3, 4), ("stop", 1, 1, 3), slow("stop", 5, 1, 3)])
 def test_no_acknowledged_record_is_lost(interrupt, verb, times, shards, seed):

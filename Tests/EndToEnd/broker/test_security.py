@@ -11,6 +11,7 @@ def test_every_client_logs_in_with_every_mechanism(script):
     script("logins.py", "--all", timeout=600)
 
 
+@pytest.mark.core
 def test_scram_client_is_denied_until_it_has_an_acl(script):
     script("secure_local.py")
 
@@ -23,5 +24,6 @@ def test_stores_of_openssl_and_keytool_are_read_checked_and_renewed(script):
     script("key_formats.py")
 
 
+@pytest.mark.core
 def test_links_require_the_certificates_of_the_cluster(script):
     script("links.py", timeout=240)

@@ -49,6 +49,7 @@ def metrics(nodes):
         return response.read().decode()
 
 
+@pytest.mark.core
 def test_consumers_share_a_partition_with_aborted_and_failing_records(cluster):
     node = cluster(tls=True, settings=SETTINGS)
     settings = member_settings(node)
@@ -119,6 +120,7 @@ def test_commands_and_java_admin_client(cluster):
     assert command(node, f"{consume} -c 1") == "9\n"
 
 
+@pytest.mark.core
 def test_tiered_and_compacted_topics(cluster, directory):
     store = directory / "store"
     store.mkdir()

@@ -18,11 +18,13 @@ def test_damaged_log_is_reported_once_and_not_compacted(script):
     script("damaged_compaction.py")
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("scenario", ["sync", "tail", "hole", "delete", "orphan"])
 def test_acknowledged_state_survives(script, scenario):
     script("durability.py", scenario, timeout=180)
 
 
+@pytest.mark.core
 def test_produce_requests_that_share_a_write_keep_their_order(script):
     script("pipelined_produce.py")
 

@@ -48,9 +48,10 @@ def list_offset(topic, timestamp):
 
 @pytest.mark.parametrize("scheme", ["s3", pytest.param("gs", marks=pytest.mark.slow)])
 def test_kills_and_a_replaced_disk(script, scheme):
-    script("tiered_kills.py", "--scheme", scheme, environment="connectors", timeout=240)
+    script("tiered_kills.py", "--scheme", scheme, timeout=240)
 
 
+@pytest.mark.core
 def test_reads_retention_and_turning_off(start, store):
     topic = Topic(start(), remote_storage_enable=False)
     topic.write(range(1000), timestamp=lambda number: 9000 if number == 505 else 1000 + number)
@@ -84,6 +85,7 @@ def test_reads_retention_and_turning_off(start, store):
     assert list_offset(topic, -2) == 1200
 
 
+@pytest.mark.core
 def test_store_faults_lose_and_skip_nothing(start, store, run, millrace):
     topic = Topic(start(), local_retention_ms=100)
     topic.write(range(500), timestamp=lambda _: int(time.time() + 3000) * 1000)

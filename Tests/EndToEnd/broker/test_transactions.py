@@ -3,10 +3,12 @@ import pytest
 from harness import soak
 
 
+@pytest.mark.core
 def test_transactions_stay_atomic_through_kills(script):
     script("transactions.py", "--clients", "librdkafka,java", "--kills", "2", timeout=300)
 
 
+@pytest.mark.core
 def test_records_are_copied_once_through_kills(script):
     script("exactly_once.py", "--kills", "2", timeout=300)
 
@@ -27,6 +29,7 @@ def test_records_are_copied_once_through_repeated_kills(script):
     script("exactly_once.py", "--clients", "librdkafka,java", "--kills", "4", timeout=300)
 
 
+@pytest.mark.core
 def test_pipeline_of_three_processes_survives_a_kill(script):
     script("pipeline.py", "--records", "40000", "--kills", "1", timeout=240)
 

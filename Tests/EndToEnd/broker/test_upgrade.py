@@ -6,6 +6,7 @@ import pytest
 from harness import ROOT
 
 
+@pytest.mark.core
 @pytest.mark.needs("namespaces")
 @pytest.mark.parametrize("archive", ["177a90d-one-node", "1a4c4b5-one-node", "1a4c4b5-three-nodes", "1a4c4b5-job",
                                      "82ed6a4-broker", "82ed6a4-sql", "82ed6a4-connectors", "82ed6a4-dashboard",
@@ -14,11 +15,12 @@ def test_data_of_a_release_opens_and_continues(script, archive):
     script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=240, private_host=True)
 
 
+@pytest.mark.core
 @pytest.mark.needs("mount")
 @pytest.mark.needs("namespaces")
 @pytest.mark.parametrize("archive", ["ed7b7fc-spark", "ed7b7fc-jobs"])
 def test_checkpoints_of_a_release_continue(script, archive):
-    script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", environment="lake", timeout=480, private_host=True)
+    script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=480, private_host=True)
 
 
 @pytest.fixture

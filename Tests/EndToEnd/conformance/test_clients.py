@@ -12,13 +12,14 @@ HERE = Path(__file__).parent
 SETTINGS = ["group.initial.rebalance.delay.ms=500", "log.retention.ms=-1"]
 CLIENTS = {
     "kafka-python-2": ("kafka-python-2", "kafka_python_client.py"),
-    "kafka-python-3": ("clients", "kafka_python_client.py"),
-    "confluent-kafka": ("clients", "confluent_client.py"),
-    "aiokafka": ("clients", "aiokafka_client.py"),
-    "kcat": ("clients", "kcat_client.py"),
+    "kafka-python-3": ("test", "kafka_python_client.py"),
+    "confluent-kafka": ("test", "confluent_client.py"),
+    "aiokafka": ("test", "aiokafka_client.py"),
+    "kcat": ("test", "kcat_client.py"),
 }
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("client, shards", [*((name, 1) for name in CLIENTS), ("confluent-kafka", 3), slow("kafka-python-3", 3)])
 def test_client(cluster, run, client, shards):
     """With three shards, a connection and its partitions are seldom on the same one."""

@@ -50,15 +50,18 @@ def separate_controller(cluster, replay):
     return start
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("shards", [3, slow(1)])
 def test_one_node(cluster, replay, shards):
     replay(cluster(settings=[*settings(), f"millrace.shards={shards}"]), "plain", 255)
 
 
+@pytest.mark.core
 def test_topic_auto_creation(cluster, replay):
     replay(cluster(settings=[*settings(), "auto.create.topics.enable=true"]), "autocreate", 1)
 
 
+@pytest.mark.core
 def test_three_brokers(cluster, replay):
     replay(cluster(3, settings=settings() + settings("broker-three.properties")), "three", 15)
 
@@ -67,6 +70,7 @@ def test_secure_profile_and_java_admin_client(script):
     script("security_admin.py", timeout=300)
 
 
+@pytest.mark.core
 def test_forwarded_requests(separate_controller, replay):
     forwarded = ("^(create|deletetopics|(incremental)?alterconfigs|electleaders|updatefeatures|unregisterbroker|reassign"
                  "|listpartitionreassignments)")

@@ -4,34 +4,35 @@ from harness import soak
 
 
 def test_rows_arrive_once_through_a_worker_kill_and_bad_settings(script):
-    script("aws_jobs.py", "--direct", "--steps", "worker", environment="connectors", timeout=300)
+    script("aws_jobs.py", "--direct", "--steps", "worker", timeout=300)
 
 
 @pytest.mark.soak
 def test_kinesis_to_files_through_shuffled_faults(script):
     for seed in soak.seeds(2):
         script("aws_jobs.py", "--copy", "--seed", seed, "--steps",
-               *soak.shuffled(["worker", "freeze", "broker", "outage", "slowdown"], seed), environment="connectors",
+               *soak.shuffled(["worker", "freeze", "broker", "outage", "slowdown"], seed),
                timeout=900)
 
 
 def test_job_copies_a_stream_of_moto(script):
-    script("kinesis_connectors.py", environment="connectors")
+    script("kinesis_connectors.py")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", [["--job"], []], ids=["job", "submit"])
 def test_dstream_reads_each_record_once_and_hides_the_key(script, flags):
-    script("kinesis_dstream.py", *flags, environment="connectors", timeout=240)
+    script("kinesis_dstream.py", *flags, timeout=240)
 
 
+@pytest.mark.core
 def test_kinesis_is_exact_through_reshards_throttling_and_a_worker_kill(script):
-    script("kinesis_connectors.py", "--steps", "worker", environment="connectors", timeout=300)
+    script("kinesis_connectors.py", "--steps", "worker", timeout=300)
 
 
 @pytest.mark.slow
 def test_kinesis_survives_an_outage_of_five_minutes(script):
-    script("kinesis_connectors.py", "--workers", "2", "--outage", "300", "--steps", "outage", environment="connectors",
+    script("kinesis_connectors.py", "--workers", "2", "--outage", "300", "--steps", "outage",
            timeout=900)
 
 
@@ -39,10 +40,10 @@ def test_kinesis_survives_an_outage_of_five_minutes(script):
 def test_kinesis_through_shuffled_faults(script):
     for seed in soak.seeds(2):
         script("kinesis_connectors.py", "--workers", "2", "--seed", seed, "--outage", "20", "--steps",
-               *soak.shuffled(["worker", "freeze", "freeze", "broker", "outage"], seed), environment="connectors", timeout=900)
+               *soak.shuffled(["worker", "freeze", "freeze", "broker", "outage"], seed), timeout=900)
 
 
 @pytest.mark.needs("namespaces")
 @pytest.mark.parametrize("flags", [pytest.param([], id="commands"), pytest.param(["--all"], id="jobs", marks=pytest.mark.slow)])
 def test_changing_keys_store_errors_and_service_accounts(script, flags):
-    script("bucket_logins.py", *flags, environment="connectors", timeout=400, private_host=True)
+    script("bucket_logins.py", *flags, timeout=400, private_host=True)

@@ -2,4 +2,4 @@
 
 
 def test_tables_from_sql_swift_pyspark_and_table_create(script):
-    script("iceberg_sink.py", environment="lake", timeout=400)
+    script("iceberg_sink.py", timeout=400)

@@ -6,10 +6,10 @@ from harness import soak
 @pytest.mark.parametrize("scenario", [
     "repairs", *(pytest.param(name, marks=pytest.mark.slow) for name in ("edits", "seeded", "large"))])
 def test_sinks_of_captured_tables_stay_exact(script, scenario):
-    script("capture_resync.py", scenario, environment="lake", timeout=600 if scenario == "repairs" else 3000)
+    script("capture_resync.py", scenario, timeout=600 if scenario == "repairs" else 3000)
 
 
 @pytest.mark.soak
 def test_sinks_of_captured_tables_through_random_steps(script):
     for seed in soak.seeds(2):
-        script("capture_resync.py", "seeded", "--seed", seed, "--steps", "10", environment="lake", timeout=900)
+        script("capture_resync.py", "seeded", "--seed", seed, "--steps", "10", timeout=900)

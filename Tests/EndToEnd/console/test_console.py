@@ -2,6 +2,7 @@
 import pytest
 
 
+@pytest.mark.core
 def test_routes_return_the_documents_of_the_cli(script):
     script("console_admin.py")
 
@@ -14,39 +15,48 @@ def test_records_and_groups_match_kafka_python(script):
     script("console_records.py")
 
 
+@pytest.mark.core
 def test_server_guards_limits_login_and_recovery(script):
     script("console_server.py")
 
 
+@pytest.mark.needs("browser")
 def test_pages_show_and_change_the_cluster(script):
-    script("console_pages.py", environment="browser", timeout=300)
+    script("console_pages.py", timeout=300)
 
 
+@pytest.mark.needs("browser")
 def test_console_serves_the_manual_with_its_search(script):
-    script("manual_pages.py", environment="browser")
+    script("manual_pages.py")
 
 
+@pytest.mark.needs("browser")
 def test_sql_page_and_job_pages_through_a_worker_kill(script):
-    script("workbench.py", environment="browser", timeout=400)
+    script("workbench.py", timeout=400)
 
 
+@pytest.mark.needs("browser")
 @pytest.mark.slow
 def test_job_page_with_100_queries_of_256_lanes(script):
-    script("workbench.py", "--large-job", environment="browser", timeout=400)
+    script("workbench.py", "--large-job", timeout=400)
 
 
+@pytest.mark.needs("browser")
 def test_security_page_and_sql_with_the_rights_of_each_user(script):
-    script("secure_pages.py", environment="browser", timeout=300)
+    script("secure_pages.py", timeout=300)
 
 
+@pytest.mark.needs("browser")
 def test_schema_pages_and_framed_records(script):
-    script("schema_pages.py", environment="browser", timeout=300)
+    script("schema_pages.py", timeout=300)
 
 
+@pytest.mark.needs("browser")
 def test_dashboard_page_matches_results_through_broker_kill_and_console_restart(script):
-    script("live_pages.py", environment="browser", timeout=300)
+    script("live_pages.py", timeout=300)
 
 
+@pytest.mark.core
 def test_dashboard_topic_is_exact_through_worker_kills(script):
     script("dashboard_sink.py", timeout=300)
 

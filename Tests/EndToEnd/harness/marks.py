@@ -2,5 +2,13 @@
 import pytest
 
 
+def core(*values):
+    return pytest.param(*values, marks=pytest.mark.core)
+
+
 def slow(*values):
     return pytest.param(*values, marks=pytest.mark.slow)
+
+
+def large(*values):
+    return pytest.param(*values, marks=[pytest.mark.slow, pytest.mark.large])

@@ -65,7 +65,7 @@ def main():
         for number in signals:
             signal.signal(number, stop)
         signal.alarm(options.timeout)
-        command = subprocess.Popen(options.command)
+        command = subprocess.Popen(options.command, close_fds=False)
         while (ended := os.wait())[0] != command.pid:
             pass
         status = os.waitstatus_to_exitcode(ended[1])

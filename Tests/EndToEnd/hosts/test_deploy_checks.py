@@ -32,6 +32,7 @@ def survey(millrace, directory):
     return survey
 
 
+@pytest.mark.core
 def test_each_fault_of_a_host_is_named(survey):
     for facts, check, status, message in [
         ({"systemd": ""}, "system", "failure", "systemd is not running"),
@@ -57,6 +58,7 @@ def test_each_fault_of_a_host_is_named(survey):
         assert (code, bool(report["plan"])) == ((1, False) if status == "failure" else (0, True))
 
 
+@pytest.mark.core
 def test_cluster_is_created_only_if_no_node_has_data(survey):
     def first_action(**changes):
         return survey(**changes)[1]["plan"][0]["action"]
@@ -68,6 +70,7 @@ def test_cluster_is_created_only_if_no_node_has_data(survey):
     assert survey(a={"founded": "yes"})[0] == 1
 
 
+@pytest.mark.core
 def test_address_file_is_read_as_people_save_it(survey, directory):
     address = directory / "cluster/w/address"
     for content in [b"\xef\xbb\xbfc\r\n", "c\r\n".encode("utf-16"), b"# the worker\n c # rack 2"]:

@@ -93,6 +93,7 @@ def test_drill_checks_ssh_on_every_host_first(millrace: Path, run: Run, director
     assert all(f"cannot connect to 127.0.0.{number}" in errors for number in (1, 2, 3))
 
 
+@pytest.mark.core
 def test_drill_refuses_risks_and_then_kills_a_node(cluster: NewCluster, millrace: Path, run: Run) -> None:
     local = cluster(3)
     run(millrace, "topic", "create", "lonely", "--replication-factor", "1", "-b", local.bootstrap)

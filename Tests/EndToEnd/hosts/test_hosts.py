@@ -69,10 +69,12 @@ def test_cluster_add_and_google_cloud_script_write_correct_files(script):
     script("host_files.py")
 
 
+@pytest.mark.core
 def test_added_host_joins_and_backup_is_restored_at_new_addresses(script):
     script("restore.py")
 
 
+@pytest.mark.core
 def test_node_reports_readiness_to_systemd(script):
     script("systemd_notify.py")
 
@@ -93,13 +95,13 @@ def test_wheel_installs_a_fixture_that_leaves_nothing_behind(script):
 @pytest.mark.slow
 @pytest.mark.needs("lab")
 def test_wheel_works_in_a_minimal_debian_root(script):
-    script("wheel_root.py", environment="connectors", timeout=1500, private_host=True)
+    script("wheel_root.py", timeout=1500, private_host=True)
 
 
 @pytest.mark.slow
 @pytest.mark.needs("lab")
 def test_container_files_work_in_a_minimal_debian_root(script):
-    script("container_root.py", environment="package", timeout=1500, private_host=True)
+    script("container_root.py", timeout=1500, private_host=True)
 
 
 @pytest.mark.needs("lab")

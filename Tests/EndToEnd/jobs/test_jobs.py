@@ -30,10 +30,12 @@ def test_windows_through_random_kills(script):
         script("windowed_job.py", "--records", "500000", "--kills", "10", "--seed", seed, timeout=900)
 
 
+@pytest.mark.core
 def test_job_follows_changes_to_its_topics(script):
     script("job_topics.py")
 
 
+@pytest.mark.core
 def test_state_belongs_to_one_build_and_is_never_reset_silently(script):
     script("job_state.py")
 
@@ -48,6 +50,7 @@ def test_job_never_counts_wrongly_without_an_error(script, scenario):
     script("job_safety.py", "--scenario", scenario, timeout=180)
 
 
+@pytest.mark.core
 def test_job_falls_back_if_the_node_refuses_its_session(script):
     script("job_sessions.py", "--scenario", "refused", timeout=240)
 

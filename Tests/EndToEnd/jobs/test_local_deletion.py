@@ -1,6 +1,8 @@
 """`millrace local down --delete`."""
+import pytest
 
 
+@pytest.mark.core
 def test_deletion_follows_no_link_and_removes_read_only_directories(millrace, run, directory):
     root, outside = directory / "cluster", directory / "outside"
     outside.mkdir()

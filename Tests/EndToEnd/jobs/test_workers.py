@@ -7,6 +7,7 @@ def test_words_are_counted_once_through_process_faults(script):
     script("job_processes.py", timeout=300)
 
 
+@pytest.mark.core
 def test_job_survives_a_wrong_clock_and_a_full_disk(script):
     script("job_faults.py", timeout=300)
 

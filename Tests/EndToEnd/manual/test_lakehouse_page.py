@@ -2,4 +2,4 @@
 
 
 def test_lakehouse_tutorial(script):
-    script("lakehouse_tutorial.py", environment="lake", timeout=400)
+    script("lakehouse_tutorial.py", timeout=400)

@@ -89,6 +89,7 @@ def add_examples(package):
     write(package / "Sources/TopWords/TopRoutes.swift", "".join(blocks("swift/README.md", "swift job")))
 
 
+@pytest.mark.core
 def test_new_job_and_the_examples_of_the_manual_have_valid_types(millrace, directory, run):
     """Uses the modules that the product's build has left."""
     build = millrace.parent if (millrace.parent / "Modules").exists() else ROOT / ".build/release"

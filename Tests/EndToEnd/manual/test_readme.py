@@ -17,17 +17,19 @@ def follow(millrace, directory, run):
         commands = "".join(forms[label].format(code) for label, code in code_blocks(section) if label in forms)
         commands = change(commands).replace(place, str(directory))
         return run("bash", "-c", commands, cwd=directory.parent, env={
-            "PATH": f"{millrace.parent}:{ROOT}/.venv/clients/bin:{os.environ['PATH']}",
+            "PATH": f"{millrace.parent}:{ROOT}/.venv/test/bin:{os.environ['PATH']}",
             "PYSPARK_PYTHON": f"{ROOT}/.venv/spark/bin/python"})
 
     return follow
 
 
+@pytest.mark.core
 def test_pyspark_quick_start(follow):
     result = follow("Quick start: PySpark", "/tmp/try", python="cat > delays.py")
     assert sorted(result.stdout.splitlines()[-2:]) == ['{"origin":"EWR","delay":50.0}', '{"origin":"JFK","delay":39.0}']
 
 
+@pytest.mark.core
 def test_cluster_quick_start(follow):
     result = follow("# A cluster on one machine", "/tmp/try", page="docs/start/local-cluster.md")
     assert "- node 2 is down: " in result.stdout
@@ -35,12 +37,14 @@ def test_cluster_quick_start(follow):
     assert result.stderr.endswith("Stopped and removed.\n")
 
 
+@pytest.mark.core
 def test_sql_quick_start(follow):
     result = follow("Quick start: streaming SQL", "/tmp/sql")
     assert "JFK           2\n" in result.stdout
     assert '{"origin":"JFK","delay":75}' in result.stdout
 
 
+@pytest.mark.core
 def test_swift_job_quick_start(follow, millrace):
     """test_packages.py builds the template. The WordCount example is the same job."""
 

@@ -14,6 +14,7 @@ def blocks(page):
     return code_blocks((ROOT / "docs/pyspark" / page).read_text())
 
 
+@pytest.mark.core
 def test_tutorial(millrace, directory, run):
     """Each text block is part of the output of the commands before it. Rows of a topic have no fixed order."""
     commands, shown = [], {}
@@ -35,9 +36,10 @@ def test_tutorial(millrace, directory, run):
             assert sorted(re.findall(r"(?m)^2026-03-02 .*", outputs[index])) == text.splitlines()
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("flags", [pytest.param([], id="page"), pytest.param(["--faults"], id="faults", marks=pytest.mark.slow)])
 def test_dstream_tutorial(script, flags):
-    script("dstream_tutorial.py", *flags, environment="connectors", timeout=300)
+    script("dstream_tutorial.py", *flags, timeout=300)
 
 
 @pytest.mark.slow
@@ -52,6 +54,7 @@ def test_rdd_and_dstream_pages(millrace, cluster, directory, run):
     assert set(re.findall(r"(?m)^\(.*", output)) == {"('to', 2)", "('be', 1)", "('or', 1)", "('not', 1)"}
 
 
+@pytest.mark.core
 def test_learning_page(millrace, cluster, directory, run):
     page = blocks("learning.md")
     (directory / "app.py").write_text("".join(code for label, code in page if label == "python"))

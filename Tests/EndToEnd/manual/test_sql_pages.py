@@ -5,10 +5,12 @@ import re
 import socket
 import subprocess
 
+import pytest
 from harness import ROOT
 from harness.markdown import code_blocks
 
 
+@pytest.mark.core
 def test_socket_word_count(millrace):
     script, = (code for label, code in code_blocks((ROOT / "docs/connectors/socket.md").read_text()) if label == "sql")
     with socket.create_server(("127.0.0.1", 0)) as server:
@@ -44,10 +46,11 @@ def test_tutorial_needs_no_checkout(millrace, directory, run):
     assert "2013-12-31" in result.stdout and "Submitted totals" in result.stderr
 
 
+@pytest.mark.core
 def test_secure_pipeline(millrace, directory, run):
     page = (ROOT / "docs/sql/secure-pipeline.md").read_text()
     forms = {"sh": "{}", "python": "python - <<'END'\n{}END\n", "sql": "cat > climate.sql <<'END'\n{}END\n"}
     commands = "".join(forms[label].format(code) for label, code in code_blocks(page)).replace("/tmp/secure", str(directory))
-    result = run("bash", "-ec", commands, env={"PATH": f"{millrace.parent}:{ROOT}/.venv/clients/bin:{os.environ['PATH']}"})
+    result = run("bash", "-ec", commands, env={"PATH": f"{millrace.parent}:{ROOT}/.venv/test/bin:{os.environ['PATH']}"})
     shown = [line.strip() for line in page.splitlines() if line.startswith('    {"')]
     assert len(shown) == 2 and sorted(result.stdout.splitlines()[-2:]) == shown

@@ -6,6 +6,7 @@ import re
 import select
 import socket
 
+import pytest
 from confluent_kafka import Producer
 from harness.registry import RegistryAPI, document
 
@@ -25,9 +26,10 @@ def restart(brokers):
 
 
 def test_confluent_client_and_serializers(script):
-    script("confluent_clients.py", environment="connectors")
+    script("confluent_clients.py")
 
 
+@pytest.mark.core
 def test_identity_deletion_and_modes(cluster):
     brokers = cluster(registry=True)
     api = RegistryAPI(brokers.registry_url)
@@ -68,6 +70,7 @@ def test_identity_deletion_and_modes(cluster):
     assert api.register("old", '"int"') == 101
 
 
+@pytest.mark.core
 def test_avro_defaults_must_fit_their_types(cluster):
     api = RegistryAPI(cluster(registry=True).registry_url)
     decimal = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
@@ -83,6 +86,7 @@ def test_avro_defaults_must_fit_their_types(cluster):
     assert api.register("s", schema, id=5) == 5
 
 
+@pytest.mark.core
 def test_records_of_another_registry_keep_their_ids(cluster):
     brokers = cluster(registry=True)
     producer = Producer(brokers.librdkafka())
@@ -100,6 +104,7 @@ def test_records_of_another_registry_keep_their_ids(cluster):
     assert [api.register("a", DECIMAL, "PROTOBUF"), api.register("c", '"int"'), api.register("c2", '"long"')] == [41, 42, 51]
 
 
+@pytest.mark.core
 def test_invalid_schemas_are_refused_and_nothing_is_fetched(cluster):
     api = RegistryAPI(cluster(registry=True).registry_url)
     with socket.create_server(("127.0.0.1", 0)) as remote:

@@ -60,6 +60,7 @@ def test_json_schema_and_protobuf_changes(cluster):
             assert is_compatible(api, subject, reader, kind) == expected, (writer, reader)
 
 
+@pytest.mark.core
 def test_levels_select_the_direction_and_the_versions(cluster):
     api = RegistryAPI(cluster(registry=True).registry_url)
     api.ok("PUT", "/config", {"compatibility": "NONE"})

@@ -5,11 +5,13 @@ import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from confluent_kafka import Producer
 from harness.registry import Registry, RegistryAPI, document
 from harness.waiting import wait_until
 
 
+@pytest.mark.core
 def test_no_registration_is_lost_or_shares_an_id_through_kills(cluster, millrace):
     brokers, acknowledged, stop, sizes = cluster(3), [], threading.Event(), itertools.count(1)
 
@@ -57,6 +59,7 @@ def test_no_registration_is_lost_or_shares_an_id_through_kills(cluster, millrace
         assert by_id[response["id"]] == response and json.loads(response["schema"])["size"] == size
 
 
+@pytest.mark.core
 def test_open_transaction_is_discarded_and_an_outage_is_not_a_missing_schema(cluster):
     brokers = cluster(registry=True)
     api = RegistryAPI(brokers.registry_url)

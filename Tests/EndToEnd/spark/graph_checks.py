@@ -16,7 +16,7 @@ from pyspark.sql import functions as F
 from pyspark.storagelevel import StorageLevel
 
 ROOT, OUTPUT, SEEDS = Path(sys.argv[1]), Path(sys.argv[2], "ranks"), [int(word) for word in sys.argv[3:]]
-sys.path += map(str, (ROOT / ".venv/analytics").glob("lib/*/site-packages"))
+sys.path += map(str, (ROOT / ".venv/test").glob("lib/*/site-packages"))
 import networkx as nx  # noqa: E402
 
 spark = SparkSession.builder.getOrCreate()

@@ -9,7 +9,7 @@ import pyarrow.parquet
 from graphframes import GraphFrame
 from pyspark.sql import SparkSession
 
-sys.path += map(str, Path(sys.argv[1], ".venv/analytics").glob("lib/*/site-packages"))
+sys.path += map(str, Path(sys.argv[1], ".venv/test").glob("lib/*/site-packages"))
 from scipy.sparse import csgraph, csr_array
 
 size = int(sys.argv[2])

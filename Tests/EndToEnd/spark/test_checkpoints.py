@@ -4,6 +4,7 @@ import subprocess
 import threading
 from pathlib import Path
 
+import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 from harness import ROOT
@@ -36,6 +37,7 @@ def prepare(node):
         result.result()
 
 
+@pytest.mark.core
 def test_sources_sinks_and_checkpoints(millrace, cluster, directory):
     node = cluster()
     prepare(node)

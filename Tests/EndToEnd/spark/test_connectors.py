@@ -5,16 +5,18 @@ import pytest
 from harness import ROOT
 
 
+@pytest.mark.core
 def test_formats_work_and_stay_exact_after_a_kill(script):
-    script("connector_cases.py", environment="connectors", timeout=400)
+    script("connector_cases.py", timeout=400)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", [pytest.param([], id="submit"), pytest.param(["--job"], id="job")])
 def test_kinesis_and_captured_changes_arrive_once_through_kills(script, flags):
-    script("source_kills.py", *flags, environment="connectors", timeout=900)
+    script("source_kills.py", *flags, timeout=900)
 
 
+@pytest.mark.core
 def test_option_reference_is_current(millrace):
     """`make docs` generates the page."""
     page = subprocess.run([f"{millrace}-sql", "option-reference"], capture_output=True, text=True, check=True).stdout

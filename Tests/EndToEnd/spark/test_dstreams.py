@@ -13,6 +13,7 @@ HERE = Path(__file__).parent
 KEYS = 200
 
 
+@pytest.mark.core
 def test_sources_and_checkpoints(millrace, cluster, directory, run):
     node = cluster(tls=True)
     result = run(millrace, "spark", "submit", *PYTHON, HERE / "dstream_checks.py", node.bootstrap, node.ca, directory,
@@ -69,6 +70,7 @@ class Words:
         return self.pool.wait("app", "tasks on both workers", self.latest, lambda batch: len(batch["workers"]) == 2)
 
 
+@pytest.mark.core
 def test_job_stays_exact_when_the_worker_of_its_driver_is_killed(pool):  # noqa: F811
     job = Words(pool, nodes=1)
     driver = job.wait_for_both_workers()["driver"]

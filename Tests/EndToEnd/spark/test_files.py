@@ -8,6 +8,7 @@ from harness import ROOT
 HERE = Path(__file__).parent
 
 
+@pytest.mark.core
 def test_reads_and_writes_match_spark(millrace, cluster, directory, run):
     (directory / "work").mkdir()
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python",
@@ -61,17 +62,19 @@ def test_a_stream_caches_its_listing_and_forgets_old_files(millrace, cluster, di
     assert "aged/too-old: older than" in result.stderr
 
 
+@pytest.mark.core
 def test_streams_buckets_and_refusals(cluster, script):
-    script("file_buckets.py", "checks", cluster().bootstrap, environment="connectors", timeout=300)
+    script("file_buckets.py", "checks", cluster().bootstrap, timeout=300)
 
 
+@pytest.mark.core
 def test_a_file_sink_is_exact_after_a_kill_between_two_files_of_a_trigger(cluster, script):
-    script("file_buckets.py", "kill", cluster().bootstrap, environment="connectors", timeout=300)
+    script("file_buckets.py", "kill", cluster().bootstrap, timeout=300)
 
 
 @pytest.mark.slow
 def test_a_frozen_driver_cannot_change_the_files_of_its_successor(cluster, script):
-    script("file_buckets.py", "freeze", cluster().bootstrap, environment="connectors", timeout=300)
+    script("file_buckets.py", "freeze", cluster().bootstrap, timeout=300)
 
 
 @pytest.mark.slow

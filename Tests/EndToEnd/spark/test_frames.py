@@ -5,12 +5,14 @@ import pytest
 from harness import ROOT
 
 
+@pytest.mark.core
 def test_dataframe_operations_match_spark(millrace, cluster, run):
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python",
                  Path(__file__).with_name("frame_checks.py"))
     assert result.stdout == "0 failures\n"
 
 
+@pytest.mark.core
 def test_dataframes_keep_their_meaning(millrace, cluster, run, directory):
     (directory / "work").mkdir()
     program = Path(__file__).with_name("binding_cases.py")

@@ -9,6 +9,7 @@ RECORDED = (HERE / "generated_programs.txt").read_text().splitlines()
 QUICK = 25
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("seeds", [pytest.param(range(QUICK), id="first"),
                                    pytest.param(range(QUICK, len(RECORDED)), id="remaining", marks=pytest.mark.slow)])
 def test_generated_programs_match_spark(millrace, cluster, run, directory, seeds):

@@ -62,10 +62,12 @@ def submit(run, millrace, directory, flags):
     return functools.partial(run, millrace, "spark", "submit", *flags, cwd=directory)
 
 
+@pytest.mark.core
 def test_results_equal_networkx_and_graphx(submit, directory):
     assert submit(CHECKS, ROOT, directory, 1, 2).stdout == "ok\n"
 
 
+@pytest.mark.core
 def test_a_missing_or_old_package_names_graphframes_py(submit, directory):
     (directory / "app.py").write_text(WITHOUT_PACKAGE)
     old = directory / "old/graphframes"
@@ -123,7 +125,7 @@ def test_the_example_ranks_airports_on_a_dashboard(pool):  # noqa: F811
     for start, end in [(0, 1000), (1000, len(flights))]:
         rows = [*flights[start:end], demo["END_OF_YEAR"]]
         pool.admin("produce", "flights", text="".join(json.dumps(row) + "\n" for row in rows))
-        expected = json.loads(subprocess.check_output([ROOT / ".venv/analytics/bin/python", "-c", RANKS], text=True,
+        expected = json.loads(subprocess.check_output([ROOT / ".venv/test/bin/python", "-c", RANKS], text=True,
                                                       input=json.dumps([list(row.values()) for row in flights[:end]])))
         leaders = dict(sorted(expected.items(), key=lambda pair: -pair[1])[:10])
         wanted = [pytest.approx(ranks, rel=0.01, abs=0.002) for ranks in (leaders, expected)]

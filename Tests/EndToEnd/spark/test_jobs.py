@@ -111,6 +111,7 @@ def pool(millrace, directory):
         pool.run("local", verb, "--dir", pool.root, status=None)
 
 
+@pytest.mark.core
 def test_program_stays_exact_through_kills_an_upgrade_and_a_rescale(pool, directory):
     pool.start(nodes=3, workers=2)
     pool.admin("topic", "create", "numbers", "copies", "counts", "--partitions=3")
@@ -220,6 +221,7 @@ def test_savepoint_restores_state_and_source_positions(pool, directory):
     assert sorted(topic.split(".", 2)[-1] for topic in deleted) == ["second", "state.1", "status", "triggers", "triggers"]
 
 
+@pytest.mark.core
 def test_failures_are_named_and_lose_nothing(pool, directory):
     secrets = directory / "secrets"
     pool.start(nodes=1, workers=1)

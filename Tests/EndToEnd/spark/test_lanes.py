@@ -21,6 +21,7 @@ PYTHON = ROOT / ".venv/spark/bin/python"
 REBUILD = "rebuilding local state"
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("extent", ["quick", slow("all")])
 def test_lanes_and_spills_do_not_change_results(millrace, cluster, run, directory, extent):
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON, HERE / "lane_checks.py", extent,

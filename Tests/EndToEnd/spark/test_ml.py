@@ -24,6 +24,7 @@ def assert_no_difference(result):
     assert re.search(r"(?m)^0 of [1-9]\d* cases differ$", result.stdout), result.stdout
 
 
+@pytest.mark.core
 def test_errors_damaged_models_and_a_sample_of_the_cases(submit, run, directory):
     assert_no_difference(run(*LIMITED, *submit, HERE / "ml_checks.py", *QUICK, cwd=directory, timeout=300))
 

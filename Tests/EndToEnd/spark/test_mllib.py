@@ -42,6 +42,7 @@ def assert_like_spark(output, is_selected=lambda case, batch: True):
     assert leaves(reports(output)) == pytest.approx(leaves(expected), abs=1e-9)
 
 
+@pytest.mark.core
 def test_models_and_predictions_equal_those_of_spark(submit, run, directory):
     assert_like_spark(run(*submit, HERE / "mllib_program.py", cwd=directory).stdout)
 

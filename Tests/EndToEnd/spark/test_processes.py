@@ -41,7 +41,7 @@ class Database(subprocess.Popen):
     """A PostgreSQL server, through an environment that has its client."""
 
     def __init__(self):
-        super().__init__([ROOT / ".venv/connectors/bin/python", "-c", DATABASE], cwd=HERE.parent, text=True,
+        super().__init__([ROOT / ".venv/test/bin/python", "-c", DATABASE], cwd=HERE.parent, text=True,
                          stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.url = self.stdout.readline().strip()
 
@@ -75,6 +75,7 @@ def test_batch_plans_and_static_joins_give_the_results_of_one_process(millrace, 
     assert [line for line in outputs[3] if line.startswith("workers") and line.endswith(" 1")] == [], job.log()
 
 
+@pytest.mark.core
 def test_foreign_records_are_dropped_and_another_python_is_named(millrace, cluster, directory):
     node, program, interpreter = cluster(), directory / "app.py", directory / "python"
     program.write_text(COUNTS)
@@ -180,6 +181,7 @@ class Numbers:
         return {value.split(":")[1] for _, value in copies if int(value.split(":")[0]) >= self.count - KEYS}
 
 
+@pytest.mark.core
 def test_job_stays_exact_when_it_is_scaled_and_a_worker_is_killed(pool):  # noqa: F811
     job = Numbers(pool, nodes=1, workers=2, processes=1)
     assert len(job.check()) == 1

@@ -190,6 +190,7 @@ def test_programs_give_the_results_of_spark(millrace, cluster, directory, setup)
     check(millrace, cluster(), directory, setup, only.split(",") if only else sorted(set(PROGRAMS) - ONLY_WITH_KILLS))
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("setup, programs", [
     ("spilling", "interval_join pandas_state small_triggers upsert_with_pandas word_updates"),
     *(slow(setup, "all") for setup in SETUPS)])
@@ -198,6 +199,7 @@ def test_programs_resume_after_kills(millrace, cluster, directory, setup, progra
     check(millrace, cluster(), directory, setup, names, victims=names)
 
 
+@pytest.mark.core
 @pytest.mark.parametrize("setup", ["default", slow("spilling")])
 def test_rdd_programs_give_the_results_of_spark(millrace, cluster, directory, setup):
     only = os.environ.get("PROGRAMS")

@@ -16,7 +16,7 @@ from harness import ROOT
 @pytest.mark.slow
 def test_large_queries_finish_within_one_gibibyte(millrace, cluster, directory, capfd):
     node = cluster(settings=["log.segment.delete.delay.ms=0"])
-    command = [ROOT / ".venv/connectors/bin/python", Path(__file__).with_name("scale_checks.py"), millrace, node.bootstrap,
+    command = [ROOT / ".venv/test/bin/python", Path(__file__).with_name("scale_checks.py"), millrace, node.bootstrap,
                directory / "input"]
     with capfd.disabled():
         result = subprocess.run(command, env={**os.environ, "PYTHONPATH": str(ROOT / "Tests/EndToEnd")})

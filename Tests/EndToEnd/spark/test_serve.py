@@ -6,11 +6,13 @@ import socket
 import subprocess
 from pathlib import Path
 
+import pytest
 from harness import ROOT
 
 PYTHON = ROOT / ".venv/spark/bin/python"
 
 
+@pytest.mark.core
 def test_serve_runs_batch_queries_without_a_broker(millrace, directory, run):
     with socket.socket() as reserved:
         # The port is bound but does not listen, so it refuses connections.

@@ -119,6 +119,7 @@ def environment(millrace, tmp_path_factory):
     return Environment(tmp_path_factory.mktemp("wheel"), millrace)
 
 
+@pytest.mark.core
 def test_python_runs_a_program_with_jvm_helpers(environment):
     result = environment.run("python", HERE / "jvm_checks.py")
     assert result.stdout == (HERE / "jvm_checks.txt").read_text()
@@ -132,6 +133,7 @@ def test_a_session_fixture_works_in_pytest(environment):
     assert "2 passed" in result.stdout and "millrace" not in result.stdout, result.stdout
 
 
+@pytest.mark.core
 def test_spark_submit_takes_the_flags_of_spark_and_prints_a_failure_once(environment):
     environment.write("data/words.txt", "apple")
     result = environment.run("spark-submit", "--master=local[2]", "--class", "Main", "-v", "--files", "data/words.txt", "-c",

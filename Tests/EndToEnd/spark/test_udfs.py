@@ -16,6 +16,7 @@ def double(value):
 """
 
 
+@pytest.mark.core
 def test_python_functions_match_spark(millrace, cluster, directory, run):
     (directory / "udf_helper.py").write_text(HELPER)
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python",

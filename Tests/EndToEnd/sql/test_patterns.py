@@ -4,6 +4,7 @@ import random
 import re
 import subprocess
 
+import pytest
 from harness import ROOT
 from harness.markdown import code_blocks
 from harness.waiting import wait_for_value
@@ -21,6 +22,7 @@ WORDS = """CREATE TABLE w (k INT, t INT, word STRING) WITH ('connector' = 'kafka
 SELECT * FROM w"""
 
 
+@pytest.mark.core
 def test_example_of_the_manual(millrace, run):
     page = (ROOT / "docs/sql/patterns.md").read_text()
     script, = (code for label, code in code_blocks(page) if label == "sql")
@@ -28,6 +30,7 @@ def test_example_of_the_manual(millrace, run):
     assert f"| {' | '.join(map(str, row.values()))} |" in page
 
 
+@pytest.mark.core
 def test_job_continues_with_a_higher_limit(millrace, cluster, directory, run):
     address = ["-b", cluster(workers=1).description["bootstrap"]["plaintext"]]
     letters = random.Random(49)

@@ -25,16 +25,17 @@ def numbers(last, rate):
 
 
 def test_aggregates_and_frames_match_duckdb(script):
-    script("sql_frames.py", environment="connectors", timeout=300)
+    script("sql_frames.py", timeout=300)
 
 
 @pytest.mark.slow
 def test_more_frames_and_large_partitions(script):
-    script("sql_frames.py", "--rounds", "25", "--large", environment="connectors", timeout=900)
+    script("sql_frames.py", "--rounds", "25", "--large", timeout=900)
 
 
+@pytest.mark.needs("analytics")
 def test_python_aggregates_and_series(script):
-    script("sql_python_aggregates.py", environment="analytics", timeout=300)
+    script("sql_python_aggregates.py", timeout=300)
 
 
 def test_python_accumulator_has_each_row_once_through_a_kill(millrace, cluster, directory, run):

@@ -6,8 +6,10 @@ from harness import ROOT
 from harness.markdown import code_blocks
 
 
+@pytest.mark.core
+@pytest.mark.needs("analytics")
 def test_sql_models_and_graphs_equal_numpy_and_networkx(script):
-    script("sql_analytics.py", environment="analytics", timeout=400)
+    script("sql_analytics.py", timeout=400)
 
 
 @pytest.mark.parametrize("page", ["learning", "prediction", "features", "graphs", "graph-algorithms"])

@@ -2,4 +2,4 @@
 
 
 def test_parquet_files_are_read_and_written_like_pyarrow_and_duckdb(script):
-    script("sql_parquet.py", environment="connectors", timeout=300)
+    script("sql_parquet.py", timeout=300)

@@ -53,7 +53,7 @@ def local_reader():
 
 with contextlib.ExitStack() as stack:
     reader, catalog = start_servers(stack) if options.case == "remote" else (local_reader(), None)
-    subprocess.run([options.millrace, "spark", "submit", "-b", options.bootstrap, "--python", ROOT / ".venv/stores/bin/python",
+    subprocess.run([options.millrace, "spark", "submit", "-b", options.bootstrap, "--python", ROOT / ".venv/test/bin/python",
                     Path(__file__).with_name("iceberg_tables_program.py").resolve(), options.case, json.dumps(settings)],
                    cwd=root, check=True, timeout=500)
     expected = pickle.loads((root / "expected").read_bytes())

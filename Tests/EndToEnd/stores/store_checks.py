@@ -5,7 +5,7 @@ import json
 
 from harness import ROOT
 
-PYTHON = ROOT / ".venv/stores/bin/python"
+PYTHON = ROOT / ".venv/test/bin/python"
 SCHEMA = "id bigint, price decimal(12,3), at timestamp, note string, tags array<string>, place struct<city:string,zip:int>"
 # Gets a JSON object with the format and the options of its sink. `flat` replaces the nested columns by their JSON.
 COPYING = f"""import json, sys

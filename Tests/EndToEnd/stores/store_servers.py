@@ -24,7 +24,7 @@ from harness import ROOT
 from harness.ports import free_port
 from harness.waiting import wait_until
 
-PYTHON = ROOT / ".venv/stores/bin/python"
+PYTHON = ROOT / ".venv/test/bin/python"
 
 
 def ask(program, *arguments):

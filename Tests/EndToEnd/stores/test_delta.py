@@ -33,6 +33,7 @@ def check(millrace, run, directory):
     return check
 
 
+@pytest.mark.core
 def test_delta_writes_merges_and_streams(check, cluster):
     check("modes", "merges", "streams", bootstrap=cluster().bootstrap)
 
@@ -58,7 +59,7 @@ def test_a_merge_runs_once_for_a_client_of_spark_serve(millrace, run, directory)
 
 @pytest.mark.slow
 def test_delta_in_a_bucket(check, cluster):
-    check("bucket", bootstrap=cluster().bootstrap, prefix=[ROOT / ".venv/lake/bin/python", "-c", WITH_S3],
+    check("bucket", bootstrap=cluster().bootstrap, prefix=[ROOT / ".venv/test/bin/python", "-c", WITH_S3],
           env={"PYTHONPATH": str(ROOT / "Tests/EndToEnd")})
 
 

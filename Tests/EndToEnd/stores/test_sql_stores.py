@@ -56,6 +56,7 @@ def submit(pool, script, workers=1, password=""):  # noqa: F811
     pool.job("submit", "copy.sql", "--name=copy")
 
 
+@pytest.mark.core
 def test_a_script_appends_to_delta_and_refuses_passwords(millrace, run, directory):
     (directory / "orders.json").write_text("".join(as_json(order(number)) + "\n" for number in range(20)))
 

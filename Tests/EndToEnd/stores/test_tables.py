@@ -39,6 +39,7 @@ def submit(millrace, run, directory):
     return submit
 
 
+@pytest.mark.core
 def test_tables_match_spark(submit):
     assert submit("table_cases.py", "quick") == ""
 
@@ -63,7 +64,7 @@ def test_programs_share_a_warehouse(submit):
 
 @pytest.mark.slow
 def test_external_tables_in_a_bucket(submit):
-    assert submit("table_checks.py", "bucket", prefix=[ROOT / ".venv/lake/bin/python", "-c", WITH_S3],
+    assert submit("table_checks.py", "bucket", prefix=[ROOT / ".venv/test/bin/python", "-c", WITH_S3],
                   env={"PYTHONPATH": str(ROOT / "Tests/EndToEnd")}) == "passed bucket\n"
 
 

@@ -1,6 +1,6 @@
 """Write sample tables with pyiceberg, and record what it reads from them and what it computes.
 
-    .venv/lake/bin/python Tests/MillraceIcebergTests/Samples/record.py [NAME...]
+    .venv/test/bin/python Tests/MillraceIcebergTests/Samples/record.py [NAME...]
 
 To add a table, add a function to TABLES. The tests read every table in `warehouse/db`, and its `expected.json`.
 """

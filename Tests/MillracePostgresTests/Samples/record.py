@@ -1,6 +1,6 @@
 """Record the replication streams of a private PostgreSQL server, and its own account of the table after each transaction.
 
-    PYTHONPATH=Tests/EndToEnd .venv/lake/bin/python Tests/MillracePostgresTests/Samples/record.py [NAME...]
+    PYTHONPATH=Tests/EndToEnd .venv/test/bin/python Tests/MillracePostgresTests/Samples/record.py [NAME...]
 
 To add a case, add it to SCENARIOS and record it. The tests read every JSON file in this directory.
 """

@@ -1,7 +1,7 @@
 """Record which schemas can read the data of which others, according to libraries that are not Millrace's.
 
     /usr/bin/python3 Tests/RegistryCoreTests/Samples/record.py avro
-    .venv/connectors/bin/python Tests/RegistryCoreTests/Samples/record.py json protobuf
+    .venv/test/bin/python Tests/RegistryCoreTests/Samples/record.py json protobuf
 
 The nth character of a schema's `reads` is `y` if it can read the nth schema's data, `-` if it cannot, and `?` if the
 registry may give either verdict.
