@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness import ROOT, private_host, supervise
+from harness import ROOT, private_host, spark_session, supervise
 from harness.private_host import PRIVATE_HOST
 
 HERE = Path(__file__).parent
@@ -35,6 +35,7 @@ pytest.register_assert_rewrite(*(f"{path.parent.name}.{path.stem}" for path in H
 
 def pytest_addoption(parser, pluginmanager):
     pluginmanager.register(private_host)
+    pluginmanager.register(spark_session)
     parser.addoption("--list-tests", metavar="FILE", help="write the collected tests and their markers as JSON")
 
 
