@@ -22,7 +22,7 @@ deps: ## Install the Debian and Python packages for all targets
 
 build: ## Build millrace, millrace-sql, millrace-registry and the example jobs in .build/release
 	@.ci/deps build
-	$(call release,millrace millrace-sql millrace-registry Examples/)
+	$(call release,millrace millrace-sql millrace-registry millrace-simulate Examples/)
 
 unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter] [BIN=directory]
 	@.ci/deps build
@@ -58,7 +58,7 @@ soak: ## Run the seeded fault and fuzz loops: make soak MINUTES=60
 
 sim: ## Simulate a cluster in virtual time: make sim SEED=7 LENGTH=60
 	@.ci/deps build
-	$(call release,millrace)
+	$(call release,millrace millrace-simulate)
 	.build/release/millrace simulate --seed $(SEED) --seconds $(LENGTH)
 
 demo: ## Watch a PySpark job's live dashboard on a local cluster while a node and a worker are killed
@@ -103,7 +103,7 @@ site: ## Build the manual as a static site with search in .build/site/
 package: ## Build a Debian package, a tar archive and a Python wheel in .build/package/
 	@.ci/deps package
 	@touch Sources/Tools/CLI # gives the build a new version, because packages also contain files that are not compiled
-	$(call release,millrace millrace-sql millrace-registry)
+	$(call release,millrace millrace-sql millrace-registry millrace-simulate)
 	@deploy/package
 
 clean: ## Remove .build; keep the Python environments in .venv

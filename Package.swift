@@ -107,8 +107,9 @@ let targets: [Target] = [
     library("Tools/Console", "CMillrace CMillraceTLS @client MillraceHTTP MillraceSchemaClient MillraceStreams Settings Workers @operations", .assets, .unoptimized),
     program(
         "Tools/CLI", named: "millrace",
-        "@client @lanes MillraceSchemaClient Storage Raft Metadata Settings Broker Simulator Server Workers Deployment @operations Console CommandIO",
+        "@client @lanes MillraceSchemaClient Storage Raft Metadata Settings Broker Server Workers Deployment @operations Console CommandIO",
         .version, .unoptimized),
+    program("Tools/SimulatorProgram", named: "millrace-simulate", "Broker Simulator CommandIO", .unoptimized),
 
     // Jobs, with what each needs in addition to the Millrace product
     job("Examples/WordCount"),

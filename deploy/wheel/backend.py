@@ -2,7 +2,7 @@
 
 The executables are the wheel's scripts, which pip installs unchanged:
 
-    PREFIX/bin/millrace, PREFIX/bin/millrace-sql, PREFIX/bin/millrace-registry
+    PREFIX/bin/millrace, PREFIX/bin/millrace-sql, PREFIX/bin/millrace-registry, PREFIX/bin/millrace-simulate
     PREFIX/libexec/millrace/        libraries, including that of environment.c, and time zones
     PREFIX/share/millrace/kafka/    the scripts with the names of Kafka's tools
     PREFIX/share/millrace/site/     the manual, from deploy/site
@@ -22,7 +22,7 @@ from assemble import ROOT, pack, write_python_files
 from bundle import bundle
 from portability import output
 
-PROGRAMS = ("millrace", "millrace-sql", "millrace-registry")
+PROGRAMS = ("millrace", "millrace-sql", "millrace-registry", "millrace-simulate")
 EXECUTABLES_VARIABLE = "MILLRACE_WHEEL_EXECUTABLES"
 
 

@@ -1,0 +1,1 @@
+SimulatorProgram.main()
