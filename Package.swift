@@ -30,7 +30,7 @@ let targets: [Target] = [
     plugin("Plugins/VersionPlugin"),
 
     // Base and protocol
-    library("Base/MillraceBase", "CMillrace"),
+    library("Base/MillraceBase", "CMillrace", .alwaysOptimized),
     library("Base/MillraceConfig", "", .unoptimized),
     library("Base/MillraceNet", "CMillrace CMillraceTLS"),
     library("Base/MillraceHTTP", "CMillraceTLS CMillraceHTTP MillraceNet"),
@@ -39,7 +39,7 @@ let targets: [Target] = [
     library("Protocol/MillraceProtocol", "MillraceCoreProtocol", .schemas, .unoptimized),
     library("Protocol/BrokerProtocol", "MillraceProtocol", .schemas),
     library("Protocol/UnservedProtocol", "MillraceProtocol", .schemas, .unoptimized),
-    library("Protocol/MillraceRecords", "CMillrace CMillraceCodecs"),
+    library("Protocol/MillraceRecords", "CMillrace CMillraceCodecs", .alwaysOptimized),
     library("Base/MillraceAuth", "CMillraceTLS MillraceProtocol"),
 
     // Client
@@ -48,7 +48,7 @@ let targets: [Target] = [
     library("Client/MillraceClient", "@wire MillraceAuth MillraceConfig MillraceNet MillraceClientCore MillraceClientIO", .unoptimized),
 
     // Formats, streams and connectors
-    library("Formats/MillraceFormats", "CMillrace"),
+    library("Formats/MillraceFormats", "CMillrace", .alwaysOptimized),
     library("Formats/MillraceSchemas", "MillraceFormats"),
     library("Client/MillraceSchemaClient", "MillraceNet MillraceHTTP MillraceFormats MillraceSchemas"),
     library("Streams/MillraceStreams", "CMillrace MillraceFormats"),
@@ -228,6 +228,8 @@ enum Option {
     case version
     /// Skips the optimizer in release builds, for code that never handles records.
     case unoptimized
+    /// Keeps the optimizer in the quick build, for small modules that loop over bytes.
+    case alwaysOptimized
     /// Refers to generic types directly in release builds, for code that runs when a query starts. Otherwise the runtime
     /// parses each type's name at its first use, and searches all conformances of the executable for its arguments.
     case directMetadata
@@ -239,10 +241,14 @@ enum Option {
     case testable
 }
 
+/// The quick build is the release configuration without the optimizer. `.ci/build --quick` gives it its own directory.
+func isQuick() -> Bool { Context.environment["MILLRACE_QUICK"] == "1" }
+
 /// Complete concurrency checking and no warnings for every Swift target, plus the flags of `options`. A release build has
 /// only the debug information that backtraces need; the rest would double the size of the executables.
 func settings(_ options: [Option]) -> [SwiftSetting] {
     let release = BuildSettingCondition.when(configuration: .release)
+    let isOptimized = isQuick() ? options.contains(.alwaysOptimized) : !options.contains(.unoptimized)
     return [
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
@@ -253,14 +259,15 @@ func settings(_ options: [Option]) -> [SwiftSetting] {
         .treatAllWarnings(as: .error),
         .unsafeFlags(["-Xfrontend", "-gline-tables-only"], release),
     ]
-        + options.compactMap { option in
+        + (isOptimized ? [] : [.unsafeFlags(["-Onone"], release)])
+        + options.compactMap { option -> SwiftSetting? in
             switch option {
-            case .unoptimized: .unsafeFlags(["-Onone"], release)
+            case .version: isQuick() ? .define("MILLRACE_QUICK") : nil
             case .directMetadata: .unsafeFlags(["-Xfrontend", "-disable-concrete-type-metadata-mangled-name-accessors"], release)
             case .uncheckedExclusivity: .unsafeFlags(["-enforce-exclusivity=unchecked"], release)
             case .staticRuntime: .unsafeFlags(["-static-stdlib"])
             case .testable: .unsafeFlags(["-enable-testing"], release)
-            case .schemas, .assets, .python, .version: nil
+            case .schemas, .assets, .python, .unoptimized, .alwaysOptimized: nil
             }
         }
 }

@@ -39,6 +39,11 @@ def pytest_addoption(parser, pluginmanager):
     parser.addoption("--list-tests", metavar="FILE", help="write the collected tests and their markers as JSON")
 
 
+def pytest_configure():
+    # Only tests may make packages from the quick build.
+    os.environ["MILLRACE_TEST_PACKAGE"] = "1"
+
+
 def needs_of(item):
     return [name for mark in item.iter_markers("needs") for name in mark.args]
 

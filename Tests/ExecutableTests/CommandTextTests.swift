@@ -6,8 +6,9 @@ import Testing
 struct CommandTextTests {
     @Test func versionNamesACommitOfThisRepository() async throws {
         let result = try await Program.run(Program.millrace, ["--version"])
+        let line = result.output.replacing(", quick build: not optimized", with: "")
         let match = try #require(
-            result.output.wholeMatch(of: /millrace \d+\.\d+\.\d+\.\d{14} \(commit (\w+)\)\n/))
+            line.wholeMatch(of: /millrace \d+\.\d+\.\d+\.\d{14} \(commit (\w+)\)\n/))
         func resolve(_ name: String) async throws -> ProgramResult {
             try await Program.run(
                 URL(fileURLWithPath: "/usr/bin/env"),

@@ -41,7 +41,11 @@ def write_wheel(executables: Path, out: Path) -> str:
     """Return the name of the new file in `out`."""
     if missing := [name for name in PROGRAMS if not (executables / name).is_file()]:
         sys.exit(f"package: {executables} does not contain {', '.join(missing)}; run make build")
-    version = output(executables.absolute() / "millrace", "--version").split()[1]
+    identity = output(executables.absolute() / "millrace", "--version")
+    if "quick build" in identity and os.environ.get("MILLRACE_TEST_PACKAGE") != "1":
+        sys.exit(f"package: {executables} has the quick build, which is not optimized; run make package")
+
+    version = identity.split()[1]
     out.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="millrace-wheel-") as work:
         tree, licenses = Path(work, "tree"), Path(work, "licenses")

@@ -4,7 +4,7 @@ internal import Glibc
 /// The program: its commands, and how one of them is run.
 enum Millrace {
     /// The release and the time of the build, which is also the version of the packages.
-    static let version = "0.4.0.\(buildTime)"
+    static let version = "0.5.0.\(buildTime)"
 
     /// Verbs of every day, and what needs no noun.
     static let topLevel: [Command] = [
@@ -105,7 +105,8 @@ enum Millrace {
             var parser = CommandLineParser(nouns: nouns, topLevel: topLevel)
             switch try parser.parse(words) {
             case .version:
-                Terminal.write("millrace \(version) (commit \(buildCommit))\n")
+                let details = "commit \(buildCommit)\(QuickBuild.versionNote)"
+                Terminal.write("millrace \(version) (\(details))\n")
                 return .done
             case .help(let command?, _):
                 Terminal.write(HelpText.of(command))

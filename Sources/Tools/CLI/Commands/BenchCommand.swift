@@ -146,6 +146,8 @@ enum BenchCommand {
         _ invocation: Invocation, _ kind: String, count: Int, bytes: Int, took: Duration,
         _ latencies: LogLinearHistogram, what: String
     ) {
+        QuickBuild.warn()
+
         let seconds = max(0.001, Double(took.microseconds) / 1e6)
         let rate = Int(Double(count) / seconds)
         let quantiles = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999)].map {

@@ -63,6 +63,8 @@ struct ClusterDrillCommand {
     }
 
     private func run() throws(CLIError) -> ExitCode {
+        QuickBuild.warn()
+
         let (cluster, layout) = (cluster, try inspect())
         let isInUse = try perform { () async throws(OperationError) in
             try await cluster.isInUse(try await cluster.drillResources())
