@@ -23,6 +23,30 @@ import Testing
         #expect(LaneShares(query(keyed: [2000, 8000])).hotLane == 1)
     }
 
+    @Test func onlyAQueryThatFallsBehindIsWarnedOf() {
+        /// - Parameter lag: Nil for a source that is not a topic. A batch has 10,000 rows.
+        func warns(lag: Int64?, batchMs: Int, triggerMs: Int64 = 0, isIdle: Bool = false) -> Bool {
+            var status = LaneStatus(lane: 0)
+            status.query = query(keyed: [500, 500, 8500, 500])
+            status.query?.phases = ["triggerExecution": batchMs]
+            status.query?.triggerMs = triggerMs
+            status.lastBatch.records = isIdle ? 0 : 10_000
+            if let lag { status.addSource("t-0", position: 0, end: lag) }
+            return status.hotLaneWarning != nil
+        }
+
+        #expect(!warns(lag: 0, batchMs: 60_000))
+        #expect(!warns(lag: 20_000, batchMs: 1000))
+        #expect(warns(lag: 200_000, batchMs: 1000))
+
+        #expect(!warns(lag: 10_000, batchMs: 30_000, triggerMs: 60_000))
+        #expect(warns(lag: 10_000, batchMs: 90_000, triggerMs: 60_000))
+
+        #expect(!warns(lag: nil, batchMs: 1000))
+        #expect(warns(lag: nil, batchMs: 30_000))
+        #expect(!warns(lag: nil, batchMs: 30_000, isIdle: true))
+    }
+
     @Test func harmlessDifferencesAreNotReported() {
         let queries = [
             query(keyed: [3500, 2500, 2000, 2000]), query(keyed: [10_000]), query(keyed: [0, 0]),

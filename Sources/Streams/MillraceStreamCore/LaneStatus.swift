@@ -94,6 +94,8 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
         package var recentBatches: Int?
         /// The milliseconds of the last batch, by the names of Spark's `durationMs`.
         package var phases: [String: Int]?
+        /// The interval of a processing-time trigger.
+        package var triggerMs: Int64?
         /// A reader adds it from a record of its own.
         package var outline: QueryOutline?
 

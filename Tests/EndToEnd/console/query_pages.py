@@ -12,7 +12,7 @@ from playwright.sync_api import expect
 
 MARKUP = "<img src=x onerror=alert(1)>"
 # The password and the secret become literals at run time, so only a plan could show them.
-PROGRAM = f"""import os
+PROGRAM = f"""import os, time
 from pyspark.sql import SparkSession, functions as F
 spark = SparkSession.builder.config("spark.millrace.lanes", 4).getOrCreate()
 def read(option, topics):
@@ -25,7 +25,10 @@ counts.writeStream.queryName("<b>counts").outputMode("update").format("kafka").o
 own = open(os.environ["MILLRACE_SECRETS_DIR"] + "/own").read()
 visits = read("subscribePattern", "visit[s]").where(F.col("value") != "id " + own)
 profiles = read("subscribe", "profiles").select("key", F.col("value").alias("profile"))
-visits.join(profiles, "key").writeStream.queryName("joined").format("noop").start()
+def slow_sink(rows, batch):
+    rows.count()
+    time.sleep(3600 if batch else 2)
+visits.join(profiles, "key").writeStream.queryName("joined").foreachBatch(slow_sink).start()
 spark.streams.awaitAnyTermination()
 """
 
@@ -62,6 +65,13 @@ def check_program(browser, shop, directory):
     shop.run("job", "submit", directory / "visits.py", "--name", "visitors", "--python", ROOT / ".venv/spark/bin/python")
     page = browser.open("/job?name=visitors")
     counts, joined = section(page, "<b>counts"), section(page, "joined")
+    expect(fact(joined, "Keys")).to_have_text("2,000")
+    assert "hot lane" not in shop.run("job", "describe", "visitors").stdout
+
+    # The join falls behind by ten batches.
+    for number in range(20_000):
+        shop.producer.produce("profiles", "profile", f"user-{number}")
+    assert shop.producer.flush(60) == 0
     expect(joined.locator(".notice")).to_contain_text(re.compile(r"on worker-\d received 9\d\.\d% .* even share is 25\.0%"))
     expect(fact(counts, "Keys")).to_have_text("2,000")
     expect(fact(counts, "Output")).to_contain_text("2,000 rows in total")

@@ -18,6 +18,7 @@ final class QueryReport: Sendable {
         /// The cluster of each Kafka source.
         var sourceClusters: [SparkCluster] = []
         var lanes: Int32?
+        var trigger: StreamingQuery.Trigger?
         var batch: Int64?
         var hasEnded = false
         var failure: (message: String, time: Int64)?
@@ -40,8 +41,8 @@ final class QueryReport: Sendable {
 
     let state = Monitor(State())
 
-    func begin(_ query: StreamingQuery, lanes: Int32) {
-        state.update { ($0.query, $0.lanes) = (query, lanes) }
+    func begin(_ query: StreamingQuery, lanes: Int32, trigger: StreamingQuery.Trigger) {
+        state.update { ($0.query, $0.lanes, $0.trigger) = (query, lanes, trigger) }
     }
 
     func fail(_ message: String) {
@@ -97,6 +98,7 @@ final class QueryReport: Sendable {
         status.query?.worker = environmentVariable("MILLRACE_WORKER")
         status.query?.loads = run.query?.laneLoads
         status.query?.phases = run.phases
+        if case .processingTime(let interval) = run.trigger { status.query?.triggerMs = interval }
         if let spread = run.query?.spread {
             status.query?.processes = spread.processes
             status.query?.repeatedTriggers = spread.repeatedTriggers

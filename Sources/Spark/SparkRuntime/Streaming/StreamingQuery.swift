@@ -158,7 +158,7 @@ package final class StreamingQuery: Sendable {
         }
         let query = StreamingQuery(prepared.identity, state, explanation: prepared.explanation)
         if let job { active.update { $0[job] = query } }
-        report?.begin(query, lanes: prepared.lanes)
+        report?.begin(query, lanes: prepared.lanes, trigger: options.trigger)
         onEvent(
             .started(
                 json: query.identity.json([

@@ -23,6 +23,11 @@ package struct LaneShares {
         totals = (rows.reduce(0, +), keyedRows.reduce(0, +))
     }
 
+    /// The mean number of source rows in a recent batch.
+    var inputPerBatch: Double {
+        (totals.rows - totals.keyedRows) / Double(max(query.recentBatches ?? 1, 1))
+    }
+
     /// From 0 to 1; nil if the query has had no rows.
     package func share(of lane: Int) -> Double? { Self.share(lane, rows, totals.rows) }
 
@@ -61,5 +66,24 @@ package struct LaneShares {
             + "this lane. Probably one key, such as a null or a default value, has most of the "
             + "rows, or a step has no key. More lanes or processes do not divide a key: filter it "
             + "out, or add a column to the key."
+    }
+}
+
+extension LaneStatus {
+    /// A query keeps up if it can process its waiting input in this time, or in one trigger.
+    private static let backlogMsMax: Int64 = 10_000
+
+    /// Nil unless this is a query that falls behind, and one of its lanes gets most of the rows.
+    package var hotLaneWarning: String? {
+        guard let query, isComplete != true else { return nil }
+        let shares = LaneShares(query)
+
+        // Only topics have a lag. For other sources, the last batch shows how much was waiting.
+        let waitingBatches =
+            sources.isEmpty
+            ? Double(lastBatch.records.signum()) : Double(lag) / max(shares.inputPerBatch, 1)
+        let backlogMs = waitingBatches * Double(query.phases?["triggerExecution"] ?? 0)
+        let isBehind = backlogMs > Double(max(Self.backlogMsMax, query.triggerMs ?? 0))
+        return isBehind ? shares.warning : nil
     }
 }

@@ -41,11 +41,6 @@ extension LaneStatus {
         return .object(members)
     }
 
-    /// Nil unless this is a query that runs, and one of its lanes gets most of the rows.
-    package var hotLaneWarning: String? {
-        isComplete == true ? nil : query.flatMap { LaneShares($0).warning }
-    }
-
     private func laneLoads(of query: Query, _ shares: LaneShares?) -> [JSONValue] {
         (query.loads ?? []).enumerated().map { lane, load in
             var members: [(String, JSONValue)] = [
