@@ -79,6 +79,7 @@ let targets: [Target] = [
 
     // SQL
     library("SQL/SQLValues", "CMillraceRegex"),
+    // SQLEngine also compiles Spark/SparkFunctions, through a link, so that the kernels can inline its accessors.
     library("SQL/SQLEngine", "CMillrace CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .python),

@@ -25,6 +25,12 @@ def swift_files(directory):
             for path in sorted((ROOT / directory).rglob("*.swift"))]
 
 
+def directories_of(target):
+    """A target's directory, and those that it has links to."""
+    links = [path for path in (ROOT / target["path"]).iterdir() if path.is_symlink()]
+    return [target["path"], *(str(link.resolve().relative_to(ROOT)) for link in links)]
+
+
 def module_of(path):
     """The module directory of a path such as Sources/Broker/Storage/Log.swift."""
     return path.split("/")[2]

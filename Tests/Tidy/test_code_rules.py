@@ -2,7 +2,7 @@
 import re
 from collections import defaultdict
 
-from source_tree import ROOT, matching_lines, module_of, swift_files, targets
+from source_tree import ROOT, directories_of, matching_lines, module_of, swift_files, targets
 
 
 def test_a_target_imports_only_earlier_targets_that_its_row_names():
@@ -14,14 +14,14 @@ def test_a_target_imports_only_earlier_targets_that_its_row_names():
             continue
         allowed = {dependency["byName"][0] for dependency in target["dependencies"]}
         faults += [f"{target['name']} depends on {name}, which is in a later row" for name in allowed - set(names[:index])]
-        for path, lines in swift_files(target["path"]):
+        for path, lines in sum(map(swift_files, directories_of(target)), []):
             imported = {match[1] for line in lines if (match := re.match(r"(?:@?\w+ )*import (?:struct |enum )?(\w+)", line))}
             faults += [f"{path} imports {name}, which its row does not name" for name in imported & set(names) - allowed]
     assert not faults
 
 
 def test_every_source_file_belongs_to_a_target():
-    directories = tuple(f"{target['path']}/" for target in targets())
+    directories = tuple(f"{directory}/" for target in targets() for directory in directories_of(target))
     assert not [path for path, _ in swift_files("Sources") if not path.startswith(directories)]
 
 

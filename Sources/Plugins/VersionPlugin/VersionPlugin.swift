@@ -7,14 +7,19 @@ import PackagePlugin
 /// commit recompiles no other module and does not depend on SwiftPM's manifest cache.
 @main
 struct VersionPlugin: BuildToolPlugin {
+    /// The sources that a target has outside its own directory.
+    private static let otherSources = [
+        "SQLPython": "Sources/Python/_millrace", "SQLEngine": "Sources/Spark/SparkFunctions",
+    ]
+
     func createBuildCommands(context: PluginContext, target: any Target) throws -> [Command] {
         let root = context.package.directoryURL
         let script = root.appending(path: "Sources/Plugins/record-build")
         let output = context.pluginWorkDirectoryURL.appending(path: "BuildCommit.swift")
         let targets = [target] + target.recursiveTargetDependencies
-        let embedsPython = targets.contains { $0.name == "SQLPython" }
-        let python = embedsPython ? [root.appending(path: "Sources/Python/_millrace")] : []
-        let modules = (targets.map(\.directoryURL) + python).sorted { $0.path < $1.path }
+        let others = targets.compactMap { Self.otherSources[$0.name] }
+            .map { root.appending(path: $0) }
+        let modules = (targets.map(\.directoryURL) + others).sorted { $0.path < $1.path }
         // The command runs when one of these changes. The script decides whether the build is new.
         let inputs = [root, script] + gitDirectories(of: root) + modules + modules.flatMap(files)
         return [
