@@ -93,7 +93,7 @@ let targets: [Target] = [
     library("Spark/SparkKernels", "CMillraceKernels CMillraceLBFGS MillraceStreams MillraceML SQLValues SQLEngine", .uncheckedExclusivity),
     library("Spark/SparkML", "MillraceStreams @sql @spark SparkKernels", .assets, .unoptimized),
     library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceStreams MillraceStreamCore MillraceML @sql SQLPython SQLRuntime SparkKernels SparkML @spark", .unoptimized, .directMetadata),
-    program("SQL/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime SparkServer", .version, .unoptimized, .directMetadata),
+    program("Tools/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql SQLRuntime SparkServer", .version, .unoptimized, .directMetadata),
 
     // Schema registry
     library("Registry/RegistryCore", "CMillraceProtobuf CMillraceTLS MillraceFormats MillraceSchemas"),
