@@ -32,7 +32,7 @@ class Hosts:
         signal.pthread_sigmask(signal.SIG_SETMASK, [])
         os.makedirs(f"{folder}/admin/bin")
         # Every host receives and unpacks the package, so its size determines the cost of a test.
-        for name in ["millrace", *(["millrace-sql", "millrace-registry"] if whole_package else [])]:
+        for name in ["millrace", *(["millrace-sql", "millrace-registry", "millrace-simulate"] if whole_package else [])]:
             subprocess.run(["strip", "--strip-debug", "-o", f"{folder}/admin/bin/{name}", pathlib.Path(program).with_name(name)],
                            check=True)
         self.environment = {**os.environ, "LAB": f"{folder}/lab", "LAB_SYSTEM": system, "XDG_STATE_HOME": f"{folder}/state",

@@ -1,4 +1,4 @@
-"""Install the Debian package on Debian 13, whose libraries have other names and versions, and run all three executables."""
+"""Install the Debian package on Debian 13, whose libraries have other names and versions, and run all executables."""
 from debian_root import output, parse_options
 from harness import ROOT
 
@@ -10,6 +10,7 @@ millrace local up --dir cluster --tls --registry --timeout 180s >&2
 eval "$(millrace local env --dir cluster)"
 echo '{"origin": "JFK"}' | millrace produce flights
 millrace sql --bounded "SELECT LOWER(origin) AS code FROM flights WHERE REGEXP(origin, '^J')"
+millrace simulate --seed=1 --seconds=1
 ldd /usr/bin/millrace
 millrace local down --dir cluster >&2
 """

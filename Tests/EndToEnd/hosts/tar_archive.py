@@ -31,7 +31,8 @@ def check_bundle(usr, version, members):
     loaded = re.findall(r"(\S+) => (\S+)", subprocess.check_output(["ldd", *(usr / "bin").iterdir()], text=True))
     from_host = {name.split(".")[0] for name, path in loaded if pathlib.Path(path).resolve().parent != libraries.resolve()}
     assert {"libc"} <= from_host <= {"libc", "libm", "libresolv", "libz", "libgcc_s", "libstdc++"}, from_host
-    assert [member.split("/usr/")[1] for member in members[-3:]] == ["bin/millrace-sql", "bin/millrace-registry", "bin/millrace"]
+    last = [member.split("/usr/")[1] for member in members[-4:]]
+    assert last == ["bin/millrace-sql", "bin/millrace-simulate", "bin/millrace-registry", "bin/millrace"], last
     assert re.search(r"(?m)^libssl3\S* openssl ", (usr / "share/doc/millrace/licenses/THIRD-PARTY.txt").read_text())
 
 
@@ -41,7 +42,8 @@ def main():
     parser.add_argument("--dir", required=True, type=pathlib.Path)
     options = parser.parse_args()
     # The registry stands in for millrace-sql, which would double the time. old_glibc.py tests the complete archive.
-    for program, source in {"millrace": "", "millrace-sql": "-registry", "millrace-registry": "-registry"}.items():
+    sources = {"millrace": "", "millrace-sql": "-registry", "millrace-registry": "-registry", "millrace-simulate": "-simulate"}
+    for program, source in sources.items():
         (options.dir / program).symlink_to(options.millrace + source)
     subprocess.run([ROOT / "deploy/package", options.dir / "millrace", options.dir, "tar"], check=True)
     [archive] = options.dir.glob("*.tar.gz")
@@ -52,6 +54,8 @@ def main():
     assert {path.name for path in plain.iterdir()} == {*SYMLINKS, "usr", "etc", name}
     version = subprocess.check_output([plain / name / "usr/bin/millrace", "--version"], text=True)
     assert name.startswith(f"millrace-{version.split()[1]}-linux-"), (name, version)
+    simulation = subprocess.check_output([plain / name / "usr/bin/millrace", "simulate", "--seed=1", "--seconds=1"], text=True)
+    assert "passed" in simulation, simulation
     for page in (ROOT / "docs").rglob("*.md"):
         assert (plain / name / "usr/share/doc/millrace" / page.relative_to(ROOT)).is_file(), f"{page} is not in the archive"
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from harness import ROOT
 
-PROGRAMS = ("millrace", "millrace-sql", "millrace-registry")
+PROGRAMS = ("millrace", "millrace-sql", "millrace-registry", "millrace-simulate")
 PRINT_VERSION = '#include <stdio.h>\nint main(void) { puts("millrace 9.8.7"); }\n'
 # What the backend reads besides the executables and the manual.
 BUILD_FILES = ("pyproject.toml", "LICENSE", "Package.swift", ".ci", "deploy", "Sources/Python")
@@ -51,6 +51,7 @@ def pip_install(checkout, directory, run):
 
 
 @on_debian_12
+@pytest.mark.needs("package")
 def test_packaging_refuses_a_symbol_that_glibc_2_34_lacks(directory, run):
     source = "#include <stdlib.h>\n" + PRINT_VERSION.replace("puts(", "arc4random(); puts(")
     result = run(ROOT / "deploy/package", compile_programs(directory, source), directory / "out", "wheel", status=1)
@@ -60,6 +61,7 @@ def test_packaging_refuses_a_symbol_that_glibc_2_34_lacks(directory, run):
 
 @on_debian_12
 @pytest.mark.slow
+@pytest.mark.needs("package")
 def test_packaging_refuses_a_library_that_only_debian_12_has(directory, run):
     program = compile_programs(directory, PRINT_VERSION, "-Wl,--no-as-needed", "-lre2")
     result = run(ROOT / "deploy/package", program, directory / "out", "exact-deb", status=1)
@@ -72,6 +74,7 @@ def test_packaging_refuses_a_library_that_only_debian_12_has(directory, run):
     ("echo Swift version 5.10.1", "Swift 5.10 is older than 6.2"),
     ("echo libxml2.so.2: cannot open >&2; exit 127", "libxml2.so.2: cannot open"),
 ])
+@pytest.mark.needs("package")
 def test_backend_lists_everything_that_is_missing(checkout, directory, run, swift, message):
     deps = checkout / ".ci/deps"
     deps.write_text(deps.read_text().replace(" libre2-dev ", " libre2-dev libabsent-dev "))
@@ -86,6 +89,7 @@ def test_backend_lists_everything_that_is_missing(checkout, directory, run, swif
 
 
 @pytest.mark.slow
+@pytest.mark.needs("wheels")
 def test_pip_shows_that_swift_is_missing(pip_install, directory):
     for name in ("git", "dpkg-query"):
         (directory / name).symlink_to(shutil.which(name))
@@ -94,8 +98,9 @@ def test_pip_shows_that_swift_is_missing(pip_install, directory):
 
 @pytest.mark.slow
 @pytest.mark.compiles
+@pytest.mark.needs("wheels")
 def test_pip_compiles_the_repository(checkout, pip_install, directory, run):
-    """Three small programs replace the product, whose build takes 25 minutes."""
+    """Small programs replace the product, whose build takes 25 minutes."""
     for name in PROGRAMS:
         (checkout / f"Sources/{name}").mkdir()
         (checkout / f"Sources/{name}/main.c").write_text(PRINT_VERSION)
@@ -104,14 +109,17 @@ def test_pip_compiles_the_repository(checkout, pip_install, directory, run):
     (checkout / "Package.swift").write_text("// swift-tools-version: 6.2\nimport PackageDescription\n"
                                             f'let package = Package(name: "millrace", targets: [{targets}])\n')
     assert "Successfully installed millrace-9.8.7" in pip_install().stdout
-    assert run(directory / "venv/bin/millrace-registry").stdout == "millrace 9.8.7\n"
+    for name in PROGRAMS:
+        assert run(directory / "venv/bin" / name).stdout == "millrace 9.8.7\n"
 
 
 @pytest.mark.slow
+@pytest.mark.needs("wheels")
 def test_pip_installs_the_repository_with_an_extra(pip_install, millrace, directory, run):
     pip_install("millrace[spark] @ git+file://localhost{}", MILLRACE_WHEEL_EXECUTABLES=str(millrace.parent))
     prefix = directory / "venv"
     assert run(prefix / "bin/millrace", "--version").stdout == run(millrace, "--version").stdout
+    assert "passed" in run(prefix / "bin/millrace", "simulate", "--seed=1", "--seconds=1").stdout
     (directory / "app.py").write_text("from pyspark.sql import SparkSession\n"
                                       "print(SparkSession.builder.getOrCreate().range(5).count())\n")
     assert run(prefix / "bin/spark-submit", directory / "app.py").stdout == "5\n"
@@ -121,7 +129,7 @@ def test_pip_installs_the_repository_with_an_extra(pip_install, millrace, direct
 
 @on_debian_12
 @pytest.mark.slow
-@pytest.mark.needs("mount")
+@pytest.mark.needs("mount", "portable")
 def test_archive_and_wheel_run_on_glibc_2_34(script):
     if not (ROOT / ".venv/old-system/packages.txt").exists():
         pytest.skip("requires x86-64 and micromamba (https://mamba.readthedocs.io); install it and run .ci/deps portable")
@@ -129,7 +137,7 @@ def test_archive_and_wheel_run_on_glibc_2_34(script):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("mount")
+@pytest.mark.needs("mount", "portable")
 def test_debian_package_installs_on_debian_13(script):
     assert (ROOT / ".venv/root-13/packages.txt").exists(), "run .ci/deps portable"
     script("newer_debian.py", timeout=900, private_host=True)

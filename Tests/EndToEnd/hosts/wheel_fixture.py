@@ -15,6 +15,7 @@ from harness import ROOT
 from harness.markdown import code_blocks
 from harness.waiting import wait_until
 
+EXECUTABLES = ("millrace", "millrace-sql", "millrace-registry", "millrace-simulate")
 PROGRAM = r"""
 #include <lz4.h>
 #include <stdio.h>
@@ -43,13 +44,13 @@ with Cluster():
 def install_wheel(directory):
     (directory / "program.c").write_text(PROGRAM)
     subprocess.run(["gcc", "-o", directory / "millrace", directory / "program.c", "-llz4"], check=True)
-    os.link(directory / "millrace", directory / "millrace-sql")
-    os.link(directory / "millrace", directory / "millrace-registry")
+    for name in EXECUTABLES[1:]:
+        os.link(directory / "millrace", directory / name)
     subprocess.run([ROOT / "deploy/package", directory / "millrace", directory, "wheel"], check=True)
     [wheel] = directory.glob("millrace-9.8.7-py3-none-manylinux*.whl")
     prefix = directory / "installed"
     subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-index", "--target", prefix, wheel], check=True)
-    for name in ("millrace", "millrace-sql", "millrace-registry"):
+    for name in EXECUTABLES:
         program = prefix / "bin" / name
         assert f"=> {prefix}/bin/../libexec/millrace/liblz4-" in subprocess.check_output(["ldd", program], text=True)
         assert subprocess.check_output([program], env={"PATH": "/bin"}, text=True).endswith(f"\n{prefix}/bin:/bin")

@@ -37,7 +37,8 @@ def check_package(millrace, directory):
         owners = {line.split(":")[0].removesuffix("t64") for line in output("dpkg", "-S", f"*/{library}").splitlines()}
         assert owners & depends, f"the package does not depend on {owners}, which has {library}"
     contents = output("dpkg-deb", "-c", package)
-    assert "./usr/bin/millrace-sql\n" in contents, "millrace-sql is not in the package"
+    for name in ("millrace-sql", "millrace-registry", "millrace-simulate"):
+        assert f"./usr/bin/{name}\n" in contents, f"{name} is not in the package"
     for name in ("index.html", "search-index.js", "start/install.html"):
         assert re.search(rf"(?m)^-rw-r--r-- .* \./usr/share/millrace/site/{name}$", contents), f"the site has no {name}"
     libraries = output("readelf", "-d", millrace)
