@@ -3,11 +3,7 @@ import pytest
 from harness import ROOT
 
 
-@pytest.mark.core
-def test_idle_http_connections_affect_neither_storage_nor_probes(script):
-    script("http_limit.py")
-
-
+@pytest.mark.needs("java")
 def test_java_reads_every_batch_that_the_broker_accepts(script):
     script("compressed_batches.py", "--case", "produce")
 
@@ -18,11 +14,6 @@ def test_stored_batches_that_java_cannot_read_are_recovered_and_compacted(script
 
 def test_default_lz4_level_uses_the_fast_compressor(script):
     script("compressed_batches.py", "--case", "level")
-
-
-@pytest.mark.core
-def test_names_are_escaped_for_display_and_compared_by_bytes(script):
-    script("client_names.py")
 
 
 def test_consume_commits_only_printed_records_and_waits_for_its_broker(script):
@@ -38,11 +29,13 @@ def test_every_client_command_honors_its_timeout(script):
     script("diagnostics.py", "--all-commands", timeout=600)
 
 
+@pytest.mark.needs("java")
 def test_doctor_reports_each_failure_and_prints_working_settings(script):
     script("doctor.py")
 
 
 @pytest.mark.slow
+@pytest.mark.needs("java")
 def test_doctor_settings_work_for_every_key_format(script):
     script("doctor.py", "--all", timeout=600)
 
@@ -50,8 +43,3 @@ def test_doctor_settings_work_for_every_key_format(script):
 @pytest.mark.core
 def test_client_gets_the_address_of_its_listener(script):
     script("two_listeners.py", "--config", ROOT / "deploy/config/two-listeners.properties")
-
-
-@pytest.mark.core
-def test_consumers_read_in_their_rack_and_low_disks_take_no_replicas(script):
-    script("follower_fetch.py")

@@ -25,20 +25,5 @@ def test_throttled_move_keeps_transactions_and_deletes_old_directories(script):
     script("move_data.py", timeout=180)
 
 
-@pytest.mark.core
-def test_reassignment_under_load_loses_nothing(script):
-    script("reassignment.py")
-
-
-@pytest.mark.core
-def test_roll_under_load_stops_on_failure_and_resumes(script):
-    script("roll.py")
-
-
 def test_misconfigured_nodes_do_not_harm_the_cluster(script):
     script("misfits.py", timeout=240)
-
-
-@pytest.mark.core
-def test_kafka_files_start_nodes_and_separate_clusters_are_detected(script):
-    script("kafka_files.py")

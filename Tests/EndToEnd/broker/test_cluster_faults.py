@@ -3,6 +3,8 @@ import pytest
 from harness import soak
 from harness.marks import slow
 
+JAVA = pytest.mark.needs("java")
+
 
 @pytest.mark.core
 def test_checker_detects_lost_and_repeated_records(script):
@@ -10,7 +12,7 @@ def test_checker_detects_lost_and_repeated_records(script):
 
 
 @pytest.mark.core
-@pytest.mark.parametrize("client", ["kafka-python", slow("librdkafka"), slow("java")])
+@pytest.mark.parametrize("client", ["kafka-python", slow("librdkafka"), pytest.param("java", marks=[pytest.mark.slow, JAVA])])
 def test_producer_survives_loss_of_leader_and_majority(script, client):
     script("cluster_faults.py", "--client", client, "--tls", "--faults", "kill:leader,kill:majority")
 
@@ -22,7 +24,7 @@ def test_nothing_is_lost_or_repeated_through_each_fault(script):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("client, first", [("kafka-python", ""), ("java", "pause:leader,")])
+@pytest.mark.parametrize("client, first", [("kafka-python", ""), pytest.param("java", "pause:leader,", marks=JAVA)])
 def test_other_producers_survive_each_fault(script, client, first):
     """kafka-python gets no frozen node, because its TLS handshake with one can block for over a minute."""
     script("cluster_faults.py", "--client", client, "--tls", "--faults",
@@ -41,6 +43,7 @@ def test_five_nodes_lose_their_majority_and_restart(script):
            "mix:two,kill:majority,stop:each", timeout=300)
 
 
+@pytest.mark.needs("java")
 def test_groups_of_all_clients_survive_coordinator_kills(script):
     script("cluster_groups.py")
 

@@ -131,6 +131,7 @@ def read_committed(nodes, last):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("java")
 def test_transactional_producers_survive_freezes(cluster, millrace):
     nodes = cluster(3, settings=["transaction.state.log.num.partitions=6"])
     subprocess.run([millrace, "topic", "create", "events", f"--partitions={PARTITIONS}", "-b", nodes.bootstrap], check=True)

@@ -1,21 +1,10 @@
 """Consumer groups with the consumer protocol (KIP-848), and groups larger than `max.message.bytes`."""
 import pytest
-from harness import soak
 
 
+@pytest.mark.needs("java")
 def test_clients_use_the_consumer_protocol(script):
     script("consumer_groups.py")
-
-
-@pytest.mark.core
-def test_committed_offsets_survive_rebalances_and_a_coordinator_kill(script):
-    script("consumer_group_faults.py")
-
-
-@pytest.mark.soak
-def test_repeated_coordinator_kills(script):
-    for seed in soak.seeds(1):
-        script("consumer_group_faults.py", "--kills", "8", "--seed", seed, timeout=600)
 
 
 @pytest.mark.slow

@@ -7,19 +7,16 @@ def test_mechanisms_accept_good_and_reject_bad_credentials(script):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("java")
 def test_every_client_logs_in_with_every_mechanism(script):
     script("logins.py", "--all", timeout=600)
-
-
-@pytest.mark.core
-def test_scram_client_is_denied_until_it_has_an_acl(script):
-    script("secure_local.py")
 
 
 def test_clients_are_throttled_and_metrics_name_them(script):
     script("quotas.py")
 
 
+@pytest.mark.needs("java")
 def test_stores_of_openssl_and_keytool_are_read_checked_and_renewed(script):
     script("key_formats.py")
 

@@ -88,6 +88,7 @@ def test_consumers_share_a_partition_with_aborted_and_failing_records(cluster):
     assert any("share.archived" in line for line in node.lines())
 
 
+@pytest.mark.needs("java")
 def test_commands_and_java_admin_client(cluster):
     node = cluster(settings=SETTINGS, registry=True)
     create_queue(node, records=10)
@@ -173,6 +174,7 @@ class Worker:
         self.reader.join()
 
 
+@pytest.mark.needs("java")
 def test_consumers_leaders_and_coordinators_are_killed(cluster):
     nodes = cluster(3, settings=[*SETTINGS, "group.share.session.timeout.ms=6000"])
     producer, sent = create_queue(nodes, partitions=2), []
@@ -212,6 +214,7 @@ def test_consumers_leaders_and_coordinators_are_killed(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("java")
 def test_clients_outlast_an_unavailable_share_coordinator(cluster):
     nodes = cluster(3, settings=[*SETTINGS[1:], "share.coordinator.state.topic.num.partitions=1",
                                  "share.coordinator.state.topic.replication.factor=1", "share.coordinator.write.timeout.ms=500"])

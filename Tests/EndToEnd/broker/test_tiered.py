@@ -47,6 +47,7 @@ def list_offset(topic, timestamp):
 
 
 @pytest.mark.parametrize("scheme", ["s3", pytest.param("gs", marks=pytest.mark.slow)])
+@pytest.mark.needs("java")
 def test_kills_and_a_replaced_disk(script, scheme):
     script("tiered_kills.py", "--scheme", scheme, timeout=240)
 

@@ -34,11 +34,13 @@ def java(run, program, *arguments):
     assert ": ok" in result.stdout
 
 
+@pytest.mark.needs("java")
 def test_java_client(cluster, run):
     node = cluster(tls=True, settings=SETTINGS)
     java(run, "JavaClient.java", node.bootstrap, node.ca)
 
 
+@pytest.mark.needs("java")
 def test_java_admin_reaches_controllers_and_followers(cluster, millrace, run):
     nodes = cluster(3, settings=["transaction.state.log.num.partitions=1", "millrace.shards=2"])
     files = [Path(node["config_file"]).read_text() for node in nodes.description["nodes"]]

@@ -66,6 +66,7 @@ def test_three_brokers(cluster, replay):
     replay(cluster(3, settings=settings() + settings("broker-three.properties")), "three", 15)
 
 
+@pytest.mark.needs("java")
 def test_secure_profile_and_java_admin_client(script):
     script("security_admin.py", timeout=300)
 

@@ -11,7 +11,8 @@ def test_operations_pages_lead_to_a_cluster_that_survives(script):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
+@pytest.mark.large
 def test_deployment_guide_loses_and_duplicates_nothing(script):
     script("deploy_guide.py", timeout=2400, private_host=True)
 
@@ -23,7 +24,7 @@ def test_three_host_tutorial_counts_each_order_once(script):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
 def test_deployment_refuses_bad_hosts_and_survives_interruptions(script):
     script("deploy_faults.py", timeout=900, private_host=True)
 
@@ -41,13 +42,13 @@ def test_maintenance_page_works_as_written(script):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
 def test_google_cloud_script_installs_a_cluster(script):
     script("google_cloud.py", timeout=1200, private_host=True)
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
 def test_open_cluster_is_secured_under_load(script):
     script("secure_migration.py", timeout=900, private_host=True)
 
@@ -65,41 +66,29 @@ def test_random_host_faults(script):
            private_host=True)
 
 
+@pytest.mark.needs("lint")
 def test_cluster_add_and_google_cloud_script_write_correct_files(script):
     script("host_files.py")
 
 
-@pytest.mark.core
-def test_added_host_joins_and_backup_is_restored_at_new_addresses(script):
-    script("restore.py")
-
-
-@pytest.mark.core
-def test_node_reports_readiness_to_systemd(script):
-    script("systemd_notify.py")
-
-
-@pytest.mark.slow
-def test_node_without_quorum_does_not_block_systemd(script):
-    script("systemd_notify.py", "--without-quorum")
-
-
+@pytest.mark.needs("package")
 def test_tar_archive_replaces_no_system_symlink_or_settings(script):
     script("tar_archive.py", timeout=300)
 
 
+@pytest.mark.needs("package")
 def test_wheel_installs_a_fixture_that_leaves_nothing_behind(script):
     script("wheel_fixture.py", timeout=300)
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
 def test_wheel_works_in_a_minimal_debian_root(script):
     script("wheel_root.py", timeout=1500, private_host=True)
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab")
+@pytest.mark.needs("lab", "root")
 def test_container_files_work_in_a_minimal_debian_root(script):
     script("container_root.py", timeout=1500, private_host=True)
 

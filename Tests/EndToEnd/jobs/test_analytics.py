@@ -3,12 +3,10 @@ import pytest
 from harness import soak
 
 
-@pytest.mark.needs("analytics")
 def test_graph_algorithms_equal_networkx(script):
     script("graph_ranks.py", timeout=300)
 
 
-@pytest.mark.needs("analytics")
 @pytest.mark.soak
 @pytest.mark.parametrize("lanes", [1, 2, 5])
 def test_graph_algorithms_through_random_kills(script, lanes):

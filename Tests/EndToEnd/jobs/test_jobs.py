@@ -31,34 +31,19 @@ def test_windows_through_random_kills(script):
 
 
 @pytest.mark.core
+@pytest.mark.needs("WordCount")
 def test_job_follows_changes_to_its_topics(script):
     script("job_topics.py")
 
 
 @pytest.mark.core
+@pytest.mark.needs("WordCount", "RoutesByWeek")
 def test_state_belongs_to_one_build_and_is_never_reset_silently(script):
     script("job_state.py")
 
 
 def test_failed_lane_stops_alone_and_resumes_after_the_fix(script):
     script("bad_records.py", timeout=180)
-
-
-@pytest.mark.parametrize("scenario", [
-    "policies", "deleted-topics", "truncation", "group-truncation", "small-batches", "existing-topics"])
-def test_job_never_counts_wrongly_without_an_error(script, scenario):
-    script("job_safety.py", "--scenario", scenario, timeout=180)
-
-
-@pytest.mark.core
-def test_job_falls_back_if_the_node_refuses_its_session(script):
-    script("job_sessions.py", "--scenario", "refused", timeout=240)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("scenario", ["slow", "brokers"])
-def test_only_a_frozen_process_loses_its_lanes(script, scenario):
-    script("job_sessions.py", "--scenario", scenario, timeout=400)
 
 
 @pytest.mark.parametrize("scenario", ["rescale", "windows", "builds"])

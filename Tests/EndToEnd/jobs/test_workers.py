@@ -8,6 +8,7 @@ def test_words_are_counted_once_through_process_faults(script):
 
 
 @pytest.mark.core
+@pytest.mark.needs("WordCount")
 def test_job_survives_a_wrong_clock_and_a_full_disk(script):
     script("job_faults.py", timeout=300)
 
@@ -16,6 +17,7 @@ def test_failures_show_their_cause_and_finished_jobs_stay_finished(script):
     script("job_failures.py", timeout=300)
 
 
+@pytest.mark.needs("package")
 def test_programs_link_only_their_own_connector_libraries(script):
     script("job_linking.py")
 

@@ -75,11 +75,13 @@ def test_levels_select_the_direction_and_the_versions(cluster):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("avro")
 def test_avro_verdicts_equal_those_of_apache_avro(cluster, run, request):
     run("/usr/bin/python3", request.path.with_name("avro_verdicts.py"), cluster(registry=True).registry_url, 1, 40)
 
 
 @pytest.mark.soak
+@pytest.mark.needs("avro")
 def test_avro_verdicts_for_more_seeds(cluster, run, request):
     url = cluster(registry=True).registry_url
     for seed in soak.seeds(2):

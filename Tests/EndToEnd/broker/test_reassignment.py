@@ -2,21 +2,17 @@
 
 Self-repair then replaces the stopped broker's replica. No acknowledged record or offset is lost.
 """
-import argparse
+import contextlib
 import socket
-import sys
 import threading
-from pathlib import Path
 
+import pytest
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import NewTopic
 from kafka.errors import KafkaConnectionError, NodeNotReadyError
 
-from harness.cluster import Cluster
+from harness.golden import kwire
 from harness.waiting import wait_until
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "Golden"))
-import kwire  # noqa: E402
 
 ORDERS = TopicPartition("orders", 0)
 SPARE = TopicPartition("spare", 0)
@@ -71,6 +67,16 @@ class Scenario:
             self.sent += 1
         producer.close(timeout=60)
 
+    @contextlib.contextmanager
+    def load(self):
+        thread = threading.Thread(target=self.produce, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            self.stopping.set()
+            thread.join()
+
     def consumer(self):
         return KafkaConsumer(**self.cluster.kafka_python(group_id="readers", enable_auto_commit=False))
 
@@ -90,19 +96,25 @@ class Scenario:
     def cancel_and_repair(self):
         self.move(SPARE, [1, 3])
         self.cluster.local("stop", "--node", 3)
+
         # The adding replica never joins the ISR, and must not count for min.insync.replicas=2.
         assert self.reassign(ORDERS, [2, 3]) == 0
         self.wait_for_writes()
         expected = {ORDERS: {"replicas": [2, 3], "adding_replicas": [3], "removing_replicas": []}}
         assert self.call(KafkaAdminClient.list_partition_reassignments) == expected
+
         self.move(ORDERS, [2])
-        assert self.reassign(ORDERS, [3]) == 0 and self.reassign(ORDERS, None) == 0
+        assert self.reassign(ORDERS, [3]) == 0
+        assert self.reassign(ORDERS, None) == 0
         assert self.call(KafkaAdminClient.list_partition_reassignments) == {}
+
         self.set_config("3", "cordoned.log.dirs", "*")
         assert self.reassign(ORDERS, [3]) == 39
+
         self.set_config("", "millrace.repair.after.ms", "100")
         self.wait_for_replicas(SPARE, [1, 2])
         assert any("repair.started" in line for line in self.cluster.lines())
+
         self.cluster.local("start", "--node", 3)
         self.set_config("3", "cordoned.log.dirs", "")
         self.move(ORDERS, [3])
@@ -123,6 +135,7 @@ class Scenario:
     def verify(self):
         assert not self.failures, self.failures[:3]
         assert sorted(self.acknowledged) == [(number, number) for number in range(self.sent)]
+
         consumer, values = self.consumer(), []
         assert consumer.committed(ORDERS) == 7
         consumer.assign([ORDERS])
@@ -136,25 +149,22 @@ class Scenario:
         assert values == list(range(self.sent))
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", required=True)
-    arguments = parser.parse_args()
-    scenario = Scenario(Cluster(arguments.millrace, arguments.dir, 3, settings=["offsets.topic.num.partitions=1"]))
+@pytest.fixture
+def scenario(cluster):
+    scenario = Scenario(cluster(3, settings=["offsets.topic.num.partitions=1"]))
+    yield scenario
+    scenario.admin.close()
+
+
+@pytest.mark.core
+def test_reassignment_under_load_loses_nothing(scenario):
     scenario.admin.create_topics([NewTopic(one.topic, -1, -1, replica_assignments={0: [1]}) for one in (ORDERS, SPARE)])
     scenario.wait_for_replicas(ORDERS, [1])
-    load = threading.Thread(target=scenario.produce, daemon=True)
-    load.start()
-    scenario.wait_for_writes()
-    scenario.move_under_load()
-    scenario.move_coordinator()
-    scenario.cancel_and_repair()
-    scenario.stopping.set()
-    load.join()
+
+    with scenario.load():
+        scenario.wait_for_writes()
+        scenario.move_under_load()
+        scenario.move_coordinator()
+        scenario.cancel_and_repair()
+
     scenario.verify()
-    print(f"reassignment of {scenario.sent} records: ok")
-
-
-if __name__ == "__main__":
-    main()
