@@ -35,6 +35,7 @@ struct VersionPlugin: BuildToolPlugin {
         let entries = FileManager.default.enumerator(
             at: directory, includingPropertiesForKeys: nil, options: .skipsHiddenFiles)
         return (entries?.compactMap { $0 as? URL } ?? []).sorted { $0.path < $1.path }
+            .filter { !$0.pathComponents.contains("__pycache__") }
     }
 
     /// The directories in which git creates a lock file whenever HEAD moves, which updates their
