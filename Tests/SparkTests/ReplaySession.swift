@@ -1,5 +1,6 @@
 import Foundation
 import SQLLanguage
+import SparkConnectors
 import SparkPlans
 import SparkRuntime
 import SparkWire
@@ -18,7 +19,7 @@ final class ReplaySession: FrameEnvironment, PythonInterpreter {
         cluster: SparkCluster(
             name: "test", address: "none",
             settings: { throw SparkError(.runtime, "the test has no cluster") }, warn: { _ in }),
-        rows: RowRegistry())
+        rows: RowRegistry(), sources: FormatSources())
 
     init() { state.withLock { ($0.settings.dialect, $0.settings.timeZone) = (.spark, "UTC") } }
 

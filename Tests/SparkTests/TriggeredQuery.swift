@@ -1,3 +1,4 @@
+import LaneHost
 import MillraceBase
 import MillraceClientCore
 import MillraceRecords

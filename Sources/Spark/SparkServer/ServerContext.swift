@@ -2,6 +2,7 @@ internal import Glibc
 internal import MillraceAuth
 internal import SQLLanguage
 internal import SQLRuntime
+internal import SparkConnectors
 internal import SparkRuntime
 internal import SparkWire
 internal import Synchronization
@@ -37,8 +38,8 @@ final class ServerContext: Sendable {
             name: options.name ?? "spark", address: options.bootstrapServers,
             settings: options.clientSettings, job: options.job, warn: { Console.warn($0) })
         queries = QueryEnvironment(
-            cluster: cluster, rows: RowRegistry(), programSettings: options.programSettings,
-            python: options.interpreter)
+            cluster: cluster, rows: RowRegistry(), sources: FormatSources(),
+            programSettings: options.programSettings, python: options.interpreter)
         rows = RowStore(registry: queries.rows)
         announce(messages)
     }

@@ -1,5 +1,6 @@
 internal import CMillraceEdit
 internal import Glibc
+internal import LaneHost
 internal import SQLRuntime
 
 /// Line editing and history with libedit.

@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceAuth
 internal import MillraceClient
 internal import MillraceClientCore

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import LaneHost
 internal import MillraceNet
 internal import MillraceStreams
 internal import SQLEngine

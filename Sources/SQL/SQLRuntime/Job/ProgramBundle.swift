@@ -1,4 +1,5 @@
 internal import Glibc
+internal import LaneHost
 package import MillraceClient
 internal import MillraceRuntime
 

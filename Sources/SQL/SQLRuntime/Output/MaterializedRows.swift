@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage

@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore

@@ -84,18 +84,6 @@ package func onLargeStack(_ body: @escaping @Sendable () -> Void) {
     withExtendedLifetime(work) { _ = pthread_join(thread, nil) }
 }
 
-/// The value of an environment variable; nil if it is unset or empty.
-package func environmentVariable(_ name: String) -> String? {
-    getenv(name).flatMap { $0.pointee == 0 ? nil : String(cString: $0) }
-}
-
-/// The wall time in Unix milliseconds.
-package func wallMilliseconds() -> Int64 {
-    var now = timespec()
-    clock_gettime(CLOCK_REALTIME, &now)
-    return Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
-}
-
 /// A number with its noun, such as `1 row` or `2 rows`.
 package func counted(_ count: Int, _ noun: String) -> String {
     "\(count) \(noun)\(count == 1 ? "" : "s")"

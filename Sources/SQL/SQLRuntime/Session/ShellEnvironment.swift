@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceClient
 internal import MillraceProtocol
 internal import MillraceRuntime

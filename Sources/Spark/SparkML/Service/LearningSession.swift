@@ -1,4 +1,5 @@
 package import SQLValues
+package import SparkConnectors
 package import SparkKernels
 package import SparkPlans
 package import SparkRuntime

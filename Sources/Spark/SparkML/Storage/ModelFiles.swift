@@ -1,6 +1,7 @@
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
+internal import SparkConnectors
 internal import SparkKernels
 internal import SparkPlans
 internal import SparkRuntime

@@ -5,8 +5,8 @@ internal import MillraceStreamCore
 internal import SparkWire
 
 /// The file in a local checkpoint directory. This is a stored format.
-struct CheckpointFile: StatusRecord, Equatable {
-    static let fileName = "millrace-checkpoint.json"
+package struct CheckpointFile: StatusRecord, Equatable {
+    package static let fileName = "millrace-checkpoint.json"
 
     var version = Checkpoint.formatVersion
     var name: String

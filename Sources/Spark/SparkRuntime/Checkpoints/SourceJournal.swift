@@ -1,11 +1,11 @@
-internal import MillraceClientCore
+package import MillraceClientCore
 
 /// What the `ConnectorStream`s of a query keep in its triggers topic.
 ///
 /// Keys that start with `connector/` last until they are changed. Keys that start with `planned/`
 /// hold the rows of a planned trigger, and its commit deletes them. They are not written at all if
 /// the trigger is committed without a stored plan.
-final class SourceJournal {
+package final class SourceJournal {
     private static let lastingPrefix = "connector/"
     private static let plannedPrefix = "planned/"
 
@@ -31,7 +31,9 @@ final class SourceJournal {
     }
 
     /// - Parameter source: The `PositionLog.id`.
-    func takeStored(of source: String) -> (lasting: [String: [UInt8]], planned: [String: [UInt8]]) {
+    package func takeStored(of source: String) -> (
+        lasting: [String: [UInt8]], planned: [String: [UInt8]]
+    ) {
         func take(_ prefix: String) -> [String: [UInt8]] {
             var found: [String: [UInt8]] = [:]
             for key in stored.keys.filter({ $0.utf8.starts(with: prefix.utf8) }) {
@@ -44,7 +46,7 @@ final class SourceJournal {
     }
 
     /// Keeps entries for the next transaction that stores the log. Nil deletes an entry.
-    func add(
+    package func add(
         lasting changes: [String: [UInt8]?], planned rows: [String: [UInt8]], of source: String
     ) {
         lasting += records(changes, of: source)
@@ -52,7 +54,7 @@ final class SourceJournal {
     }
 
     /// The records that change lasting entries.
-    func records(_ changes: [String: [UInt8]?], of source: String) -> [ProducerRecord] {
+    package func records(_ changes: [String: [UInt8]?], of source: String) -> [ProducerRecord] {
         changes.map { record(Self.lastingPrefix + source + $0, $1) }
     }
 
@@ -73,12 +75,12 @@ final class SourceJournal {
 }
 
 /// One source's part of a checkpoint.
-struct SourceStore {
+package struct SourceStore {
     /// Stays the same in all runs, and differs for the query's sources that have the same name.
-    let owner: String
+    package let owner: String
     /// The `PositionLog.id`.
-    let id: String
-    let journal: SourceJournal
+    package let id: String
+    package let journal: SourceJournal
     /// Commits records in a transaction of their own. No trigger may be planned.
-    let commit: ([ProducerRecord]) throws -> Void
+    package let commit: ([ProducerRecord]) throws -> Void
 }

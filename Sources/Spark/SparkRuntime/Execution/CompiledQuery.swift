@@ -54,8 +54,8 @@ struct CompiledQuery {
             && seen.insert(table).inserted
         {
             if !table.isStream {
-                scans.batchTables[table] = try TableSources.batch(table, context)
-            } else if let source = try TableSources.stream(table, context) {
+                scans.batchTables[table] = try context.environment.sources.batch(table, context)
+            } else if let source = try context.environment.sources.stream(table, context) {
                 streams.append(StreamTable(source))
                 scans.streamTables[table] = streams.last
             }

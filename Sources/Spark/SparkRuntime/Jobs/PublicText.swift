@@ -1,4 +1,5 @@
 internal import Glibc
+internal import LaneHost
 internal import MillraceBase
 internal import MillraceRuntime
 internal import MillraceStreams

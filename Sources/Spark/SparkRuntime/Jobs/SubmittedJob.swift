@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceStreamCore
 package import SQLRuntime
 internal import SparkWire

@@ -259,7 +259,7 @@ extension Character {
 
 /// Parses a duration such as `10 seconds`, `interval 1 minute 30 seconds` or `15m`. A number
 /// without a unit means milliseconds.
-func milliseconds(in text: String, for name: String) throws(SparkError) -> Int64 {
+package func milliseconds(in text: String, for name: String) throws(SparkError) -> Int64 {
     let units: [String: Double] = [
         "": 1, "us": 0.001, "microsecond": 0.001, "ms": 1, "millisecond": 1, "s": 1000,
         "second": 1000, "m": 60_000, "min": 60_000, "minute": 60_000, "h": 3_600_000,

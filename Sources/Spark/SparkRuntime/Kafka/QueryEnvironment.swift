@@ -1,7 +1,7 @@
 internal import MillraceBase
 package import MillraceClient
 package import SQLPython
-internal import SQLRuntime
+package import SQLRuntime
 internal import SparkWire
 
 /// What the queries of one session read and write.
@@ -15,16 +15,17 @@ package final class QueryEnvironment: Sendable {
     package let rows: RowRegistry
     /// The processes of Python data sources and stores.
     package let dataSources: DataSourcePool
+    let sources: any TableSources
     let clusters: ClusterChoice
-    let resources = LaneResources()
+    package let resources = LaneResources()
 
     /// - Parameter programSettings: Nil if the command names a cluster, which all queries then use.
     package init(
-        cluster: SparkCluster, rows: RowRegistry, programSettings: ProgramSettings? = nil,
-        python: String = "python3"
+        cluster: SparkCluster, rows: RowRegistry, sources: any TableSources,
+        programSettings: ProgramSettings? = nil, python: String = "python3"
     ) {
         dataSources = DataSourcePool(PythonRuntime(spark: python))
-        (self.cluster, self.rows) = (cluster, rows)
+        (self.cluster, self.rows, self.sources) = (cluster, rows, sources)
         clusters = ClusterChoice(command: cluster, programSettings: programSettings)
     }
 

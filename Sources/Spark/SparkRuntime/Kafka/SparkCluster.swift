@@ -21,10 +21,10 @@ package final class SparkCluster: Sendable {
     private static let warningsMax = 1000
 
     /// The prefix of the topics of new checkpoints.
-    let name: String
+    package let name: String
     let address: String
     /// Set if a worker runs the program.
-    let job: SubmittedJob?
+    package let job: SubmittedJob?
     /// Whether the address is a program's `kafka.bootstrap.servers`, and not the command's.
     private let isOfProgram: Bool
     private let loadSettings: @Sendable () throws -> ClientSettings
@@ -56,7 +56,7 @@ package final class SparkCluster: Sendable {
     }
 
     /// Reports a wait, unless it has just been reported.
-    func notice(_ text: String) {
+    package func notice(_ text: String) {
         let isDue = state.withLock { state in
             state.notices = state.notices.filter { .now - $0.value < Self.noticeInterval }
             guard state.notices[text] == nil else { return false }
@@ -66,7 +66,7 @@ package final class SparkCluster: Sendable {
         if isDue { report(text) }
     }
 
-    func warn(_ text: String) {
+    package func warn(_ text: String) {
         let isNew = state.withLock {
             if $0.warnings.count >= Self.warningsMax { $0.warnings = [] }
             return $0.warnings.insert(text).inserted
@@ -134,7 +134,7 @@ extension ProducerSettings {
 
 /// Runs asynchronous code and waits for its result or its error.
 /// - Throws: `ShellError.interrupted` soon after `isCancelled` returns true.
-func wait<Value: Sendable>(
+package func wait<Value: Sendable>(
     unless isCancelled: () -> Bool = { false },
     _ body: @escaping @Sendable () async throws -> Value
 ) throws -> Value {

@@ -1,12 +1,12 @@
 // Messages for waits that last longer than a user would expect.
 extension SparkCluster {
     /// A wait is reported after this time.
-    static let quietTime = Duration.seconds(5)
+    package static let quietTime = Duration.seconds(5)
     /// A message for a wait that continues is repeated after this time.
     static let noticeInterval = Duration.seconds(10)
 
     /// Runs a call that blocks, and reports it while it is slow.
-    func waiting<Value>(for subject: String, _ body: () throws -> Value) rethrows -> Value {
+    package func waiting<Value>(for subject: String, _ body: () throws -> Value) rethrows -> Value {
         let timer = Task.detached { [self] in
             try await Task.sleep(for: Self.quietTime)
             while true {

@@ -1,21 +1,23 @@
 internal import Glibc
-internal import MillraceStreams
+package import LaneHost
+package import MillraceStreams
 internal import SQLRuntime
 
 /// Encoded rows that never change, on the heap or in a mapping of a temporary file.
-final class RowBlock: Sendable {
-    nonisolated(unsafe) let bytes: Bytes
-    let rowCount: Int
+package final class RowBlock: Sendable {
+    package nonisolated(unsafe) let bytes: Bytes
+    package let rowCount: Int
     let isMapped: Bool
 
-    init(copying source: Bytes, rowCount: Int) {
+    package init(copying source: Bytes, rowCount: Int) {
         let copy = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: source.count)
         _ = copy.initialize(fromContentsOf: source)
         (bytes, self.rowCount, isMapped) = (Bytes(copy), rowCount, false)
     }
 
     /// The rows must take at least one byte. The file's space is freed with its last block.
-    init(appending source: Bytes, to file: TemporaryFile, rowCount: Int) throws(SpillError) {
+    package init(appending source: Bytes, to file: TemporaryFile, rowCount: Int) throws(SpillError)
+    {
         (bytes, self.rowCount, isMapped) = (try file.appendMapped(source), rowCount, true)
     }
 
@@ -24,5 +26,5 @@ final class RowBlock: Sendable {
     private var address: UnsafeMutableRawPointer? { .init(mutating: bytes.baseAddress) }
 
     /// Removes a mapped block from the resident memory. It can still be read.
-    func releasePages() { if isMapped { madvise(address, bytes.count, MADV_DONTNEED) } }
+    package func releasePages() { if isMapped { madvise(address, bytes.count, MADV_DONTNEED) } }
 }

@@ -1,17 +1,17 @@
-internal import SQLEngine
+package import SQLEngine
 internal import SQLValues
 
 /// Reads columns of `StoredRows`.
-final class StoredRowReader: RowReader {
+package final class StoredRowReader: RowReader {
     private let cursor: StoredRows.Cursor
     private let paths: [[Int]]
 
     /// - Parameter paths: For each column of the scan, as in `ScanColumn.path`.
-    init(_ cursor: StoredRows.Cursor, paths: [[Int]]) {
+    package init(_ cursor: StoredRows.Cursor, paths: [[Int]]) {
         (self.cursor, self.paths) = (cursor, paths)
     }
 
-    func read(into output: BatchBuilder) -> Bool {
+    package func read(into output: BatchBuilder) -> Bool {
         for _ in 0..<Batch.capacity {
             guard cursor.advance() else { return false }
             cursor.append(paths, to: output)
@@ -19,7 +19,7 @@ final class StoredRowReader: RowReader {
         return true
     }
 
-    func split(bytes: Int) -> RowSplit {
+    package func split(bytes: Int) -> RowSplit {
         cursor.take(bytes: bytes).map { .piece(StoredRowReader($0, paths: paths)) } ?? .end
     }
 }

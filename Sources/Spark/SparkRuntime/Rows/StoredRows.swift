@@ -1,4 +1,5 @@
-internal import MillraceStreams
+internal import LaneHost
+package import MillraceStreams
 package import SQLEngine
 internal import SQLRuntime
 package import SQLValues
@@ -9,7 +10,7 @@ package final class StoredRows: FixedRows, Sequence {
     package let types: [SQLType]
     package let count: Int
     package let byteCount: Int
-    let blocks: [RowBlock]
+    package let blocks: [RowBlock]
 
     private init(types: [SQLType], blocks: [RowBlock]) {
         (self.types, self.blocks) = (types, blocks)
@@ -58,9 +59,9 @@ package final class StoredRows: FixedRows, Sequence {
     }
 
     /// Reads rows without copying them. Their bytes are valid as long as the cursor.
-    final class Cursor {
+    package final class Cursor {
         /// The encoded values of the current row.
-        let cells: UnsafeMutableBufferPointer<Bytes>
+        package let cells: UnsafeMutableBufferPointer<Bytes>
         /// The blocks that are not read yet.
         private var blocks: ArraySlice<RowBlock>
         /// Keeps the bytes of earlier rows alive.
@@ -69,7 +70,7 @@ package final class StoredRows: FixedRows, Sequence {
         private var reader = ValueReader(.empty)
         private var rowsLeft = 0
 
-        init(_ rows: StoredRows) {
+        package init(_ rows: StoredRows) {
             (owner, blocks, cells) = (rows, rows.blocks[...], .allocate(capacity: rows.types.count))
             cells.initialize(repeating: .empty)
         }
@@ -103,7 +104,7 @@ package final class StoredRows: FixedRows, Sequence {
         }
 
         /// - Returns: false after the last row.
-        func advance() -> Bool {
+        package func advance() -> Bool {
             guard rowsLeft > 0 || findRows() else { return false }
             rowsLeft -= 1
             var reader = reader
@@ -113,16 +114,16 @@ package final class StoredRows: FixedRows, Sequence {
         }
 
         /// The encoded values of the current row, joined.
-        var row: Bytes {
+        package var row: Bytes {
             Bytes(start: cells.first?.baseAddress, count: cells.reduce(0) { $0 + $1.count })
         }
 
-        func bytes(_ column: Int) -> Bytes? {
+        package func bytes(_ column: Int) -> Bytes? {
             var reader = ValueReader(cells[column])
             return reader.bytes()
         }
 
-        func integer(_ column: Int) -> Int64? {
+        package func integer(_ column: Int) -> Int64? {
             var reader = ValueReader(cells[column])
             return reader.integer()
         }
@@ -165,7 +166,7 @@ package final class StoredRows: FixedRows, Sequence {
         }
 
         /// The size of the rows that were added one by one.
-        var byteCount: Int { sealedBytes + writer.count }
+        package var byteCount: Int { sealedBytes + writer.count }
 
         /// Adds each row as often as its weight says. Retractions are skipped.
         package func append(_ batch: Batch) { append(batch, sign: 1) }
@@ -214,14 +215,14 @@ package final class StoredRows: FixedRows, Sequence {
         }
 
         /// Adds rows as a `RowBlock` has them.
-        func append(encoded bytes: Bytes, rowCount: Int) {
+        package func append(encoded bytes: Bytes, rowCount: Int) {
             writer.append(raw: bytes)
             (count, unsealedRows) = (count + rowCount, unsealedRows + rowCount)
             if writer.count >= Self.blockBytes { seal() }
         }
 
         /// Adds the row that `encode` writes, with one value for each type.
-        func appendRow(_ encode: (ValueWriter) -> Void) {
+        package func appendRow(_ encode: (ValueWriter) -> Void) {
             encode(writer)
             endRow()
         }
@@ -278,7 +279,7 @@ extension ValueWriter {
 
     /// Appends a row as `StoredRows` holds it.
     @inline(__always)
-    func appendExactly(_ columns: [Column], at row: Int) {
+    package func appendExactly(_ columns: [Column], at row: Int) {
         for column in columns {
             if column.storage == .real, !column.nulls[row] {
                 appendExactly(column.reals[row])
@@ -289,7 +290,7 @@ extension ValueWriter {
     }
 
     /// Appends bytes or NULL.
-    func append(optional bytes: Bytes?) {
+    package func append(optional bytes: Bytes?) {
         if let bytes { append(bytes: bytes) } else { appendNull() }
     }
 }

@@ -1,11 +1,11 @@
-internal import SQLEngine
-internal import SQLValues
+package import SQLEngine
+package import SQLValues
 
 // The sources and sinks other than Kafka. Only the query's thread calls them, except that the lanes
 // run `RowReader.read`.
 
 /// The rows of one scan.
-protocol RowReader: AnyObject {
+package protocol RowReader: AnyObject {
     /// Adds the next rows, at most a few thousand, to `output`, which is flushed after the call.
     /// - Returns: false at the end.
     func read(into output: BatchBuilder) throws -> Bool
@@ -16,11 +16,11 @@ protocol RowReader: AnyObject {
 }
 
 extension RowReader {
-    func split(bytes: Int) throws -> RowSplit { .indivisible }
+    package func split(bytes: Int) throws -> RowSplit { .indivisible }
 }
 
 /// The result of `RowReader.split`.
-enum RowSplit {
+package enum RowSplit {
     /// A reader that shares no mutable state with any other.
     case piece(any RowReader)
     /// The next rows must come from `read`. A later `split` may succeed.
@@ -29,7 +29,7 @@ enum RowSplit {
 }
 
 /// A table of `spark.read`.
-protocol BatchSource: AnyObject {
+package protocol BatchSource: AnyObject {
     /// - Parameter columns: For each column of the scan, as in `ScanColumn.path`.
     func reader(columns: [[Int]]) throws -> any RowReader
     /// An estimate of the size without compression; nil if it is unknown.
@@ -37,11 +37,11 @@ protocol BatchSource: AnyObject {
 }
 
 extension BatchSource {
-    func byteCount() throws -> Int? { nil }
+    package func byteCount() throws -> Int? { nil }
 }
 
 /// A table of `spark.readStream`. Its positions are small JSON texts.
-protocol StreamSource: AnyObject {
+package protocol StreamSource: AnyObject {
     /// Describes the source in progress reports, and identifies it in the checkpoint. It has the
     /// form `KIND` or `KIND[INPUT]`.
     var name: String { get }
@@ -70,26 +70,26 @@ protocol StreamSource: AnyObject {
 }
 
 extension StreamSource {
-    var pollInterval: Double { 1 }
-    var waitsForData: Bool { false }
-    func commit(_ position: String) {}
-    func takeEntries() -> [String: String?] { [:] }
-    func isDrained(request: Int) -> Bool { true }
-    func close() {}
+    package var pollInterval: Double { 1 }
+    package var waitsForData: Bool { false }
+    package func commit(_ position: String) {}
+    package func takeEntries() -> [String: String?] { [:] }
+    package func isDrained(request: Int) -> Bool { true }
+    package func close() {}
 }
 
 /// What a stream source gets when its query starts.
-struct SourceContext {
+package struct SourceContext {
     /// The end of a planned trigger, which the query repeats first.
-    var plannedEnd: String?
+    package var plannedEnd: String?
     /// The stored results of `takeEntries`.
-    var entries: [String: String]
+    package var entries: [String: String]
     /// Ends the wait of an idle query. Any thread may call it.
-    var wake: @Sendable () -> Void
+    package var wake: @Sendable () -> Void
     /// Whether the query ends when it has read the data that exists at its start.
-    var stopsAtEnd = false
+    package var stopsAtEnd = false
     /// Nil without a checkpoint.
-    var store: SourceStore?
+    package var store: SourceStore?
 }
 
 /// A sink outside Kafka. A trigger is durable before the sink gets it, so a restart repeats an
@@ -97,6 +97,8 @@ struct SourceContext {
 package protocol BatchSink: AnyObject, Sendable {
     /// Describes the sink in progress reports.
     var description: String { get }
+    /// Whether Spark refuses to run the sink without a checkpoint.
+    var requiresCheckpoint: Bool { get }
     func open(_ context: SinkContext) throws
     /// Is called for every trigger, also an empty one.
     func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws
@@ -109,6 +111,7 @@ package protocol BatchSink: AnyObject, Sendable {
 }
 
 extension BatchSink {
+    package var requiresCheckpoint: Bool { false }
     package func commitNote() throws -> [UInt8]? { nil }
     package func didCommit(batchID: Int64) throws {}
     package func close() {}
@@ -130,18 +133,25 @@ package struct SinkContext: Sendable {
     package var isCancelled: @Sendable () -> Bool = { false }
 }
 
+extension SinkContext {
+    /// For the only write of a batch query.
+    package static func batch(isCancelled: @escaping @Sendable () -> Bool) -> SinkContext {
+        SinkContext(queryID: "", hasCheckpoint: false, nextBatchID: 0, isCancelled: isCancelled)
+    }
+}
+
 /// Reads a table whose rows are available as values.
-final class ValueRowReader: RowReader {
+package final class ValueRowReader: RowReader {
     private let columns: [[Int]]
     private let next: () throws -> [SQLValue]?
     private let writer = ValueWriter()
 
     /// - Parameter next: Returns a row with all columns of the table, or nil at the end.
-    init(columns: [[Int]], next: @escaping () throws -> [SQLValue]?) {
+    package init(columns: [[Int]], next: @escaping () throws -> [SQLValue]?) {
         (self.columns, self.next) = (columns, next)
     }
 
-    func read(into output: BatchBuilder) throws -> Bool {
+    package func read(into output: BatchBuilder) throws -> Bool {
         for _ in 0..<Batch.capacity {
             guard let values = try next() else { return false }
             let row = output.addRow(RowDetails())

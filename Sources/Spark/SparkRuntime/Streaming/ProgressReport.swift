@@ -1,4 +1,4 @@
-internal import MillraceBase
+package import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreams
 internal import SQLEngine
@@ -49,12 +49,12 @@ struct QueryIdentity: Sendable {
 }
 
 extension Uuid {
-    static func random() -> Uuid {
+    package static func random() -> Uuid {
         Uuid(high: .random(in: 0 ... .max), low: .random(in: 0 ... .max))
     }
 
     /// The hexadecimal form of RFC 9562, marked as version 4.
-    var standardText: String {
+    package var standardText: String {
         let words = [high & ~0xF000 | 0x4000, low & ~(3 << 62) | 2 << 62]
         var text = words.map(\.paddedHexText).joined()
         for position in [20, 16, 12, 8] {
@@ -66,7 +66,7 @@ extension Uuid {
 
 extension UInt64 {
     /// Sixteen hexadecimal digits.
-    var paddedHexText: String {
+    package var paddedHexText: String {
         String((String(repeating: "0", count: 15) + String(self, radix: 16)).suffix(16))
     }
 }

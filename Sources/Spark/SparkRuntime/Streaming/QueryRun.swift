@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
@@ -82,7 +83,8 @@ final class QueryRun {
         watches = compiled.sources.map { SourceWatch($0) { state.update { $0.isAwoken = true } } }
         // Without a name, Spark picks a random directory, which no later run finds. Only a file
         // sink requires one. In a job, an unnamed query has a checkpoint anyway.
-        let needsDirectory = output.external is FileStreamSink && environment.cluster.job == nil
+        let needsDirectory =
+            output.external?.requiresCheckpoint == true && environment.cluster.job == nil
         let directory = options.name ?? (needsDirectory ? Uuid.random().standardText : nil)
         let underRoot = options.checkpointRoot.flatMap { root in directory.map { "\(root)/\($0)" } }
         if options.name == nil, options.checkpointLocation == nil, underRoot != nil {

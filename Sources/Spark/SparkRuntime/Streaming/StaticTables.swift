@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceConnectors
 internal import SQLEngine
 internal import SQLRuntime
@@ -25,7 +26,7 @@ final class StaticTables {
         let input: StaticInput
         /// Nil unless the rows are still valid for an equal version.
         var version: Version?
-        var files: [TableDefinition: StaticFiles] = [:]
+        var files: [TableDefinition: any StaticFileSource] = [:]
 
         init(_ input: StaticInput) { self.input = input }
     }
@@ -95,7 +96,9 @@ final class StaticTables {
         guard version != side.version else { return isRemote }
         let isVolatile = !side.input.isModel && (isLive || relation.readsClock || reseeded != nil)
         if isVolatile, time == nil { return isRemote }
-        for table in files { table.limitCache(isReadOften: isVolatile, among: files) }
+        for table in files {
+            table.limitCache(isReadOften: isVolatile, isOnlyTable: files.count == 1)
+        }
         for attempt in 1... {
             do {
                 try compute(side, as: relation, time: time ?? wallMilliseconds())
@@ -121,10 +124,12 @@ final class StaticTables {
         side.input.rows = rows
     }
 
-    private func files(in tables: [TableDefinition], of side: Side) throws -> [StaticFiles] {
-        var (byTable, all) = ([TableDefinition: StaticFiles](), [StaticFiles]())
+    private func files(in tables: [TableDefinition], of side: Side) throws -> [any StaticFileSource]
+    {
+        var (byTable, all) = ([TableDefinition: any StaticFileSource](), [any StaticFileSource]())
         for table in tables where SparkConnector(table) == .files && byTable[table] == nil {
-            let files = try side.files[table] ?? StaticFiles(table, context)
+            let files =
+                try side.files[table] ?? context.environment.sources.staticFiles(table, context)
             byTable[table] = files
             all.append(files)
         }

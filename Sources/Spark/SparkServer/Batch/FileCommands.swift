@@ -1,4 +1,5 @@
 internal import SQLLanguage
+internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire

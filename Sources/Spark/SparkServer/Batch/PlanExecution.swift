@@ -1,5 +1,7 @@
+internal import LaneHost
 internal import SQLLanguage
 internal import SQLRuntime
+internal import SparkConnectors
 internal import SparkML
 internal import SparkPlans
 internal import SparkRuntime

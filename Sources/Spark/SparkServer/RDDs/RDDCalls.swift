@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceStreamCore
 internal import SQLLanguage
 internal import SQLRuntime

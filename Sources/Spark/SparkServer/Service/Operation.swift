@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import SQLLanguage
 internal import SQLRuntime
 internal import SparkPlans

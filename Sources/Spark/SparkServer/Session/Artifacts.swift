@@ -1,5 +1,6 @@
 internal import CMillraceCodecs
 internal import Glibc
+internal import LaneHost
 internal import SQLRuntime
 internal import SparkPlans
 internal import SparkWire

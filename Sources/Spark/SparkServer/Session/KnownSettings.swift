@@ -1,3 +1,4 @@
+internal import SparkConnectors
 internal import SparkRuntime
 
 /// The `spark.sql` settings that need no warning, besides those with a default in `SessionConfig`.

@@ -1,6 +1,7 @@
 internal import MillraceAuth
 internal import SQLLanguage
 internal import SQLPython
+internal import SparkConnectors
 internal import SparkML
 internal import SparkPlans
 internal import SparkRuntime

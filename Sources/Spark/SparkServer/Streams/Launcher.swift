@@ -1,4 +1,5 @@
 internal import Glibc
+internal import LaneHost
 internal import SQLPython
 internal import SQLRuntime
 internal import SparkRuntime

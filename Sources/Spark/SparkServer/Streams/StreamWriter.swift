@@ -3,6 +3,7 @@ internal import MillraceStreamCore
 internal import SQLLanguage
 internal import SQLPython
 internal import SQLValues
+internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire

@@ -1,5 +1,6 @@
 internal import SQLLanguage
 internal import SQLPython
+internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire

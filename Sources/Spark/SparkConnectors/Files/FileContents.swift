@@ -1,0 +1,116 @@
+internal import LaneHost
+internal import MillraceConnectors
+internal import MillraceStreams
+internal import SQLConnectors
+internal import SQLEngine
+internal import SQLRuntime
+internal import SQLValues
+internal import SparkRuntime
+internal import SparkWire
+
+/// Encodes rows as the contents of files, one piece at a time. Pieces are joined to a file.
+final class FileContents {
+    /// The end of the files' names, such as `.csv.gz`.
+    let suffix: String
+    private var parquet: ParquetRowWriter?
+    private let footer: [String: String]
+    private var calendar: LegacyCalendar?
+    private var records: SparkRecordEncoder?
+    private var header: [UInt8] = []
+    private let ending: [UInt8]
+    private let isGzip: Bool
+    private var reader: SpanReader
+    /// The latest piece, and the description of its row groups.
+    private let buffer = ValueWriter()
+    private var rowGroups: ParquetPiece?
+
+    /// - Parameter footer: The key-value metadata of a Parquet file.
+    init(_ fields: [SQLField], options: FileOptions, footer: [String: String]) throws {
+        let format = options.format
+        self.footer = footer
+        reader = SpanReader(columnCount: fields.count)
+        let name = (options["compression"] ?? options["codec"])?.lowercased()
+        let isParquet = format == .parquet
+        guard let codec = FileCodec(name: name, isParquet: isParquet) else {
+            throw SparkError.unsupported(
+                "writing \(format) files with the compression '\(name ?? "")'",
+                instead:
+                    "use \(FileCodec.names(isParquet: isParquet).joined(separator: ", ")) or none")
+        }
+        (ending, isGzip) = (Array((options["linesep"] ?? "\n").utf8), codec == .gzip)
+        guard !isParquet else {
+            suffix = codec.suffix + ".parquet"
+            parquet = ParquetRowWriter(fields, compression: codec.pages)
+            calendar = LegacyCalendar(fields.map(\.type), options: options, isRead: false)
+            return
+        }
+        suffix = (format == .text ? ".txt" : ".\(format)") + codec.suffix
+        guard let spelling = try options.records(isRead: false) else { return }
+        records = SparkRecordEncoder(spelling, fields: fields)
+        guard format == .csv, options.flag("header") else { return }
+        let names = ValueWriter()
+        for field in fields { names.append(.string(field.name)) }
+        try withExtendedLifetime(names) {
+            try SparkRecordEncoder(spelling, fields: fields.map { SQLField($0.name, .string) })
+                .append(names.bytes, to: buffer)
+        }
+        header = Array(buffer.bytes) + ending
+    }
+
+    /// Writes one file. Its bytes do not depend on the number of encoders.
+    /// - Parameter encoders: One for each thread.
+    static func write(
+        _ pieces: [[RowSpan]], with encoders: [FileContents], to output: FileOutput,
+        isCancelled: () -> Bool
+    ) throws {
+        var rowGroups: [ParquetPiece] = []
+        try encoders[0].parquet?.start(to: output)
+        for first in stride(from: 0, to: pieces.count, by: encoders.count) {
+            if isCancelled() { throw ShellError.interrupted }
+            let count = min(encoders.count, pieces.count - first)
+            try LaneThreads.runEach(of: count) {
+                try encoders[$0].encode(pieces[first + $0], isFirst: first + $0 == 0)
+            }
+            for encoder in encoders.prefix(count) {
+                try output(UnsafeRawBufferPointer(encoder.buffer.bytes))
+                if let piece = encoder.rowGroups { rowGroups.append(piece) }
+            }
+        }
+        try encoders[0].parquet?.finish(
+            joining: rowGroups, properties: encoders[0].footer, to: output)
+    }
+
+    private func encode(_ piece: [RowSpan], isFirst: Bool) throws {
+        let (buffer, records, ending, calendar) = (buffer, records, ending, calendar)
+        let output: FileOutput = { buffer.append(raw: $0.assumingMemoryBound(to: UInt8.self)) }
+        buffer.reset()
+        if let parquet {
+            try parquet.start { _ in }
+            for span in piece {
+                try reader.forEachRow(in: span) { row in
+                    try calendar?.check(row: row)
+                    try parquet.add(row, to: output)
+                }
+            }
+            rowGroups = try parquet.finishPiece(to: output)
+            return
+        }
+        if isFirst { try header.withUnsafeBytes(output) }
+        for span in piece {
+            try reader.forEachRow(in: span) { row in
+                if let records {
+                    try records.append(row, to: buffer)
+                } else {
+                    var reader = ValueReader(row)
+                    buffer.append(raw: reader.bytes() ?? .empty)
+                }
+                ending.withUnsafeBufferPointer { buffer.append(raw: $0) }
+            }
+        }
+        guard isGzip else { return }
+        try FileCodec.writeGzipMember(UnsafeRawBufferPointer(buffer.bytes)) { member in
+            buffer.reset()
+            try output(member)
+        }
+    }
+}

@@ -1,0 +1,375 @@
+internal import MillraceConnectors
+internal import MillraceStreams
+internal import SQLConnectors
+internal import SQLEngine
+internal import SQLValues
+internal import SparkPlans
+internal import SparkRuntime
+internal import SparkWire
+
+/// Reads files one after the other. A column with the name of one of a file's partition
+/// directories has that directory's value, and the other columns are in the file. The paths after
+/// the table's columns are those of `FileColumn`.
+final class FileScan: SparkRuntime.RowReader {
+    /// Adds the next rows of a file, and returns false at its end.
+    private typealias Step = () throws -> Bool
+
+    /// The rest of an open Parquet file.
+    private struct RowGroups {
+        let file: ParquetFile
+        var groups: Range<Int>
+        var nextRow = 0
+
+        var unread: Range<Int> {
+            groups.drop { file.rowGroups[$0].firstRow + file.rowGroups[$0].rows <= nextRow }
+        }
+    }
+
+    /// A file or row group that cannot be divided is one piece if it is at most this many times too
+    /// large. The results of a piece stay in memory until its end, so `read` gets larger ones.
+    private static let oversizeFactor = 32
+
+    private let table: FileTable
+    private let paths: [[Int]]
+    private let warnings: ScanWarnings
+    /// The number of a result of `split`.
+    private let piece: Int?
+    private var files: ArraySlice<ListedFile>
+    /// The rest of the first file, in one of the two forms, once it is open.
+    private var records: TextRecords?
+    private var rowGroups: RowGroups?
+    private var isHeaderNext = false
+    private var step: Step?
+    /// The scanned columns that the current file's directories determine, with the value in row 0.
+    private var constants: [(column: Column, value: Column)] = []
+    /// The `_metadata` columns of a Parquet file, whose last field is the row's index.
+    private var numbered: [Column] = []
+    private var hasWarned = (ofQuotes: false, ofMalformed: false)
+
+    init(_ files: [ListedFile], of table: FileTable, columns: [[Int]]) {
+        (self.files, self.table, paths, piece) = (files[...], table, columns, nil)
+        warnings = ScanWarnings(malformed: table.malformedWarning, warn: table.warn)
+    }
+
+    private init(pieceOf scan: FileScan) {
+        (files, table, paths) = ([], scan.table, scan.paths)
+        (warnings, piece) = (scan.warnings, scan.warnings.addPiece())
+    }
+
+    private var warn: (String) -> Void {
+        { [warnings, piece] in warnings.add(.other, $0, of: piece) }
+    }
+
+    private var isOpen: Bool { records != nil || rowGroups != nil }
+
+    func read(into output: BatchBuilder) throws -> Bool {
+        guard let file = files.first else { return false }
+        do {
+            if step == nil { step = try makeStep(file, output) }
+            if try step?() == true { return true }
+        } catch {
+            // A file that is gone in the middle has already produced rows.
+            if !isOpen, file.isMissing {
+                try table.skipMissing(file.url)
+            } else {
+                try file.skipIfDamaged(error, options: table.options, warn: warn)
+            }
+        }
+        closeFile()
+        if files.isEmpty, let piece { warnings.end(piece) }
+        return !files.isEmpty
+    }
+
+    private func open(_ file: ListedFile) throws {
+        guard !isOpen else { return }
+        if table.options.format == .parquet {
+            let parquet = try ParquetFile(file.entry, in: file.store)
+            rowGroups = RowGroups(file: parquet, groups: parquet.rowGroups.indices)
+        } else {
+            records = try TextRecords(file, options: table.options, warn: warn)
+            isHeaderNext = table.options.format == .csv && table.options.flag("header")
+        }
+    }
+
+    private func closeFile() {
+        (step, records, rowGroups, files) = (nil, nil, nil, files.dropFirst())
+    }
+
+    // MARK: Splitting
+
+    func split(bytes: Int) throws -> RowSplit {
+        let options = table.options
+        // A damaged row group also hides the later ones.
+        let isDivisible =
+            options.format == .parquet
+            ? !options.flag("ignorecorruptfiles") : !options.readsWholeFiles
+        while let file = files.first {
+            let size = file.estimatedBytes(as: options.format)
+            if !isOpen, size <= bytes * (isDivisible ? 1 : Self.oversizeFactor) {
+                return .piece(try takeFiles(bytes: bytes))
+            }
+            guard isDivisible else { return .indivisible }
+            // `read` meets the failure again, after the rows of the earlier pieces.
+            do { try open(file) } catch { return .indivisible }
+            let scan = FileScan(pieceOf: self)
+            if try takeRowGroups(of: file, bytes: bytes, for: scan)
+                || takeRecords(of: file, bytes: bytes, for: scan)
+            {
+                return .piece(scan)
+            }
+            if let piece = scan.piece { warnings.end(piece) }
+            guard records?.isFinished ?? rowGroups?.unread.isEmpty ?? true else {
+                return .indivisible
+            }
+            closeFile()
+        }
+        return .end
+    }
+
+    /// Takes at least one whole file.
+    private func takeFiles(bytes: Int) throws -> FileScan {
+        let scan = FileScan(pieceOf: self)
+        var left = bytes
+        while let file = files.first {
+            left -= file.estimatedBytes(as: table.options.format) + file.openingBytes
+            guard left >= 0 || scan.files.isEmpty else { break }
+            scan.files.append(try file.lent(to: scan))
+            files.removeFirst()
+        }
+        return scan
+    }
+
+    private func takeRecords(of file: ListedFile, bytes: Int, for scan: FileScan) -> Bool {
+        guard let (taken, isBlank) = records?.detach(bytes: bytes, warn: scan.warn) else {
+            return false
+        }
+        (scan.files, scan.records, scan.isHeaderNext) = ([file], taken, isHeaderNext)
+        isHeaderNext = isHeaderNext && isBlank
+        return true
+    }
+
+    private func takeRowGroups(of file: ListedFile, bytes: Int, for scan: FileScan) throws -> Bool {
+        guard let rest = rowGroups else { return false }
+        let (all, unread) = (rest.file.rowGroups, rest.unread)
+        let share = min(Double(paths.count) / Double(max(rest.file.fields.count, 1)), 1)
+        var (end, left) = (unread.lowerBound, Double(bytes))
+        while end < unread.upperBound, left > 0 {
+            // An encoded value can be much smaller than the 8 bytes that it takes in a column.
+            let size = max(
+                Double(all[end].bytes) * share,
+                Double(all[end].rows) * Double(max(paths.count, 1) * 8))
+            guard size <= Double(bytes * Self.oversizeFactor) else { break }
+            (end, left) = (end + 1, left - size)
+        }
+        guard end > unread.lowerBound else { return false }
+        let lent = try file.lent(to: scan)
+        scan.files = [lent]
+        scan.rowGroups = RowGroups(
+            file: ParquetFile(rest.file, in: lent.store), groups: unread.lowerBound..<end,
+            nextRow: rest.nextRow)
+        rowGroups = RowGroups(
+            file: rest.file, groups: end..<unread.upperBound,
+            nextRow: all[end - 1].firstRow + all[end - 1].rows)
+        step = nil
+        return true
+    }
+
+    // MARK: Decoding
+
+    private func makeStep(_ file: ListedFile, _ output: BatchBuilder) throws -> Step {
+        var values: [Int: String?] = [:]
+        for (name, value) in file.partition {
+            if let index = table.fields.index(named: name, table.options) {
+                values[index] = .some(value)
+            }
+        }
+        let stored = table.fields.indices.filter { values[$0] == nil }
+        var targets: [FieldTarget] = []
+        (constants, numbered) = ([], [])
+        for (path, column) in zip(paths, output.columns) {
+            if let position = stored.firstIndex(of: path[0]) {
+                targets.append(FieldTarget(path: [position] + path.dropFirst(), column: column))
+            } else if let kind = FileColumn(rawValue: path[0] - table.fields.count) {
+                if kind == .metadata, table.options.format == .parquet {
+                    numbered.append(column)
+                    continue
+                }
+                let value = Column(column.type)
+                value[0] = kind == .name ? .string(file.inputFileName) : .list(file.metadata)
+                constants.append((column, value))
+            } else {
+                let text = values[path[0]] ?? nil
+                constants.append((column, try constant(text, at: path[0], of: file)))
+            }
+        }
+        let fields = stored.map { table.fields[$0] }
+        try open(file)
+        if let rowGroups { return try parquet(rowGroups, of: file, fields, targets, output) }
+        guard let records else { return { false } }
+        if let format = try table.options.records(isRead: true) {
+            let decoder = SparkRecordDecoder(
+                format, fields: fields, targets: targets,
+                keepsText: table.options.keepsJSONText(of: file.entry.path))
+            return decode(records, of: file, fields, with: decoder, format, output)
+        }
+        try fields.checkStorable(as: .text, isRead: true)
+        return { [unowned self] in
+            try records.read(upTo: Batch.capacity) { line in
+                let row = output.addRow(RowDetails())
+                for target in targets { target.column.set(row, copying: line) }
+                complete(row)
+            }
+        }
+    }
+
+    private func constant(_ text: String?, at index: Int, of file: ListedFile) throws -> Column {
+        let field = table.fields[index]
+        let (column, values) = (Column(field.type), try table.options.partitionValues())
+        guard var text, !text.withUTF8({ values.parse($0, into: column) }) else { return column }
+        throw file.failure(
+            BadFile(
+                "the directory value '\(text)' of `\(field.name)` is not a valid "
+                    + "\(field.type.sparkName); declare the column as a string"))
+    }
+
+    private func complete(_ row: Int) {
+        for (column, value) in constants { column.set(row, from: value, at: 0, borrows: true) }
+    }
+
+    private func decode(
+        _ records: TextRecords, of file: ListedFile, _ fields: [SQLField],
+        with decoder: SparkRecordDecoder, _ format: SparkRecordFormat, _ output: BatchBuilder
+    ) -> Step {
+        let reportsMalformed =
+            table.options["mode"] == nil
+            && fields.index(named: format.corruptRecordName, table.options) == nil
+        return { [unowned self] in
+            defer { warnAboutQuotes(decoder.quoteFaults, in: file) }
+            return try records.read(upTo: Batch.capacity) { record in
+                guard !isHeaderNext else {
+                    isHeaderNext = false
+                    return try check(header: record, of: file, fields, format)
+                }
+                guard !decoder.add(record, to: output, complete: complete) else { return }
+                guard !format.failsFast else { throw file.malformed(at: records.number) }
+                guard reportsMalformed, !hasWarned.ofMalformed else { return }
+                hasWarned.ofMalformed = true
+                warnings.add(
+                    .malformed,
+                    "record \(records.number) of \(file.url) does not fit the schema, so values "
+                        + "are NULL or lost; to choose what happens, set the option mode", of: piece
+                )
+            }
+        }
+    }
+
+    /// Values belong to columns by their position, whatever the header calls them.
+    private func check(
+        header: Bytes, of file: ListedFile, _ fields: [SQLField], _ format: SparkRecordFormat
+    ) throws {
+        var names: [String] = []
+        SparkCSVValues(format).forEachValue(in: header) {
+            names.append(table.options.folded(String(decoding: $1 ?? .empty, as: UTF8.self)))
+        }
+        let declared = fields.map(\.name).filter { $0 != format.corruptRecordName }
+        let expected = declared.map(table.options.folded)
+        guard names != expected else { return }
+        let fault =
+            "the header of \(file.url) differs from the columns \(declared.joined(separator: ", "))"
+        guard table.options.flag("enforceschema", default: true) else {
+            throw SparkError(
+                .runtime,
+                "[FAILED_READ_FILE.NO_HINT] \(fault); fix the file or the schema, or remove the "
+                    + "option enforceSchema")
+        }
+        guard zip(names, expected).contains(where: { $0 != $1 && expected.contains($0) }) else {
+            return
+        }
+        warn("\(fault) in their order; values are read by position, so read it separately")
+    }
+
+    /// Spark's defaults misread these forms of RFC 4180 without any message.
+    private func warnAboutQuotes(_ faults: (isOpen: Bool, isStray: Bool), in file: ListedFile) {
+        guard !hasWarned.ofQuotes, faults.isOpen || faults.isStray else { return }
+        hasWarned.ofQuotes = true
+        warnings.add(
+            .quotes,
+            faults.isOpen
+                ? "\(file.url) has a record that ends inside quotes; if values contain line "
+                    + "breaks, set the option multiLine"
+                : "\(file.url) has an unescaped quote inside quotes; if the file doubles its "
+                    + "quotes, set the option escape to '\"'", of: piece)
+    }
+
+    private func parquet(
+        _ rest: RowGroups, of file: ListedFile, _ fields: [SQLField], _ targets: [FieldTarget],
+        _ output: BatchBuilder
+    ) throws -> Step {
+        let reader = try ParquetFileReader(
+            rest.file, groups: rest.groups, firstRow: rest.nextRow, fields: fields,
+            paths: targets.map(\.path), isCaseSensitive: table.options.isCaseSensitive, warn: warn)
+        let calendar = LegacyCalendar(
+            targets.map(\.column.type), options: table.options, isRead: true)
+        let metadata = ValueWriter()
+        for value in file.metadata { metadata.append(value) }
+        let fixedCount = metadata.count
+        var rowIndex = Int64(rest.nextRow)
+        return { [unowned self] in
+            // The output is empty, so the rows get the same positions in it.
+            let count = try reader.read()
+            try calendar?.check(reader.columns, count: count)
+            for _ in 0..<count { complete(output.addRow(RowDetails())) }
+            for column in numbered {
+                for row in 0..<count {
+                    metadata.reset(to: fixedCount).append(integer: rowIndex + Int64(row))
+                    column.set(row, copying: metadata.bytes)
+                }
+            }
+            rowIndex += Int64(count)
+            rowGroups?.nextRow = Int(rowIndex)
+            for (target, source) in zip(targets, reader.columns) {
+                for row in 0..<count {
+                    target.column.set(row, from: source, at: row, borrows: true)
+                }
+            }
+            return count > 0
+        }
+    }
+}
+
+extension ListedFile {
+    private var escapedURL: String { PercentEncoding.uri.encoded(url) }
+
+    fileprivate var inputFileName: String {
+        url.hasPrefix("file:") ? "file://" + escapedURL.dropFirst(5) : escapedURL
+    }
+
+    /// The fields of `_metadata` that all formats have. A file is always one block.
+    fileprivate var metadata: [SQLValue] {
+        [
+            .string(escapedURL), .string(escapedURL.pathNames.last ?? ""), .integer(entry.size),
+            .integer(0), .integer(entry.size), entry.modified.map { .integer($0 &* 1000) } ?? .null,
+        ]
+    }
+
+    func malformed(at record: Int) -> SparkError {
+        SparkError(
+            .runtime,
+            "[FAILED_READ_FILE.NO_HINT] [MALFORMED_RECORD_IN_PARSING] record \(record) of \(url) "
+                + "is malformed or does not fit the schema; fix it, or set the option mode to "
+                + "PERMISSIVE or DROPMALFORMED")
+    }
+}
+
+extension FileTable {
+    /// Handles a file that was removed after it was listed.
+    func skipMissing(_ url: String) throws(SparkError) {
+        guard !options.flag("ignoremissingfiles") else {
+            return warn("skipping the missing file \(url)")
+        }
+        throw SparkError(
+            .runtime,
+            "[FAILED_READ_FILE.FILE_NOT_EXIST] \(url) was removed after the DataFrame was "
+                + "defined; define the DataFrame again, or set the option ignoreMissingFiles")
+    }
+}

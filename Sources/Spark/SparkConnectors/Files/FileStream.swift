@@ -1,0 +1,154 @@
+internal import Glibc
+internal import LaneHost
+internal import MillraceConnectors
+internal import SQLRuntime
+internal import SparkRuntime
+internal import SparkWire
+
+/// Reads each file of a table once. The position counts the triggers with files, and `SeenFiles`
+/// keeps their URLs in the checkpoint.
+final class FileStream: StreamSource {
+    /// `textFileStream` sets this option, to skip the files that exist at its first start.
+    static let newFilesOption = "millrace.newfilesonly"
+    /// The entry that shows that those files are among the entries.
+    private static let startedKey = "started"
+    /// A listing that takes fewer seconds than this is simply repeated.
+    private static let cheapListingSeconds = 0.005
+    /// A local file is read once it has not changed for this long.
+    private static let settleMilliseconds: Int64 = 50
+
+    private let table: FileTable
+    private let cleaner: SourceCleaner?
+    private var seen: SeenFiles
+    /// The files that are not planned yet, in the order in which they will be.
+    private var waiting: ArraySlice<ListedFile> = []
+    /// The URLs of the planned trigger, and those of its files that exist.
+    private var planned: (urls: [String], files: [String: ListedFile]) = ([], [:])
+    /// How many of the waiting files can be planned without a new listing; nil before the first.
+    private var cachedCount: Int?
+    /// Set if the last listing has found no new file.
+    private var quiet: QuietDirectories?
+    private(set) var pollInterval = 0.1
+
+    let waitsForData = true
+
+    init(_ table: FileTable, isJob: Bool) throws(SparkError) {
+        (self.table, cleaner) = (table, try SourceCleaner(table, isJob: isJob))
+        seen = SeenFiles([:], options: table.options)
+    }
+
+    var name: String {
+        "FileStreamSource[\(table.listings.map(\.address.description).joined(separator: ", "))]"
+    }
+
+    private static func position(_ offset: Int) -> String { "{\"logOffset\":\(offset)}" }
+
+    private static func offset(_ position: String) -> Int {
+        Int(position.filter { $0.isNumber || $0 == "-" }) ?? -1
+    }
+
+    func open(at position: String?, _ context: SourceContext) throws -> String {
+        seen = SeenFiles(context.entries, options: table.options)
+        if table.options[Self.newFilesOption] != nil, context.entries.isEmpty {
+            seen.add(try seen.newFiles(of: table), at: 0, now: wallMilliseconds())
+            seen.changes[Self.startedKey] = Self.startedKey
+            return Self.position(0)
+        }
+        if let end = context.plannedEnd, end != position {
+            planned.urls = SeenFiles.urls(at: Self.offset(end), in: context.entries)
+        }
+        return position ?? Self.position(-1)
+    }
+
+    func refresh() throws {
+        if try hasCachedTrigger() { return }
+        let (start, startTime) = (ContinuousClock.now, wallMilliseconds())
+        let isRemote = table.listings.contains { $0.address.bucket != nil }
+        // Looking for files takes at most a tenth of an idle query's time.
+        var seconds: Double { (.now - start) / .seconds(1) }
+        func pace() { pollInterval = max(isRemote ? 1 : 0.1, seconds * 10) }
+        if quiet?.areUnchanged == true { return pace() }
+        var new = try seen.newFiles(of: table)
+        try cleaner?.checkListing()
+        pace()
+        let isWorthWatching = new.isEmpty && seconds >= Self.cheapListingSeconds
+        quiet = isWorthWatching ? QuietDirectories(table.listings, listedAt: startTime) : nil
+        if !planned.urls.isEmpty {
+            planned.files = Dictionary(try table.files(isStream: true).map { ($0.url, $0) }) { $1 }
+        }
+        let now = wallMilliseconds()
+        if new.contains(where: { abs(now - ($0.entry.modified ?? 0)) < Self.settleMilliseconds }) {
+            usleep(UInt32(Self.settleMilliseconds) * 1000)
+            let later = Set(try seen.newFiles(of: table).map(\.entry))
+            new.removeAll { !later.contains($0.entry) }
+        }
+        new.sort { $0.entry.modified ?? 0 < $1.entry.modified ?? 0 }
+        (waiting, cachedCount) = (
+            (table.options.flag("latestfirst") ? new.reversed() : new)[...], nil
+        )
+    }
+
+    /// The files of the next trigger.
+    private func nextFiles(isLimited: Bool) -> ArraySlice<ListedFile> {
+        guard isLimited else { return waiting }
+        var bytesLeft = table.options.limit("maxbytespertrigger") ?? .max
+        let fitting = waiting.prefix(table.options.limit("maxfilespertrigger") ?? .max).prefix {
+            bytesLeft -= Int($0.entry.size)
+            return bytesLeft >= 0
+        }
+        return waiting.prefix(max(fitting.count, 1))
+    }
+
+    /// Whether the files that earlier triggers have left are enough for the next, and unchanged.
+    private func hasCachedTrigger() throws -> Bool {
+        let (options, next) = (table.options, nextFiles(isLimited: true))
+        guard cachedCount ?? 0 > 0, !next.isEmpty, !options.flag("latestfirst") else {
+            return false
+        }
+        if next.count == waiting.count {
+            let ratio = options["discardcachedinputratio"].flatMap { Double($0) } ?? 0.2
+            let sizes = [
+                ("maxfilespertrigger", next.count),
+                ("maxbytespertrigger", next.reduce(0) { $0 + Int($1.entry.size) }),
+            ]
+            for (name, size) in sizes where Double(size) < ratio * Double(options.limit(name) ?? 0)
+            {
+                return false
+            }
+        }
+        return try next.allSatisfy { try $0.store.entry($0.entry.path) == $0.entry }
+    }
+
+    func end(after start: String, isLimited: Bool) -> String {
+        let files = Array(nextFiles(isLimited: isLimited))
+        waiting = files.count < waiting.count ? waiting.dropFirst(files.count) : []
+        cachedCount =
+            cachedCount.map { $0 - files.count }
+            ?? table.options["maxcachedfiles"].flatMap { Int($0) } ?? 10_000
+        planned = (files.map(\.url), Dictionary(files.map { ($0.url, $0) }) { $1 })
+        guard !files.isEmpty else { return start }
+        let offset = Self.offset(start) + 1
+        seen.add(files, at: offset, now: wallMilliseconds())
+        return Self.position(offset)
+    }
+
+    func takeEntries() -> [String: String?] {
+        defer { seen.changes = [:] }
+        return seen.changes
+    }
+
+    func reader(from start: String, to end: String, columns: [[Int]]) throws -> any RowReader {
+        for url in planned.urls where planned.files[url] == nil {
+            // The path may have been edited since the trigger was planned.
+            planned.files[url] = try table.listings.first?.file(at: try FileAddress(url))
+            if planned.files[url] == nil { try table.skipMissing(url) }
+        }
+        return FileScan(planned.urls.compactMap { planned.files[$0] }, of: table, columns: columns)
+    }
+
+    func commit(_ position: String) {
+        cleaner?.clean(planned.urls.compactMap { planned.files[$0] }, warn: table.warn)
+        // A query without a checkpoint does not take the entries.
+        (planned, seen.changes) = (([], [:]), [:])
+    }
+}

@@ -1,0 +1,170 @@
+internal import MillraceBase
+internal import MillraceConnectors
+internal import MillraceStreamCore
+internal import MillraceStreams
+internal import SQLEngine
+internal import SQLRuntime
+package import SparkRuntime
+internal import SparkWire
+internal import Synchronization
+
+/// Appends the rows of each trigger to a directory.
+///
+/// `write` creates only hidden files, and the trigger's commit lists them. They are published after
+/// the commit, or else by the next run. A run that was replaced cannot commit, so its rows never
+/// become visible.
+package final class FileStreamSink: BatchSink {
+    private struct Run {
+        /// Identifies the checkpoint in the names of files.
+        let id: String
+        let firstBatchID: Int64
+        let isStopping: @Sendable () -> Bool
+        /// The batch that waits for its commit.
+        var staged: StagedBatch?
+        var sweptAt: ContinuousClock.Instant?
+
+        /// A hidden name continues with the batch, the attempt and the file's number. It has no
+        /// extension, so a pattern such as `*.parquet` does not match it.
+        var hiddenPrefix: String { ".millrace-staged-\(id)-" }
+    }
+
+    private static let sweepInterval = Duration.seconds(60)
+
+    private let target: FileWrite
+    private let run = Mutex<Run?>(nil)
+
+    package init(_ target: FileWrite) { self.target = target }
+
+    package var requiresCheckpoint: Bool { true }
+    package var description: String { "FileSink[\(target.address)]" }
+
+    package func open(_ context: SinkContext) throws {
+        guard context.hasCheckpoint else {
+            throw SparkError(
+                .analysis,
+                "checkpointLocation must be specified for a file sink; set it with "
+                    + "option(\"checkpointLocation\", DIRECTORY)")
+        }
+        let store = try store(at: target.address)
+        try store.create()
+        try target.checkAppendable(store)
+        let run = Run(
+            id: context.checkpointID ?? context.queryID, firstBatchID: context.nextBatchID,
+            isStopping: context.isCancelled)
+        if let note = context.commitNote { try finish(try StagedBatch.read(note)) }
+        if run.firstBatchID > 0 { sweep(before: run.firstBatchID, of: run, in: store) }
+        self.run.withLock { $0 = run }
+    }
+
+    package func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws {
+        guard let run = run.withLock({ $0 }) else { return }
+        let isFirst = batchID == run.firstBatchID
+        guard rows.count > 0 || isFirst else { return }
+        let (store, contents) = (try store(at: target.address), try target.contents())
+        let stem = "part-\(FileWrite.padded(batchID, 5))-\(run.id)"
+        let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
+        var batch = StagedBatch(
+            directory: target.address.description,
+            prefix: "\(run.hiddenPrefix)\(batchID)-\(UInt64.random(in: 0 ... .max).paddedHexText)-",
+            paths: parts.map { part in
+                let own =
+                    part.partition == 0 ? "" : "-" + FileWrite.padded(Int64(part.partition), 5)
+                return FileWrite.path(of: part, stem: stem + own, contents)
+            })
+        // After the commit, an impossible path would stop every later run too.
+        try batch.paths.forEach(store.checkPath)
+        if isFirst {
+            let replaced = Set(batch.paths.map { Array($0.utf8) })
+            batch.obsolete = try target.paths(in: store) { path, isDirectory in
+                let name = path.pathNames.last ?? ""
+                return isDirectory ? name.contains("=") : name.hasPrefix(stem)
+            }.filter { !replaced.contains(Array($0.utf8)) }
+        }
+        let files = zip(batch.files, parts).map { (path: $0.name, part: $1) }
+        do {
+            try target.write(files, to: store, at: target.address, isCancelled: isCancelled)
+        } catch {
+            // The next run removes what remains.
+            try? store.names(startingWith: batch.prefix).forEach(store.remove)
+            throw error
+        }
+        self.run.withLock { $0?.staged = batch }
+    }
+
+    package func commitNote() throws -> [UInt8]? { try run.withLock { $0?.staged }?.json }
+
+    package func didCommit(batchID: Int64) throws {
+        guard var run = run.withLock({ $0 }), let batch = run.staged.take() else { return }
+        defer { self.run.withLock { [run] in $0 = run } }
+        let store: any RenamingFileStore
+        let missing: [String]
+        do {
+            store = try self.store(at: target.address)
+            missing = try batch.publish(batch.files, in: store) {
+                try self.store(at: target.address)
+            }
+        } catch {
+            // A query that is stopping does not report a failure.
+            if run.isStopping() { target.session.warn(unpublished(error).message) }
+            throw unpublished(error)
+        }
+        // A newer run may have published them.
+        if let lost = try missing.first(where: { try !store.exists($0) }) {
+            throw SparkError(
+                .runtime,
+                "\(target.address)/\(lost) of the committed batch \(batchID) is missing, because "
+                    + "another process deleted it or its hidden file; do not delete files named "
+                    + "\(run.hiddenPrefix)*")
+        }
+        if let last = run.sweptAt, .now < last + Self.sweepInterval { return }
+        run.sweptAt = .now
+        sweep(before: batchID + 1, of: run, in: store)
+    }
+
+    /// Publishes what an earlier run has committed and left hidden.
+    private func finish(_ batch: StagedBatch) throws {
+        let address = try FileAddress(batch.directory)
+        do {
+            let store = try store(at: address)
+            let hidden = Set(try store.names(startingWith: batch.prefix))
+            let files = batch.files.filter { hidden.contains($0.name) }
+            _ = try batch.publish(files, in: store) { try self.store(at: address) }
+        } catch {
+            guard address != target.address else { throw unpublished(error) }
+            // The query's path was edited, and it may have no access to the old one.
+            target.session.warn(
+                "cannot finish the last batch in the query's earlier directory \(address), which "
+                    + "lacks rows if it has files named \(batch.prefix)*: "
+                    + SparkError(running: error).message)
+        }
+    }
+
+    /// Removes the hidden files of attempts that have not committed.
+    /// - Parameter end: All batches before it are published. A later one may belong to a newer run.
+    private func sweep(before end: Int64, of run: Run, in store: any RenamingFileStore) {
+        do {
+            for name in try store.names(startingWith: run.hiddenPrefix) {
+                let batchID = Int64(name.dropFirst(run.hiddenPrefix.count).prefix { $0 != "-" })
+                if let batchID, batchID < end { try store.remove(name) }
+            }
+        } catch {
+            target.session.warn(
+                "cannot remove unused hidden files from \(target.address): "
+                    + SparkError(running: error).message)
+        }
+    }
+
+    private func unpublished(_ error: any Error) -> SparkError {
+        SparkError(
+            .runtime,
+            "cannot publish the files of a committed batch: \(SparkError(running: error).message); "
+                + "the query publishes them when it starts again")
+    }
+
+    private func store(at address: FileAddress) throws -> any RenamingFileStore {
+        guard let store = try target.store(at: address) as? any RenamingFileStore else {
+            throw SparkError(.runtime, "\(address) is not a directory or a bucket")
+        }
+        return store
+    }
+}

@@ -1,0 +1,129 @@
+internal import MillraceBase
+internal import MillraceConnectors
+internal import MillraceStreams
+internal import SQLEngine
+internal import SQLRuntime
+package import SQLValues
+internal import SparkRuntime
+package import SparkWire
+
+/// A checked `write` or `writeStream` of files. Each file appears only when it is complete.
+package struct FileWrite: Sendable {
+    /// The partitions of the DataFrame. With `hasKey`, a further column has each row's partition,
+    /// modulo `count`. Otherwise they share the rows of each directory evenly.
+    package typealias Division = (count: Int, hasKey: Bool)
+
+    let address: FileAddress
+    let options: FileOptions
+    /// The positions of the partition columns.
+    let partitions: [Int]
+    let fields: [SQLField]
+    private var footer: [String: String] = [:]
+    let division: Division
+    let threads: Int
+    private let access: StoreAccess
+    let session: FileSession
+
+    /// - Parameters:
+    ///   - options: With keys in lower case.
+    ///   - flags: The nullable flags and the metadata of `fields`, for the footer of Parquet files.
+    ///     Without them, all is nullable. The footer marks vectors and matrices in either case.
+    package init(
+        _ format: FileFormat, path: String?, options given: [String: String], fields: [SQLField],
+        flags: [Nullability] = [], partitionBy names: [String], division: Division, threads: Int,
+        in session: FileSession
+    ) throws(SparkError) {
+        guard let path = path ?? given["path"] else {
+            throw SparkError(
+                .illegalArgument, "writing \(format) files requires a path; set the option path")
+        }
+        (address, self.fields, self.session) = (try FileAddress(path), fields, session)
+        (self.division, self.threads) = (division, threads)
+        if session.isJob, try FileAddress(".").contains(FileAddress(path)) {
+            throw SparkError(
+                .illegalArgument,
+                "'\(path)' is in the job's working directory, which is deleted when the process "
+                    + "exits; write to an absolute path or to s3a://")
+        }
+        let options = try FileOptions(format, given, isRead: false, in: session)
+        self.options = options
+        access = StoreAccess(options: given, in: session)
+        try fields.checkDistinctNames(options)
+        partitions = try names.map { name throws(SparkError) in
+            guard let index = fields.index(named: name, options) else {
+                throw SparkError(
+                    .analysis,
+                    "[PARTITION_COLUMN_NOT_FOUND_IN_SCHEMA] partitionBy names `\(name)`, but the "
+                        + "columns are \(fields.map(\.name).joined(separator: ", "))")
+            }
+            let type = fields[index].type
+            guard type.storage == .bytes && type != .string || type.isInterval else { return index }
+            throw SparkError(
+                .analysis,
+                "[INVALID_PARTITION_COLUMN_DATA_TYPE] the partition column `\(name)` is "
+                    + "\(type.sparkName); cast it to a string")
+        }
+        try partitions.map { fields[$0] }.checkDistinctNames(options)
+        guard partitions.count < fields.count else {
+            throw SparkError(
+                .analysis,
+                "[ALL_PARTITION_COLUMNS_NOT_ALLOWED] the files would have no columns; keep one "
+                    + "that is not in partitionBy")
+        }
+        try dataFields.checkStorable(as: format, isRead: false)
+        if format == .parquet {
+            let all = Nullability(children: flags)
+            footer = FooterSchema.properties(
+                for: dataColumns.map {
+                    SparkField(fields[$0].name, fields[$0].type, all[child: $0])
+                })
+        }
+        do { _ = try contents() } catch { throw SparkError(running: error) }
+    }
+
+    /// The positions of the columns that the files have.
+    var dataColumns: [Int] { fields.indices.filter { !partitions.contains($0) } }
+    private var dataFields: [SQLField] { dataColumns.map { fields[$0] } }
+
+    func contents() throws -> FileContents {
+        try FileContents(dataFields, options: options, footer: footer)
+    }
+
+    func store(at other: FileAddress? = nil) throws -> any ManagedFileStore {
+        try access.store(at: other ?? address, warn: session.warn)
+    }
+
+    /// Refuses to add files that Spark would not read.
+    func checkAppendable(_ store: any ManagedFileStore) throws {
+        var hasLog = false
+        _ = try paths(in: store) { path, _ in
+            hasLog = hasLog || path == SinkLog.directory
+            return false
+        }
+        guard hasLog else { return }
+        throw SparkError.unsupported(
+            "adding files to \(address), where the log \(SinkLog.directory) of Spark's file sink "
+                + "would hide them", instead: "write to another directory")
+    }
+
+    /// The files in the directory, which may not exist.
+    func paths(
+        in store: any ManagedFileStore, where includes: (String, _ isDirectory: Bool) -> Bool
+    ) throws -> [String] {
+        guard address.bucket != nil || address.localType != nil else { return [] }
+        var paths: [String] = []
+        try store.list(where: includes) { paths.append($0.path) }
+        return paths
+    }
+
+    /// The path of a part's file.
+    /// - Parameter stem: Differs for each partition and each write.
+    static func path(of part: FilePart, stem: String, _ contents: FileContents) -> String {
+        let counter = (part.directory.isEmpty ? "-c" : ".c") + padded(Int64(part.number), 3)
+        return part.directory + stem + counter + contents.suffix
+    }
+
+    static func padded(_ number: Int64, _ width: Int) -> String {
+        String(repeating: "0", count: max(width - "\(number)".count, 0)) + "\(number)"
+    }
+}

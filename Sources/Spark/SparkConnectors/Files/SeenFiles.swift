@@ -1,0 +1,129 @@
+internal import MillraceConnectors
+internal import SparkRuntime
+
+/// The files that a stream has planned, and their entries in the checkpoint.
+///
+/// | Key | Value |
+/// | --- | --- |
+/// | `POSITION.PART` | URLs of a trigger, separated by NUL |
+/// | `POSITION.PART.newest` | The latest modification time of those files |
+/// | `cutoff` | Files with an earlier modification time are not read |
+///
+/// An entry is deleted once the cutoff has passed all its files. The cutoff never moves back, so a
+/// higher `maxFileAge` reads no file again. Entries without a time, which releases before 0.4.0
+/// wrote, are kept.
+struct SeenFiles {
+    private struct Entry {
+        let key: String
+        let value: String
+        let newest: Int64
+    }
+
+    private static let urlsPerEntry = 100
+    private static let timeSuffix = ".newest"
+    private static let cutoffKey = "cutoff"
+
+    /// What the checkpoint does not have yet. Nil deletes an entry.
+    var changes: [String: String?] = [:]
+    private var urls: Set<String> = []
+    /// In ascending order of their times.
+    private var expiring: [Entry] = []
+    /// In milliseconds; nil if no file is too old.
+    private var ageMax: Int64?
+    private var cutoff = Int64.min
+    /// The hashes of the URLs that were forgotten or reported as too old, until a listing lacks
+    /// them. They only prevent needless warnings.
+    private var explained: Set<Int> = []
+
+    init(_ entries: [String: String], options: FileOptions) {
+        for (key, value) in entries where key != Self.cutoffKey && !key.hasSuffix(Self.timeSuffix) {
+            urls.formUnion(Self.urls(in: value))
+            if let newest = entries[key + Self.timeSuffix].flatMap({ Int64($0) }) {
+                expiring.append(Entry(key: key, value: value, newest: newest))
+            }
+        }
+        expiring.sort { $0.newest < $1.newest }
+        cutoff = entries[Self.cutoffKey].flatMap { Int64($0) } ?? .min
+        // Such a stream reads its old files last.
+        let isLimited = options["maxfilespertrigger"] ?? options["maxbytespertrigger"] != nil
+        guard !isLimited || !options.flag("latestfirst") else { return }
+        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds)
+    }
+
+    private static func urls(in value: String) -> [String] {
+        value.utf8.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
+    }
+
+    /// The URLs of one trigger.
+    static func urls(at position: Int, in entries: [String: String]) -> [String] {
+        var (found, part) = ([String](), 0)
+        while let value = entries["\(position).\(part)"] {
+            found += urls(in: value)
+            part += 1
+        }
+        return found
+    }
+
+    /// Lists the files that are neither planned nor too old.
+    mutating func newFiles(of table: FileTable) throws -> [ListedFile] {
+        var (old, skipped) = (Set<Int>(), [String]())
+        func isOld(_ entry: FileEntry) -> Bool { entry.modified ?? .max < cutoff }
+        var files = try table.files(isStream: true) { url, entry in
+            if urls.contains(url) { return true }
+            guard isOld(entry), explained.contains(url.hashValue) else { return false }
+            old.insert(url.hashValue)
+            return true
+        }
+        var urlsOfListing: Set<String> = []
+        files.removeAll { file in
+            if urls.contains(file.url) || !urlsOfListing.insert(file.url).inserted { return true }
+            guard isOld(file.entry) else { return false }
+            old.insert(file.url.hashValue)
+            if !explained.contains(file.url.hashValue) { skipped.append(file.url) }
+            return true
+        }
+        explained = old
+        if let url = skipped.first {
+            table.warn(
+                "skipping \(url)\(skipped.count > 1 ? " and \(skipped.count - 1) more" : ""): "
+                    + "older than the stream's newest file by more than maxFileAge; if no earlier "
+                    + "run has read a file, update its modification time")
+        }
+        return files
+    }
+
+    /// Adds the files of a trigger. All earlier triggers must be committed.
+    /// - Parameter now: A file from the future must not make all others too old.
+    mutating func add(_ files: [ListedFile], at position: Int, now: Int64) {
+        if let ageMax, let newest = files.compactMap(\.entry.modified).max() {
+            forget(before: max(min(newest, now), 0) - ageMax)
+        }
+        for first in stride(from: 0, to: files.count, by: Self.urlsPerEntry) {
+            let part = files[first...].prefix(Self.urlsPerEntry)
+            let entry = Entry(
+                key: "\(position).\(first / Self.urlsPerEntry)",
+                value: part.map(\.url).joined(separator: "\0"),
+                newest: part.map { $0.entry.modified ?? .max }.max() ?? .max)
+            urls.formUnion(part.map(\.url))
+            changes[entry.key] = entry.value
+            changes[entry.key + Self.timeSuffix] = String(entry.newest)
+            guard ageMax != nil else { continue }
+            let earlier = expiring.lastIndex { $0.newest <= entry.newest }
+            expiring.insert(entry, at: (earlier ?? -1) + 1)
+        }
+    }
+
+    private mutating func forget(before time: Int64) {
+        if time > cutoff { (cutoff, changes[Self.cutoffKey]) = (time, String(time)) }
+        let count = expiring.firstIndex { $0.newest >= cutoff } ?? expiring.count
+        for entry in expiring[..<count] {
+            for url in Self.urls(in: entry.value) {
+                urls.remove(url)
+                explained.insert(url.hashValue)
+            }
+            changes.updateValue(nil, forKey: entry.key)
+            changes.updateValue(nil, forKey: entry.key + Self.timeSuffix)
+        }
+        expiring.removeFirst(count)
+    }
+}

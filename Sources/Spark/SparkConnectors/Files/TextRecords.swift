@@ -1,0 +1,105 @@
+internal import MillraceConnectors
+internal import MillraceStreams
+internal import SQLEngine
+internal import SparkRuntime
+internal import SparkWire
+
+/// The records of a text, JSON or CSV file, with Spark's rules for blank lines, comments and
+/// invalid characters.
+final class TextRecords {
+    private let splitter: RecordSplitter
+    private let url: String
+    private let encoding: TextEncoding
+    private let skipsBlanks: Bool
+    private let comment: UInt8?
+    /// Whether the file is one JSON document.
+    private let isDocument: Bool
+    /// Whether quotes can enclose the end of a line.
+    private let hasMultilineValues: Bool
+    private let warn: (String) -> Void
+    private var hasInvalidText = false
+
+    init(_ file: ListedFile, options: FileOptions, warn: @escaping (String) -> Void) throws {
+        let format = options.format
+        (url, self.warn, encoding) = (file.url, warn, try options.encoding(isRead: true))
+        skipsBlanks = format != .text
+        comment = format == .csv ? options["comment"]?.utf8.first : nil
+        isDocument = format == .json && options.readsWholeFiles
+        hasMultilineValues = format == .csv && options.flag("multiline")
+        let framing = FileFraming(
+            options.readsWholeFiles
+                ? .endOfFile : options["linesep"].map { .bytes(Array($0.utf8)) } ?? .line,
+            quoting: hasMultilineValues ? try options.records(isRead: true)?.quoting : nil,
+            comment: comment)
+        splitter = try RecordSplitter(
+            file.entry, in: file.store, framing: framing, encoding: encoding)
+    }
+
+    private init(_ piece: RecordSplitter, of other: TextRecords, warn: @escaping (String) -> Void) {
+        (splitter, url, encoding, self.warn) = (piece, other.url, other.encoding, warn)
+        (skipsBlanks, comment) = (other.skipsBlanks, other.comment)
+        (isDocument, hasMultilineValues) = (other.isDocument, other.hasMultilineValues)
+    }
+
+    /// The number of the line, or with `multiLine` of the record, that was read last.
+    var number: Int { splitter.number }
+    var isFinished: Bool { splitter.isFinished }
+
+    /// Passes the next records to `body` as valid UTF-8.
+    /// - Returns: false at the end of the file.
+    func read(upTo limit: Int, _ body: (Bytes) throws -> Void) throws -> Bool {
+        do {
+            return try splitter.read(upTo: limit) { try emit($0, body) }
+        } catch is RecordSplitter.RecordTooLong {
+            throw BadFile(
+                "record \(number + 1) exceeds the limit of \(RecordSplitter.recordBytesMax >> 20) "
+                    + "MiB; check the options multiLine, quote and lineSep")
+        }
+    }
+
+    /// As `RecordSplitter.detach`. Comments count as blank.
+    func detach(
+        bytes: Int, warn: @escaping (String) -> Void
+    ) -> (records: TextRecords, isBlank: Bool)? {
+        splitter.detach(bytes: bytes, isBlank: isSkipped).map {
+            (TextRecords($0.records, of: self, warn: warn), $0.areBlank)
+        }
+    }
+
+    private func isSkipped(_ record: Bytes) -> Bool {
+        skipsBlanks && (record.allSatisfy { $0 <= 0x20 } || record.first == comment)
+    }
+
+    private func emit(_ record: Bytes, _ body: (Bytes) throws -> Void) throws {
+        if isSkipped(record) { return }
+        if isDocument, Self.hasJSONLines(record) {
+            warn("only the first record of \(url) is read; remove the option multiLine")
+        }
+        var changed = converted(record)
+        if hasMultilineValues, record.contains(0x0D) {
+            changed = (changed ?? Array(record)).replacing([0x0D, 0x0A], with: [0x0A])
+        }
+        guard let changed else { return try body(record) }
+        try changed.withUnsafeBufferPointer(body)
+    }
+
+    /// The record as valid UTF-8; nil if it needs no change.
+    private func converted(_ record: Bytes) -> [UInt8]? {
+        guard record.reduce(0, |) >= 0x80 else { return nil }
+        if encoding.isSingleByte { return encoding.decode(record, replacesUndefined: true) }
+        if record.isWellFormedUTF8 { return nil }
+        if !hasInvalidText {
+            warn("\(url) is not valid UTF-8, so characters are replaced; set the option encoding")
+        }
+        hasInvalidText = true
+        return Array(String(decoding: record, as: UTF8.self).utf8)
+    }
+
+    /// No JSON document has a line that ends with `}` before one that starts with `{`.
+    private static func hasJSONLines(_ text: Bytes) -> Bool {
+        text.indices.dropFirst().contains { index in
+            text[index] == UInt8(ascii: "{") && text[index - 1] == 0x0A
+                && text[..<index].last { $0 > 0x20 } == UInt8(ascii: "}")
+        }
+    }
+}

@@ -1,0 +1,212 @@
+internal import MillraceBase
+internal import MillraceStreams
+internal import SQLEngine
+package import SparkRuntime
+internal import SparkWire
+
+/// What a PySpark format adds to a sink connector: its options, and the records of its rows.
+protocol SinkFormat: Sendable {
+    /// Returns the record of a cursor's row. The bytes are valid until the next call.
+    typealias RecordOfRow = (StoredRows.Cursor) throws -> (key: Bytes?, value: Bytes?)
+
+    /// Describes the sink in progress reports.
+    var description: String { get }
+    /// Whether an empty batch is written too, such as because it replaces all rows.
+    var writesEmptyBatches: Bool { get }
+    /// Whether a writer holds a connection that can break between batches.
+    var holdsConnection: Bool { get }
+
+    func connector(for run: SinkContext) -> any SinkConnector
+    func context(for run: SinkContext) -> ConnectorContext
+    func makeEncoder() -> RecordOfRow
+    /// The error that the program gets for an error of the connector.
+    func failure(_ error: any Error, in context: ConnectorContext) -> SparkError
+    /// How to continue if the destination has later batches than the checkpoint.
+    func rewindAdvice(checkpointID: String) -> String
+}
+
+extension SinkFormat {
+    var writesEmptyBatches: Bool { false }
+    var holdsConnection: Bool { false }
+
+    func failure(_ error: any Error, in context: ConnectorContext) -> SparkError {
+        SparkError(.runtime, context.redacted("\(description): \(error)"))
+    }
+
+    func rewindAdvice(checkpointID: String) -> String {
+        "use a new checkpointLocation to write the rows again"
+    }
+}
+
+/// Runs a sink connector in a PySpark query.
+///
+/// The checkpoint takes the place of the outbox topic, with one partition in which batch n is the
+/// range n..<n+1. A transactional writer therefore stores the id of the next batch, and a repeated
+/// batch is skipped.
+package final class ConnectorSink: BatchSink {
+    private let format: any SinkFormat
+    /// Needs no lock: `open` returns before the query's thread starts, and only that thread calls
+    /// `write` and `close`. If the start fails, the caller of `open` calls `close`.
+    private nonisolated(unsafe) var run: SinkRun?
+
+    init(_ format: any SinkFormat) { self.format = format }
+
+    package var description: String { format.description }
+
+    package func open(_ context: SinkContext) throws {
+        let run = SinkRun(format, context)
+        try run.reporting {
+            try run.open()
+            guard run.position - 1 > context.nextBatchID else { return }
+            throw ConnectorError(
+                "the table has batch \(run.position - 1), but the checkpoint continues with batch "
+                    + "\(context.nextBatchID); "
+                    + format.rewindAdvice(checkpointID: run.partition.topicID))
+        }
+        run.releaseConnection()
+        self.run = run
+    }
+
+    package func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws {
+        guard let run, rows.count > 0 || format.writesEmptyBatches else { return }
+        try run.reporting { try run.write(rows, batchID: batchID) }
+        run.releaseConnection()
+    }
+
+    package func close() { run = nil }
+}
+
+extension SinkFormat {
+    /// Writes the result of a batch query, also an empty one.
+    func save(_ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool) throws(SparkError) {
+        let run = SinkRun(self, .batch(isCancelled: isCancelled))
+        try run.reporting { try run.write(rows, batchID: 0) }
+    }
+}
+
+/// The writer of one run of a query.
+private final class SinkRun {
+    let partition: OutboxPartition
+    /// The id after that of the last batch which the destination is known to have.
+    private(set) var position: Int64 = 0
+    private let format: any SinkFormat
+    private let connector: any SinkConnector
+    private let context: ConnectorContext
+    /// Whether the destination shows if a failed write has been committed.
+    private let canRetry: Bool
+    private var writer: (any SinkWriter)?
+
+    init(_ format: any SinkFormat, _ run: SinkContext) {
+        self.format = format
+        connector = format.connector(for: run)
+        context = format.context(for: run)
+        partition = OutboxPartition(
+            topicID: run.checkpointID ?? "\(UInt64.random(in: 0 ... .max))", index: 0)
+        canRetry = connector.guarantee == .transactional && run.checkpointID != nil
+    }
+
+    deinit { close() }
+
+    @discardableResult
+    func open() throws -> any SinkWriter {
+        if let writer { return writer }
+        let opened = try connector.open(context)
+        writer = opened
+        position = try opened.position(of: partition) ?? 0
+        return opened
+    }
+
+    private func close() {
+        writer?.close()
+        writer = nil
+    }
+
+    /// A connection is kept between batches only if a write can be retried after it has broken.
+    func releaseConnection() { if format.holdsConnection, !canRetry { close() } }
+
+    func write(_ rows: StoredRows, batchID: Int64) throws {
+        do { try writeOnce(rows, batchID: batchID) } catch {
+            guard canRetry, format.holdsConnection, !context.isCancelled,
+                !(error is RejectedRecords)
+            else { throw error }
+            // The connection may have broken, the table changed, or an earlier run committed.
+            close()
+            try writeOnce(rows, batchID: batchID)
+        }
+    }
+
+    private func writeOnce(_ rows: StoredRows, batchID: Int64) throws {
+        let writer = try open()
+        guard position <= batchID else { return }
+        if connector.guarantee == .atLeastOnce { return try writeInParts(rows, to: writer) }
+        // Empty batches are not written, so the stored position can be lower than the id.
+        let first = connector.guarantee == .transactional ? position : batchID
+        try writer.write(
+            SinkBatch(partition: partition, from: first, to: batchID + 1) { [format] body in
+                let (encode, cursor) = (format.makeEncoder(), StoredRows.Cursor(rows))
+                var offset = first
+                while cursor.advance() {
+                    let (key, value) = try encode(cursor)
+                    try body(SinkRecord(offset: offset, key: key, value: value, time: Timestamp(0)))
+                    offset += 1
+                }
+            })
+        position = batchID + 1
+    }
+
+    /// Such a writer needs no atomic batch, and can keep the whole of one in memory.
+    private func writeInParts(_ rows: StoredRows, to writer: any SinkWriter) throws {
+        let (encode, cursor) = (format.makeEncoder(), StoredRows.Cursor(rows))
+        let bytesMax = connector.options.batchBytes
+        var (first, hasRow) = (0 as Int64, cursor.advance())
+        while hasRow {
+            var (bytes, ranges) = ([UInt8](), [(key: Range<Int>?, value: Range<Int>?)]())
+            func keep(_ part: Bytes) -> Range<Int> {
+                bytes += part
+                return bytes.count - part.count..<bytes.count
+            }
+            while hasRow, bytes.count + ranges.count < bytesMax {
+                let (key, value) = try encode(cursor)
+                ranges.append((key.map(keep), value.map(keep)))
+                hasRow = cursor.advance()
+            }
+            let end = first + Int64(ranges.count)
+            try writer.write(
+                SinkBatch(partition: partition, from: first, to: end) {
+                    [bytes, ranges, first] body in
+                    try bytes.withUnsafeBufferPointer { all in
+                        for (offset, range) in zip(first..., ranges) {
+                            try body(
+                                SinkRecord(
+                                    offset: offset, key: range.key.map { Bytes(rebasing: all[$0]) },
+                                    value: range.value.map { Bytes(rebasing: all[$0]) },
+                                    time: Timestamp(0)))
+                        }
+                    }
+                })
+            first = end
+        }
+    }
+
+    func reporting(_ body: () throws -> Void) throws(SparkError) {
+        do { try body() } catch let error as SparkError { throw error } catch {
+            let cause = (error as? RejectedRecords)?.causes.min(by: <)?.value
+            throw format.failure(cause.map { ConnectorError($0) } ?? error, in: context)
+        }
+    }
+}
+
+extension ConnectorContext {
+    /// The context of a PySpark query's sink, or of its reads from a database.
+    convenience init(
+        spark name: String, schema: RowSchema? = nil, isCancelled: @escaping @Sendable () -> Bool,
+        secrets: @escaping @Sendable (Secret) throws -> String? = { _ in nil },
+        warn: @escaping @Sendable (String) -> Void = { _ in }
+    ) {
+        var runner = Runner()
+        runner.isCancelled = isCancelled
+        self.init(
+            job: "spark", name: name, schema: schema, lostRecords: .stop, runner: runner,
+            secrets: secrets, warn: warn)
+    }
+}

@@ -1,0 +1,208 @@
+internal import MillraceBase
+internal import MillraceConnectors
+internal import MillraceIceberg
+internal import MillraceStreams
+internal import SQLConnectors
+internal import SQLEngine
+package import SQLLanguage
+internal import SparkRuntime
+package import SparkWire
+
+/// Writes the format `iceberg` through its sink connector.
+package struct IcebergFormat: SinkFormat {
+    let description: String
+    var writesEmptyBatches: Bool { replacesRows }
+    private let replacesRows: Bool
+    private let table: IcebergSink
+    private let context: ConnectorContext
+    private let access: StoreAccess
+    private let fields: [SQLField]
+
+    /// - Parameters:
+    ///   - target: `CATALOG.DATABASE.TABLE`, or the table's location.
+    ///   - options: With keys in lower case.
+    package init(
+        target: String?, options: [String: String], schema: [SparkField], partitionBy: [String],
+        settings: QuerySettings, in session: FileSession
+    ) throws(SparkError) {
+        guard let target = target ?? options["path"] else {
+            throw SparkError(
+                .analysis,
+                "the format 'iceberg' requires a table; call toTable(\"CATALOG.DATABASE.TABLE\"), "
+                    + "or start() with the table's directory"
+            )
+        }
+        let key = (options[IcebergOptions.key.spark[0]] ?? "").split(separator: ",").map {
+            String($0.trimmingPrefix(" "))
+        }
+        replacesRows = settings.outputMode == .complete
+        guard key.isEmpty ? settings.outputMode != .update : !replacesRows else {
+            throw SparkError(
+                .analysis,
+                "the iceberg option identifier-fields, which lists the key columns, is required "
+                    + "in the output mode update and not allowed in complete"
+            )
+        }
+        if let field = schema.first(where: { $0.type == .calendarInterval }) {
+            throw SparkError.unsupported(
+                "the calendar interval '\(field.name)' in an Iceberg table",
+                instead: "cast it to a string")
+        }
+        fields = schema.map { SQLField($0.name, $0.type) }
+        let (place, rows) = (
+            try IcebergTarget(target, in: session), SinkRowEncoder(fields, for: .parquet).schema
+        )
+        table = IcebergSink(
+            place.catalog, database: place.database, table: place.table,
+            mode: key.isEmpty ? .append : .upsert(key: key),
+            partitionBy: partitionBy.map(IcebergPartition.init(parsing:)), commitInterval: .zero,
+            properties: options.filter { IcebergSink.isProperty($0.key) })
+        if let problem = table.problem(with: rows) { throw SparkError(.analysis, problem) }
+        context = ConnectorContext(
+            job: "spark", name: "iceberg", schema: rows,
+            secrets: { [settings = place.settings] in
+                try settings[$0.name].map { try SparkSecrets.resolve($0) }
+            }, warn: session.warn)
+        access = StoreAccess(options: place.storeOptions.merging(options) { $1 }, in: session)
+        description = "IcebergSink[\(place.database).\(place.table)]"
+    }
+
+    /// The sink of `writeStream`.
+    package var sink: ConnectorSink { ConnectorSink(self) }
+
+    func connector(for run: SinkContext) -> any SinkConnector { Connector(format: self, run: run) }
+
+    func context(for run: SinkContext) -> ConnectorContext { context }
+
+    func makeEncoder() -> RecordOfRow {
+        let encoder = SinkRowEncoder(fields, for: .parquet)
+        return { (nil, encoder.record(of: $0.row)) }
+    }
+
+    /// Opens the table's files with the session's credentials.
+    private struct Connector: SinkConnector {
+        let format: IcebergFormat
+        let run: SinkContext
+        var guarantee: SinkGuarantee { .transactional }
+
+        func open(_ context: ConnectorContext) throws -> some SinkWriter {
+            var table = format.table
+            table.queryID = run.checkpointID
+            let writer = try IcebergWriter(table, context: context) { [access = format.access] in
+                try access.store(at: FileAddress($0), warn: context.warn)
+            }
+            return QueryWriter(writer, of: format, nextBatchID: run.nextBatchID)
+        }
+    }
+
+    /// Adds the output mode `complete`, and a warning after a rollback.
+    private final class QueryWriter: SinkWriter {
+        private let base: IcebergWriter
+        private let format: IcebergFormat
+        private let nextBatchID: Int64
+
+        init(_ base: IcebergWriter, of format: IcebergFormat, nextBatchID: Int64) {
+            (self.base, self.format, self.nextBatchID) = (base, format, nextBatchID)
+        }
+
+        func position(of partition: OutboxPartition) throws -> Int64? {
+            let next = try base.position(of: partition) ?? 0
+            if base.isRolledBack(partition), next < nextBatchID, !format.replacesRows {
+                format.context.warn(
+                    "\(format.description): the table was rolled back, and lacks the batches from "
+                        + "\(next) to \(nextBatchID - 1); the query does not write them again")
+            }
+            return next
+        }
+
+        func write(_ batch: SinkBatch) throws {
+            try base.write(batch, replacesRows: format.replacesRows)
+        }
+    }
+}
+
+/// A table that is named by its location, or through the settings `spark.sql.catalog.NAME.*`.
+private struct IcebergTarget {
+    var catalog: IcebergCatalog
+    let database: String
+    let table: String
+    /// The catalog's settings, without their prefix.
+    var settings: [String: String] = [:]
+
+    init(_ target: String, in session: FileSession) throws(SparkError) {
+        if target.contains("/") {
+            let address = try Self.address(target, in: session)
+            (catalog, database) = (
+                .location(address.bucket == nil ? address.path : address.description), "default"
+            )
+            table = address.names.last ?? ""
+            return
+        }
+        var names = target.matches(of: /`([^`]+)`|[^.]+/).map { String($0.1 ?? $0.0) }
+        let isQualified = session.configuration.keys.contains {
+            $0.hasPrefix("spark.sql.catalog.\(names.first ?? "").")
+        }
+        let name =
+            names.count > (isQualified ? 1 : 2)
+            ? names.removeFirst()
+            : session.configuration["spark.sql.defaultCatalog"] ?? "spark_catalog"
+        let prefix = "spark.sql.catalog.\(name)."
+        for (key, value) in session.configuration where key.hasPrefix(prefix) {
+            settings[String(key.dropFirst(prefix.count))] = value
+        }
+        table = names.popLast() ?? ""
+        typealias Options = IcebergOptions
+        let given = settings
+        func key(of option: ConnectorOption) -> String? {
+            option.spark.map { String($0.trimmingPrefix(Options.settingPrefix)) }
+                .first { given[$0] != nil }
+        }
+        func value(_ option: ConnectorOption) -> String? {
+            key(of: option).flatMap { given[$0] } ?? option.fallback
+        }
+        database = names.isEmpty ? value(Options.database) ?? "" : names.joined(separator: ".")
+        let type = (value(Options.catalogType) ?? "").lowercased()
+        if type.contains("hadoop"), let warehouse = value(Options.warehouse) {
+            catalog = .hadoop(try Self.address(warehouse, in: session).description)
+        } else if type.contains("rest"), let uri = value(Options.uri) {
+            catalog = .rest(
+                uri, warehouse: value(Options.warehouse),
+                token: key(of: Options.token).map { Secret($0) },
+                credential: key(of: Options.credential).map { Secret($0) })
+            (catalog.scope, catalog.oauthServer) = (
+                value(Options.scope) ?? catalog.scope, value(Options.oauthServer)
+            )
+            catalog.caFile = value(Options.caFile)
+            for key in settings.keys where key.hasPrefix("header.") {
+                catalog.secretHeaders[String(key.dropFirst("header.".count))] = Secret(key)
+            }
+        } else {
+            throw SparkError(
+                .analysis,
+                "'\(name)' is not a supported Iceberg catalog; set \(prefix)type to hadoop with "
+                    + "\(prefix)warehouse, or to rest with \(prefix)uri"
+            )
+        }
+    }
+
+    /// The catalog's settings for S3, with Hadoop's names.
+    var storeOptions: [String: String] {
+        [
+            "fs.s3a.endpoint": "s3.endpoint", "fs.s3a.endpoint.region": "client.region",
+            "fs.s3a.access.key": "s3.access-key-id",
+            "fs.s3a.secret.key": "s3.secret-access-key", "fs.s3a.session.token": "s3.session-token",
+        ].compactMapValues { settings[$0] }
+    }
+
+    private static func address(_ path: String, in session: FileSession) throws(SparkError)
+        -> FileAddress
+    {
+        let address = try FileAddress(path)
+        guard session.isJob, try FileAddress(".").contains(address) else { return address }
+        throw SparkError(
+            .illegalArgument,
+            "a job's working directory is temporary; give the Iceberg table an absolute path "
+                + "outside it"
+        )
+    }
+}

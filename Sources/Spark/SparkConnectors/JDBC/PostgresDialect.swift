@@ -1,0 +1,255 @@
+internal import LaneHost
+internal import MillraceBase
+internal import MillraceConnectors
+internal import MillracePostgres
+internal import MillraceStreams
+internal import SQLConnectors
+internal import SQLEngine
+internal import SQLLanguage
+internal import SQLRuntime
+internal import SQLValues
+internal import SparkRuntime
+internal import SparkWire
+internal import Synchronization
+
+/// The format `jdbc` with a PostgreSQL server.
+struct PostgresDialect: JDBCDialect {
+    let tableNameRule = "TABLE or SCHEMA.TABLE, with at most 63 bytes in each"
+    private let given: ConnectorOptions
+    private let zone: ZoneRules
+    /// For libpq, without the password.
+    private let url: String
+    private let password: String?
+    private let timeoutSeconds: Int
+    /// Knows the values that no message may show.
+    private let redactor: ConnectorContext
+    private let cluster: SparkCluster
+    /// Whether the URL or an option selects the TLS mode, which overrides `PGSSLMODE`.
+    private let hasOwnSSLMode: Bool
+
+    init(
+        _ given: ConnectorOptions, _ values: OptionValues, zone: ZoneRules, _ cluster: SparkCluster
+    ) throws(SparkError) {
+        let address = values[DatabaseOptions.url] ?? ""
+        var hidden: [String] = []
+        func resolve(_ text: String) throws(SparkError) -> String {
+            try SparkSecrets.resolve(text, didRead: { hidden.append($0) })
+        }
+        // A secret can be a whole URL. In a parameter it is one value, whatever it contains.
+        let start = address.firstIndex(of: "?") ?? address.endIndex
+        let query = try SparkSecrets.resolve(
+            String(address[start...]), didRead: { hidden.append($0) }, encode: Self.escaped)
+        let parts = (try resolve(String(address[..<start])) + query).split(
+            separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
+        // Messages show the database's name, which would include the password.
+        guard !parts[0].lowercased().contains("password=") else {
+            throw SparkError(
+                .illegalArgument,
+                "the parameters of the jdbc url must follow a question mark, as in "
+                    + "jdbc:postgresql://HOST:5432/DATABASE?user=NAME&password=PASSWORD")
+        }
+        var parameters = (parts.dropFirst().first ?? "").split(separator: "&").map(String.init)
+        // As in the JDBC driver, the URL's parameters override the options.
+        let inURL = parameters.last { $0.hasPrefix("password=") }
+        if let inURL {
+            password = PercentEncoding.decodedText(
+                inURL.dropFirst(9).replacing("+", with: " ").utf8)
+        } else {
+            password = try given["password"].map(resolve)
+        }
+        parameters.removeAll { $0.hasPrefix("password=") }
+        for name in DatabaseOptions.connection.flatMap(\.spark) + ["user"] {
+            guard var value = try given[name].map(resolve) else { continue }
+            // It becomes one of the server's arguments, which spaces separate.
+            if name == "currentSchema" { value.replace(" ", with: "\\ ") }
+            parameters.insert("\(name)=\(Self.escaped(value))", at: 0)
+        }
+        hasOwnSSLMode = parameters.contains { $0.hasPrefix("sslmode=") || $0 == "ssl=true" }
+        if !hasOwnSSLMode, let mode = try Self.sslModeOfEnvironment() {
+            parameters.append("sslmode=\(mode)")
+        }
+        guard password?.utf8.contains(0) != true else {
+            throw SparkError(.illegalArgument, "the jdbc option password has a NUL character")
+        }
+        do {
+            url = try libpqURL(ofJDBC: "\(parts[0])?\(parameters.joined(separator: "&"))")
+        } catch {
+            let cause = error.message
+            throw SparkError(
+                .illegalArgument,
+                "invalid jdbc options: "
+                    + cause.replacing("'password' = '${secret:NAME}'", with: "the option password"))
+        }
+        timeoutSeconds = values.number(DatabaseOptions.queryTimeout) ?? 0
+        (self.given, self.zone, self.cluster) = (given, zone, cluster)
+        redactor = ConnectorContext(job: "", name: "", secrets: { $0.name })
+        for value in hidden + [password ?? ""] {
+            _ = try? redactor.valueIfPresent(of: Secret(value))
+        }
+    }
+
+    private static func sslModeOfEnvironment() throws(SparkError) -> String? {
+        guard let mode = environmentVariable("PGSSLMODE"), !mode.isEmpty else { return nil }
+        guard PostgresAddress.sslModes.contains(mode) else {
+            throw SparkError(
+                .illegalArgument,
+                "PGSSLMODE must be one of \(PostgresAddress.sslModes.joined(separator: ", ")), not "
+                    + "'\(mode.escapedForDisplay())'")
+        }
+        return mode
+    }
+
+    private static func escaped(_ text: String) -> String {
+        let bytes = text.utf8.map { byte in
+            let character = Character(Unicode.Scalar(byte))
+            return character.isASCII && (character.isLetter || character.isNumber)
+                ? String(character) : "%" + String(256 + Int(byte), radix: 16).dropFirst()
+        }
+        return bytes.joined()
+    }
+
+    /// Unquoted parts are in lower case, as PostgreSQL reads them.
+    var tableName: String? {
+        let name = /(?:"(?:[^"]|"")+"|[^\s"().;]+)(?:\.(?:"(?:[^"]|"")+"|[^\s"().;]+))?/
+        guard let text = given["dbtable"]?.trimmed, text.wholeMatch(of: name) != nil else {
+            return nil
+        }
+        return (try? PostgresTableName(text))?.folded
+    }
+
+    // MARK: Connecting
+
+    private var server: String {
+        redactor.redacted((try? PostgresAddress(url))?.description ?? "PostgreSQL")
+    }
+
+    private var secret: Secret? { password.map { _ in Secret("password") } }
+
+    /// Its `isCancelled`, which a connection calls ten times in each second of a wait, also reports
+    /// a slow response.
+    func context(schema: RowSchema?, isCancelled: @escaping @Sendable () -> Bool)
+        -> ConnectorContext
+    {
+        let wait = Mutex((start: ContinuousClock.now, last: ContinuousClock.now))
+        let check: @Sendable () -> Bool = {
+            let now = ContinuousClock.now
+            let isSlow = wait.withLock { wait in
+                if !(Duration.milliseconds(50)...Duration.seconds(2)).contains(now - wait.last) {
+                    wait.start = now
+                }
+                wait.last = now
+                return now - wait.start > SparkCluster.quietTime
+            }
+            if isSlow {
+                cluster.notice(
+                    "waiting for a response from \(server); check the network, and "
+                        + "pg_stat_activity for a statement that is slow or waits for a lock")
+            }
+            return isCancelled()
+        }
+        return ConnectorContext(
+            spark: tableName ?? "", schema: schema, isCancelled: check, secrets: { _ in password },
+            warn: { cluster.warn(redactor.redacted($0)) })
+    }
+
+    /// The settings of each transaction. They are local, so that none leaks through a pooler.
+    private var settings: String {
+        // PostgreSQL would invert the sign of an offset in a zone's name.
+        let minutes = zone.wallMicros(ofInstant: 0) / 60_000_000
+        let isRegion =
+            zone.name.wholeMatch(of: /[A-Za-z]+\/[A-Za-z0-9_\/+\-]+|[A-Z0-9]{3,7}/) != nil
+        let timeZone = isRegion ? "'\(zone.name)'" : "INTERVAL '\(minutes) minutes'"
+        return """
+            SET LOCAL TIME ZONE \(timeZone);
+            SET LOCAL DateStyle = ISO; SET LOCAL bytea_output = hex;
+            SET LOCAL extra_float_digits = 3
+            \(timeoutSeconds > 0 ? "; SET LOCAL statement_timeout = '\(timeoutSeconds)s'" : "")
+            """
+    }
+
+    func cause(of error: any Error) -> String {
+        let cause = redactor.redacted("\(error)")
+            .replacing("pass a secret as `password:`", with: "set the option password")
+            .replacing("the user in the URL and secret 'password'", with: "the user and password")
+            .replacing("secret 'password'", with: "the password")
+            .replacing("the sink was stopped", with: "the operation was canceled")
+        guard !hasOwnSSLMode, cause.hasPrefix("cannot connect to"),
+            let mode = (try? PostgresAddress(url))?.parameters["sslmode"],
+            mode == "require" || mode.hasPrefix("verify"),
+            ["not support SSL", "SSL error", "certificate"].contains(where: { cause.contains($0) })
+        else { return cause }
+        let advice =
+            "if the network is trusted, set the environment variable PGSSLMODE=prefer, which "
+            + "is the default of Spark's driver, before the program starts"
+        // A program can catch the error, and then drop every batch.
+        cluster.warn("cannot connect to \(server) with sslmode=\(mode): TLS has failed; \(advice)")
+        return "\(cause); \(advice)"
+    }
+
+    // MARK: Reading
+
+    func hasTable(_ context: ConnectorContext) throws -> Bool {
+        try PostgresSession(url: url, password: secret, context: context).hasTable(tableName ?? "")
+    }
+
+    func columns(of source: String, _ context: ConnectorContext) throws -> [SparkField] {
+        try open(source, context).columns.map { SparkField($0.name, $0.type) }
+    }
+
+    func rows(
+        _ fields: [SQLField], of source: String, filters: [String], _ context: ConnectorContext
+    ) throws -> () throws -> [SQLValue]? {
+        let (session, current) = try open(source, context)
+        let columns = try fields.map { field in
+            guard let column = current.first(where: { $0.name == field.name }),
+                column.type == field.type
+            else { throw ConnectorError.changedColumn(field.name) }
+            return column
+        }
+        let list = columns.map { TableLayout.quoted($0.name) }.joined(separator: ", ")
+        let query = filters.map { "(SELECT \(list) FROM \(source)\($0)\n)" }
+            .joined(separator: " UNION ALL ")
+        let (next, parsers) = (
+            try session.rows(of: query), columns.map { $0.makeParser(zone: zone) }
+        )
+        return { try next().map { try zip(parsers, $0).map { try $0($1) } } }
+    }
+
+    private func open(
+        _ source: String, _ context: ConnectorContext
+    ) throws -> (session: PostgresSession, columns: [PostgresColumn]) {
+        let prefersWallTimes = try given.flag("preferTimestampNTZ")
+        let session = try PostgresSession(url: url, password: secret, context: context)
+        try session.execute(script: "BEGIN ISOLATION LEVEL READ COMMITTED; \(settings)")
+        if let script = given["sessionInitStatement"] { try session.execute(script: script) }
+        let columns = try session.columns(of: "SELECT * FROM \(source) LIMIT 0").map {
+            PostgresColumn($0, prefersWallTimes: prefersWallTimes)
+        }
+        return (session, columns)
+    }
+
+    // MARK: Writing
+
+    func columnType(for type: SQLType) -> String? { type.postgresName }
+
+    /// The rows are those of a SQL table. The server parses each value as the field's own type.
+    func encoding(of fields: [SQLField]) throws(SparkError) -> JDBCEncoding {
+        for field in fields where field.name.utf8.count > 63 {
+            throw SparkError(
+                .analysis,
+                "PostgreSQL requires column names of at most 63 bytes; rename the column "
+                    + "`\(field.name)` with alias")
+        }
+        return JDBCEncoding(schema: SinkRowEncoder(fields, for: .postgres).schema) {
+            let encoder = SinkRowEncoder(fields, for: .postgres)
+            return { encoder.record(of: $0.row) }
+        }
+    }
+
+    func connector(for fields: [SQLField], _ write: TableWrite) -> any SinkConnector {
+        var sink = PostgresSink(
+            url, table: tableName ?? "", password: secret, timeout: PostgresSession.timeout)
+        (sink.managed, sink.rule) = ((write, settings), PostgresTypes.arrayRule(for: fields))
+        return sink
+    }
+}

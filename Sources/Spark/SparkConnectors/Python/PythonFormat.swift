@@ -1,0 +1,47 @@
+internal import MillraceStreams
+internal import SQLEngine
+package import SQLPython
+package import SQLValues
+package import SparkRuntime
+package import SparkWire
+
+/// Writes to a Python data source or a store.
+package struct PythonFormat: SinkFormat {
+    let description: String
+    /// As in Spark. The first batch of a store creates its table.
+    let writesEmptyBatches = true
+    let holdsConnection: Bool
+    private var target: DataSourceSink
+
+    package init(
+        _ call: DataSourceCall, schema: [SparkField], isStream: Bool,
+        in environment: QueryEnvironment
+    ) {
+        target = DataSourceSink(call, schema: schema, pool: environment.dataSources)
+        (target.isStream, target.present) = (isStream, { SparkError($0) })
+        description = "PythonSink[\(call.summary)]"
+        holdsConnection = target.guarantee == .transactional
+    }
+
+    /// The sink of `writeStream`.
+    package var sink: ConnectorSink { ConnectorSink(self) }
+
+    /// Writes the result of a batch query.
+    package func write(
+        _ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool
+    ) throws(SparkError) { try save(rows, isCancelled: isCancelled) }
+
+    func connector(for run: SinkContext) -> any SinkConnector {
+        var connector = target
+        connector.storesPositions = run.checkpointID != nil
+        return connector
+    }
+
+    func context(for run: SinkContext) -> ConnectorContext {
+        ConnectorContext(
+            spark: "python", isCancelled: run.isCancelled,
+            secrets: { try SparkSecrets.resolve("${secret:\($0.name)}") })
+    }
+
+    func makeEncoder() -> RecordOfRow { { (nil, $0.row) } }
+}
