@@ -65,6 +65,10 @@ for partition in producer.partitions_for("flights"):
     producer.send("flights", partition=partition, value=json.dumps(flights.END_OF_YEAR).encode())
 producer.flush()
 breaker.join()
+if len(events) < 4:
+    sys.exit("the node and the worker were not both killed and restarted; the error is above")
+with open(f"{folder}/killed", "w") as summary:
+    print(f"  Killed     node {leader}, a partition leader, and {worker}, which ran the job's driver (SIGKILL)", file=summary)
 if failed:
     sys.exit(f"{len(failed)} records were not acknowledged; first error: {failed[0]}")
 

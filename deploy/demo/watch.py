@@ -1,4 +1,5 @@
-"""Shows the job's committed output as it grows, then compares each weekly count and the dashboard with the input data."""
+"""Shows the job's committed output as it grows, then compares each weekly count and the dashboard with the input data.
+The last argument is the file that gets the result."""
 import collections
 import datetime
 import json
@@ -24,9 +25,9 @@ routes = collections.Counter()
 is_terminal, lines, shown = sys.stdout.isatty(), 0, 0
 
 
-def show():
+def show(has_chart: bool) -> None:
     global lines
-    top = routes.most_common(5)
+    top = routes.most_common(5 if has_chart else 0)
     if is_terminal and lines:
         print(f"\x1b[{lines}A\x1b[J", end="")
     weeks = len({week for week, _ in found})
@@ -61,12 +62,13 @@ while sum(routes.values()) < len(rows) and time.monotonic() < end:
             twice += key in found
             found[key] += result["count"]
             routes[result["route"]] += result["count"]
-    if routes and time.monotonic() - shown > (0.5 if is_terminal else 5):
-        show()
-        shown = time.monotonic()
-show()
+    # A terminal is redrawn twice a second. A file gets a line for each fifth of the flights.
+    step = int(time.monotonic() * 2) if is_terminal else min(sum(routes.values()) * 5 // len(rows), 4)
+    if routes and step > shown:
+        show(has_chart=is_terminal)
+        shown = step
+show(has_chart=True)
 wrong = sum(found[key] != expected[key] for key in found.keys() | expected.keys())
-print(f"Verified {len(found):,} weekly counts of {sum(found.values()):,} flights: {wrong} wrong, {twice} duplicated")
 
 # Each panel is a separate query, which may commit later.
 panels, end = flights.panels(rows), time.monotonic() + STALL_SECONDS
@@ -74,5 +76,8 @@ while (served := dashboard()) != panels and time.monotonic() < end:
     time.sleep(0.5)
 different = [name for name in panels if served.get(name) != panels[name]]
 total = dict(served.get("flights", [])).get("", 0)
-print(f"Verified {len(panels)} dashboard panels of {total:,} flights: {len(different)} wrong", *different)
+with open(sys.argv[5], "w") as summary:
+    print(f"  Verified   {len(found):,} weekly counts of {sum(found.values()):,} flights: {wrong} wrong, {twice} duplicated",
+          file=summary)
+    print(f"  Verified   {len(panels)} dashboard panels of {total:,} flights: {len(different)} wrong", *different, file=summary)
 sys.exit(1 if wrong or twice or different else 0)

@@ -45,6 +45,7 @@ def test_sql_quick_start(follow):
 
 
 @pytest.mark.core
+@pytest.mark.needs("WordCount")
 def test_swift_job_quick_start(follow, millrace):
     """test_packages.py builds the template. The WordCount example is the same job."""
 
@@ -60,5 +61,16 @@ def test_swift_job_quick_start(follow, millrace):
 @pytest.mark.slow
 def test_demo(millrace, directory, run):
     """The demo fails if a count differs from the data that it sent, or if its job does not run on both workers."""
-    run(ROOT / "deploy/demo/run", timeout=900,
-        env={"DEMO_DIR": str(directory / "demo"), "DEMO_STOP": "1", "MILLRACE": str(millrace)})
+    result = run(ROOT / "deploy/demo/run", timeout=900, env={"DEMO_DIR": str(directory / "demo"), "MILLRACE": str(millrace)})
+
+    # Installing and building take the rest of 80 lines.
+    output = result.stderr + result.stdout
+    assert len(output.splitlines()) <= 55
+    assert "warning" not in output.lower()
+
+    build, killed, counts, panels, dashboard = output.splitlines()[-5:]
+    assert ("quick build" in build) == ("quick build" in run(millrace, "--version").stdout)
+    assert re.search(r"Killed +node \d.* worker-\d", killed)
+    assert counts.endswith("of 336,776 flights: 0 wrong, 0 duplicated")
+    assert panels.endswith("4 dashboard panels of 336,776 flights: 0 wrong")
+    assert re.search(r"Dashboard +http://\S+/dashboard\?job=routes", dashboard)
