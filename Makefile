@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build unit e2e test-python test test-slow test-fresh soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs site package clean help
+.PHONY: deps build quick unit e2e test-python test test-all test-changed check test-slow test-fresh soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs site package clean help
 
 MINUTES ?= 60
 SEED ?= 1
@@ -12,39 +12,58 @@ PART ?= 1/1
 BIN ?= $(MILLRACE_BIN)
 # $(call release,TARGET...) builds these targets of Package.swift and their dependencies, and nothing else.
 release = MILLRACE_ONLY=$$(tr ' ' , <<<'$(1)') .ci/build -c release
-TEST_OPTIONS = $(if $(SERIAL),--serial) $(if $(RECORD),--record) $(if $(F),--filter '$(value F)')
+# The demo and the tests use the quick build, unless RELEASE=1.
+OPTIMIZED = $(filter-out 0,$(RELEASE))
+BUILT = $(if $(OPTIMIZED),.build/release,.build/quick/release)
+selected = $(if $(OPTIMIZED),$(release),MILLRACE_ONLY=$$(tr ' ' , <<<'$(1)') .ci/build --quick)
+PROGRAMS = millrace millrace-sql millrace-registry millrace-simulate
+TEST_OPTIONS = $(if $(OPTIMIZED),--release) $(if $(SERIAL),--serial) $(if $(RECORD),--record) $(if $(F),--filter '$(value F)')
 
 help: ## List the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 14
 
-deps: ## Install the Debian and Python packages for all targets
+deps: ## Install the Debian and Python packages of make test-all
 	@.ci/deps
 
-build: ## Build millrace, millrace-sql, millrace-registry and the example jobs in .build/release
+build: ## Build the optimized executables and the example jobs in .build/release
 	@.ci/deps build
-	$(call release,millrace millrace-sql millrace-registry millrace-simulate Examples/)
+	$(call release,$(PROGRAMS) Examples/)
+
+quick: ## Build the same and the tests' jobs without the optimizer, in .build/quick/release: make quick [ONLY=target,...]
+	@.ci/deps build
+	@$(call selected,$(or $(ONLY),$(PROGRAMS) Examples/ PoolTestJob ConnectorTestJob StateBench))
 
 unit: ## Build and run one Swift suite in debug mode: make unit T=StorageTests [F=filter] [BIN=directory]
 	@.ci/deps build
 	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') .ci/unit '$(T)' '$(value F)'
 
-e2e: deps ## Run end-to-end tests against built executables: make e2e F=name [BIN=.build/debug]
-	@$(if $(BIN),MILLRACE_BIN='$(abspath $(BIN))') exec python3 -I Tests/EndToEnd/harness/supervise.py \
-		.venv/test/bin/python -m pytest -v --tb=short \
+e2e: ## Run end-to-end tests against built executables: make e2e F=name [RELEASE=1] [BIN=directory]
+	@.ci/deps test
+	@MILLRACE_BIN='$(abspath $(or $(BIN),$(BUILT)))' exec python3 -I Tests/EndToEnd/harness/supervise.py \
+		.venv/test/bin/python -m pytest --install -v --tb=short \
 		$(if $(F),$(if $(findstring ::,$(value F)),Tests/EndToEnd/,-k )'$(subst ','\'',$(value F))')
 
 test-python: ## Test the embedded Python package from its sources, without a build: make test-python [F=name]
 	@.ci/deps demo
 	@.venv/spark/bin/pytest -q --tb=short Tests/Python $(if $(F),-k '$(value F)')
 
-test: ## Run the static checks, build, and run the tests: make test [F=name] [SERIAL=1]
+test: ## Run the static checks and the core of the tests, or whole areas: make test [AREA=name,...] [F=name] [RELEASE=1]
 	@.ci/deps python
-	@.ci/test $(TEST_OPTIONS)
+	@.ci/test $(if $(AREA),--area '$(AREA)') $(TEST_OPTIONS)
 
-test-slow: ## Run the fixed cases that do not fit into make test: make test-slow [PART=1/4]
-	@.ci/deps portable
-	@.ci/deps pyspark
-	@.ci/deps servers
+test-all: ## Run the core and every area
+	@.ci/deps python
+	@.ci/test --all $(TEST_OPTIONS)
+
+test-changed: ## Run the tests that CI adds to the core: the changed areas that fit into its time
+	@.ci/deps python
+	@.ci/test --changed $(TEST_OPTIONS)
+
+check: package ## Check a finished change: the optimized packages, the changed areas and the next slice of the slow tests
+	@.ci/test --check $(TEST_OPTIONS)
+
+test-slow: ## Run the long fixed cases on the optimized build: make test-slow [PART=1/4]
+	@.ci/deps python
 	@.ci/test --slow '$(PART)' $(TEST_OPTIONS)
 
 test-fresh: ## Run the README's commands in a new Debian system: make test-fresh [F=name] [KEEP=1] [STEPS=demo,...] [COLD=1]
@@ -61,10 +80,10 @@ sim: ## Simulate a cluster in virtual time: make sim SEED=7 LENGTH=60
 	$(call release,millrace millrace-simulate)
 	.build/release/millrace simulate --seed $(SEED) --seconds $(LENGTH)
 
-demo: ## Watch a PySpark job's live dashboard on a local cluster while a node and a worker are killed
+demo: ## Watch a PySpark job's live dashboard on a local cluster while a node and a worker are killed: make demo [RELEASE=1]
 	@.ci/deps build
-	.ci/deps demo & $(call release,millrace millrace-sql); wait $$!
-	@deploy/demo/run
+	@.ci/deps demo & $(call selected,millrace millrace-sql); wait $$!
+	@MILLRACE=$${MILLRACE:-$(BUILT)/millrace} deploy/demo/run
 
 BENCH_ALIASES := bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql
 # MINUTES is passed on only if the user sets it; its default belongs to the soak.
@@ -78,7 +97,8 @@ bench: ## Run a benchmark suite: make bench [SUITE=broker] [ONLY=workload,...] [
 $(BENCH_ALIASES):
 	@Benchmarks/run $(@:bench-%=%) $(BENCH_OPTIONS)
 
-screenshot: deps ## Regenerate the README's screenshot, docs/images/dashboard.png
+screenshot: ## Regenerate the README's screenshot, docs/images/dashboard.png
+	@.ci/deps build browser
 	$(call release,millrace millrace-sql)
 	@.venv/test/bin/python deploy/demo/screenshot
 
@@ -89,11 +109,11 @@ lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-ex
 
 docs: ## Regenerate the generated pages in docs/reference/ and the tables of SQL functions
 	@.ci/deps build
-	$(call release,millrace millrace-sql)
-	.build/release/millrace docs --dir docs/reference
-	.build/release/millrace-sql function-reference docs/reference/sql-functions.md > .build/functions.md
+	$(call selected,millrace millrace-sql)
+	$(BUILT)/millrace docs --dir docs/reference
+	$(BUILT)/millrace-sql function-reference docs/reference/sql-functions.md > .build/functions.md
 	mv .build/functions.md docs/reference/sql-functions.md
-	.build/release/millrace-sql option-reference > docs/reference/connector-options.md
+	$(BUILT)/millrace-sql option-reference > docs/reference/connector-options.md
 	python3 .ci/feature_table.py > docs/start/features.md
 
 site: ## Build the manual as a static site with search in .build/site/
@@ -102,8 +122,9 @@ site: ## Build the manual as a static site with search in .build/site/
 
 package: ## Build a Debian package, a tar archive and a Python wheel in .build/package/
 	@.ci/deps package
-	@touch Sources/Tools/CLI # gives the build a new version, because packages also contain files that are not compiled
-	$(call release,millrace millrace-sql millrace-registry millrace-simulate)
+	@# The build gets a new version, because packages also contain files that are not compiled.
+	@rm -f .build/plugins/outputs/*/millrace/*/VersionPlugin/BuildCommit.swift
+	$(call release,$(PROGRAMS))
 	@deploy/package
 
 clean: ## Remove .build; keep the Python environments in .venv

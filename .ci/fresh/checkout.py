@@ -11,8 +11,10 @@ from pathlib import Path
 from .system import System, remove
 
 NOT_SOURCES = (".build", ".venv")
-# What a release build consists of, in .build.
-BUILD_FILES = ("build.db", "plugin-tools.*", "plugins", "release", "release.yaml", "workspace-state.json", "*-linux-*/release")
+BUILDS = ("release", "quick/release")
+# What the optimized and the quick build consist of, in .build.
+BUILD_FILES = ("build.db", "plugin-tools.*", "plugins", "release", "release.yaml", "workspace-state.json", "*-linux-*/release",
+               "quick")
 # The compiled modules hide a missing header, so this compiles everything that includes one.
 COMPILE_C = """
 MILLRACE_ONLY=Sources/C/ swift build --scratch-path /tmp/build
@@ -37,18 +39,18 @@ def copy_sources(checkout: Path, system: System) -> None:
 
 
 def build_time(checkout: Path) -> int:
-    """When the release build last changed; 0 if there is none."""
-    return max((path.stat().st_mtime_ns for path in (checkout / ".build/release").glob("*")), default=0)
+    """When a build last changed; 0 if there is none."""
+    return max((path.stat().st_mtime_ns for name in BUILDS for path in (checkout / ".build" / name).glob("*")), default=0)
 
 
 def copy_build(checkout: Path, system: System) -> None:
-    """Copy the release build without its executables, so that they are linked against the system's libraries."""
+    """Copy the builds without their executables, so that they are linked against the system's libraries."""
     source, target = checkout / ".build", system.inside(checkout) / ".build"
     names = [path.relative_to(source) for pattern in BUILD_FILES for path in source.glob(pattern)]
     for name in names:
         remove(target / name)
     copy(source, names, target)
-    for path in target.glob("*-linux-*/release/*"):
+    for path in [path for name in BUILDS for path in (target / name).glob("*")]:
         if path.is_file() and os.access(path, os.X_OK) and not path.name.endswith("-tool"):
             path.unlink()
     copy_headers(source, system)
@@ -59,7 +61,7 @@ def copy_headers(build: Path, system: System) -> None:
 
     Any update of libc6-dev would otherwise recompile the C targets, and with them every Swift module.
     """
-    words = {word for file in build.glob("release/C*.build/**/*.d") for word in file.read_text().split()}
+    words = {word for name in BUILDS for file in build.glob(f"{name}/C*.build/**/*.d") for word in file.read_text().split()}
     for header in {Path(word).resolve() for word in words if word.startswith("/")}:
         if header.is_relative_to("/usr") and header.is_file() and system.inside(header).resolve().is_relative_to(system.root):
             if system.inside(header).is_file():

@@ -1,1 +1,1 @@
-"""The test runner behind `make test`, `make test-slow` and `make soak`."""
+"""The test runner behind `make test`, `make check`, `make test-slow` and `make soak`."""

@@ -1,93 +1,131 @@
-"""Lists the pytest and Swift tests of one tier: "test", "slow" or "soak"."""
-import functools
+"""Lists the tests with what they need, before anything is built."""
 import json
 import re
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
+from .areas import PACKAGE_TESTS, SWIFT_TARGETS, owner_of
 from .tasks import LOGS, ROOT, Cost, Lane, Task
 
-PYTEST = str(ROOT / ".venv/test/bin/pytest")
-PACKAGE_TESTS = "Tests/Python"
-# Swift tests get their tier from the start of their name. Another test starts each `childWith` test in a new process.
-SWIFT_PREFIXES = {"slow": "slowCase", "soak": "soak"}
-SWIFT_SKIPPED = r"[./](soak|slowCase|childWith)"
-SWIFT_ALONE = "PaceTests"
+PYTEST = [str(ROOT / ".venv/test/bin/python"), "-m", "pytest"]
+LISTING = LOGS / "tests.json"
+COLLECT = [*PYTEST, "--collect-only", "-qq", f"--list-tests={LISTING}"]
+# The first of these markers that a test has is its tier.
+TIER_MARKERS = ("soak", "large", "slow", "core")
 
 
-@functools.cache
-def divides_cases(target: str) -> bool:
-    """Whether a Swift test target leaves some seeds of its ordinary tests to the slow tier."""
-    return any("Cases.divided" in path.read_text() for path in (ROOT / "Tests" / target).rglob("*.swift"))
+@dataclass(frozen=True)
+class PytestGroup:
+    """The tests of one process: a single test, or those of one file and tier that share fixtures."""
 
-
-@dataclass
-class Catalog:
+    name: str
     tier: str
-    executables: Path
-    costs: dict[str, Cost]
+    command: list[str]
+    lane: Lane = Lane.SHARED
+    tools: frozenset[str] = frozenset()
+    programs: frozenset[str] = frozenset()
 
-    def task(self, name: str, command: list[str], lane: Lane, needs: str) -> Task:
-        environment = {"MILLRACE_BIN": str(self.executables), **({"SLOW_TESTS": "1"} if self.tier == "slow" else {})}
-        environment["MILLRACE_STATE_DIR"] = str(ROOT / ".build/test-state" / re.sub(r"\W+", "_", name)[-200:])
-        return Task(name, command, lane, (needs,), environment, is_test=True, expected=self.costs.get(name, Cost()))
+    def matches(self, text: str) -> bool:
+        return text in self.name or any(text in word for word in self.command if "::" in word)
 
-    def pytest_tasks(self, needs: str) -> list[Task]:
-        listing = LOGS / "tests.json"
-        subprocess.run([PYTEST, "--collect-only", "-qq", f"--list-tests={listing}"], check=True, stdout=subprocess.PIPE)
-        tasks = []
-        for test, markers in json.loads(listing.read_text()).items():
-            if next((tier for tier in SWIFT_PREFIXES if tier in markers), "test") != self.tier:
-                continue
-            # A build uses every core. At low priority, it would reach its timeout while it waits for the other tests.
-            lane = Lane.ALONE if "alone" in markers or "compiles" in markers else Lane.SHARED
-            task = self.task(test.removeprefix("Tests/EndToEnd/"), [PYTEST, "-q", "--tb=short", test], lane, needs)
-            task.command.append(f"--junitxml={task.report}")
-            tasks.append(task)
-        return tasks
+    def cpu(self, costs: dict[str, Cost]) -> float:
+        return costs.get(self.name, Cost()).cpu
 
-    def package_tasks(self) -> list[Task]:
-        """The tests of the embedded Python package are one task, which needs no executable."""
-        task = Task(PACKAGE_TESTS, [str(ROOT / ".venv/spark/bin/pytest"), "-q", "--tb=short", PACKAGE_TESTS], Lane.SHARED,
-                    is_test=True, expected=self.costs.get(PACKAGE_TESTS, Cost()))
+    def task(self) -> Task:
+        task = Task(self.name, [*self.command, "-q", "--tb=short"], self.lane, tier=self.tier)
         task.command.append(f"--junitxml={task.report}")
-        return [task]
+        return task
 
-    def swift_tasks(self, bundle: Path, needs: str) -> list[Task]:
-        """In `make test`, a task is a target, or one suite of the tests that start nodes. Otherwise it is one test."""
-        program = [str(bundle), "--testing-library", "swift-testing"]
-        tests = subprocess.run([*program, "--list-tests"], check=True, stdout=subprocess.PIPE, text=True).stdout.split()
-        selections: dict[str, list[str]] = {}
+
+@dataclass(frozen=True)
+class SwiftGroup:
+    """The tests of one target and tier. Their names are known when the target is built."""
+
+    name: str
+    tier: str
+    tools: frozenset[str] = frozenset()
+    programs: frozenset[str] = frozenset()
+    source: str = ""
+
+    def matches(self, text: str) -> bool:
+        """Whether the name of one of the tasks may contain the text."""
+        declared = re.search(rf"\b(struct |class |func (?=soak|slowCase))\w*{re.escape(text)}", self.source)
+        return text in self.name or owner_of(text) == self.name or bool(declared)
+
+    def cpu(self, costs: dict[str, Cost]) -> float:
+        return sum(cost.cpu for name, cost in costs.items() if (owner_of(name), cost.tier) == (self.name, self.tier))
+
+    def task_name(self, test: str) -> str | None:
+        """The task that runs a test of this target; None if the test is in another tier."""
+        tier = swift_tier(test)
+        if tier in ("core", "area") and self.tier == "slow" and "Cases.divided" in self.source:
+            return f"{self.name}/remaining"
+        if tier != self.tier:
+            return None
+        if tier not in ("core", "area"):
+            return test.partition("(")[0]
+
+        # The suites of these targets wait for nodes, or compute for minutes.
+        name = test.partition("/")[0] if self.name in ("ExecutableTests", "SimulatorTests") else self.name
+        return name if tier == "core" else f"{name}[area]"
+
+    def tasks(self, program: list[str], tests: list[str]) -> list[Task]:
+        filters: dict[str, list[str]] = {}
         for test in tests:
-            target, suite = re.split(r"[./]", test)[:2]
-            whole_target = ["--filter", rf"^{target}\.", "--skip", SWIFT_SKIPPED, "--skip", f"{SWIFT_ALONE}/"]
-            if self.tier != "test":
-                if re.search(rf"[./]{SWIFT_PREFIXES[self.tier]}", test):
-                    name = test.partition("(")[0]
-                    selections[name] = ["--filter", rf"^{re.escape(name)}\("]
-                elif self.tier == "slow" and divides_cases(target):
-                    selections[f"{target}/remaining"] = whole_target
-            elif re.search(SWIFT_SKIPPED, test):
-                continue
-            elif target == "ExecutableTests" or suite.endswith(SWIFT_ALONE):
-                selections[f"{target}.{suite}"] = ["--filter", rf"^{target}\.{suite}/", "--skip", SWIFT_SKIPPED]
-            else:
-                selections[target] = whole_target
-        tasks = []
-        for name, selection in selections.items():
-            lane = Lane.ALONE if name.endswith(SWIFT_ALONE) else Lane.SHARED
-            if self.tier == "soak" and not name.startswith("ExecutableTests"):
-                lane = Lane.BACKGROUND  # a loop in one process, which would use a whole core
-            task = self.task(name, [*program, "--no-parallel", *selection], lane, needs)
+            if owner_of(test) == self.name and (name := self.task_name(test)):
+                filters.setdefault(name, []).append(re.escape(test.removeprefix(self.name)))
+
+        # A soak loop in one process would use a whole core.
+        lane = Lane.BACKGROUND if self.tier == "soak" and self.name != "ExecutableTests" else Lane.SHARED
+        tasks = [Task(name, [*program, "--no-parallel", "--filter", f"^{self.name}({'|'.join(each)})"], lane, tier=self.tier)
+                 for name, each in filters.items()]
+        for task in tasks:
             task.command += ["--xunit-output", str(task.report)]
-            tasks.append(task)
         return tasks
 
 
-def part(tasks: list[Task], index: int, count: int) -> list[Task]:
-    """Divide the tasks into `count` parts of about equal recorded time, and return part `index`, counted from 1."""
-    parts: list[list[Task]] = [[] for _ in range(count)]
-    for task in sorted(tasks, key=lambda task: (-task.expected.wall, task.name)):
-        min(parts, key=lambda tasks: sum(each.expected.wall + 1 for each in tasks)).append(task)
-    return parts[index - 1]
+Group = PytestGroup | SwiftGroup
+
+
+def swift_tier(test: str) -> str | None:
+    """None for a test that another test starts in a new process."""
+    rules = SWIFT_TARGETS[owner_of(test)]
+    patterns = {None: ["[./]childWith"], "soak": ["[./]soak"], "large": rules.large, "slow": ["[./]slowCase"], "area": rules.area}
+    return next((tier for tier, each in patterns.items() if any(re.search(pattern, test) for pattern in each)), "core")
+
+
+def swift_groups() -> list[Group]:
+    groups: list[Group] = []
+    for target, rules in SWIFT_TARGETS.items():
+        source = "".join(path.read_text() for path in (ROOT / "Tests" / target).rglob("*.swift"))
+        has_tests = {"core": True, "area": rules.area, "large": rules.large, "soak": "func soak" in source,
+                     "slow": "func slowCase" in source or "Cases.divided" in source}
+        groups += [SwiftGroup(target, tier, frozenset(rules.tools if tier != "core" else []), frozenset(rules.programs), source)
+                   for tier in has_tests if has_tests[tier]]
+    return groups
+
+
+def swift_tasks(groups: list[SwiftGroup], bundle: Path) -> list[Task]:
+    program = [str(bundle), "--testing-library", "swift-testing"]
+    tests = subprocess.run([*program, "--list-tests"], check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()
+    return [task for group in groups for task in group.tasks(program, tests)]
+
+
+def pytest_groups(listing: Path = LISTING) -> list[Group]:
+    """The groups of the tests that COLLECT has listed, and the tests of the embedded Python package."""
+    tests = json.loads(listing.read_text())
+    members: dict[tuple[str, str], list[str]] = {}
+    for test, facts in tests.items():
+        tier = next((marker for marker in TIER_MARKERS if marker in facts["markers"]), "area")
+        name = f"{test.partition('::')[0]}[{tier}]" if facts["shares"] and tier != "soak" else test
+        members.setdefault((name.removeprefix("Tests/EndToEnd/"), tier), []).append(test)
+
+    groups: list[Group] = [PytestGroup(PACKAGE_TESTS, "core", [str(ROOT / ".venv/spark/bin/pytest"), PACKAGE_TESTS])]
+    for (name, tier), ids in members.items():
+        markers, tools, programs = (frozenset(word for test in ids for word in tests[test][key])
+                                    for key in ("markers", "tools", "programs"))
+        # A build uses every core. At low priority, it would reach its timeout while it waits for the other tests.
+        lane = Lane.ALONE if markers & {"alone", "compiles"} else Lane.SHARED
+        groups.append(PytestGroup(name, tier, [*PYTEST, *ids], lane, tools, programs))
+    return groups

@@ -12,6 +12,12 @@ def main_lines(message: str) -> list[str]:
     return lines if len(lines) <= 7 else [*lines[:3], *lines[-4:]]
 
 
+def case_name(task: Task, case: ElementTree.Element) -> str:
+    """For an end-to-end test, the name that `make e2e F=` accepts."""
+    file, extension, _ = task.name.partition(".py")
+    return f"{file}.py::{case.get('name')}" if extension else f"{case.get('classname')}/{case.get('name')}"
+
+
 @dataclass
 class Results:
     skips_fail: bool
@@ -30,7 +36,7 @@ class Results:
         except (OSError, ElementTree.ParseError):
             return 0
         for case in cases:
-            name = task.name if "::" in task.name else f"{case.get('classname')}/{case.get('name')}"
+            name = case_name(task, case)
             self.seconds[name] = float(case.get("time", 0))
             if problems := case.findall("failure") + case.findall("error"):
                 self.failures.append(name)

@@ -54,7 +54,7 @@ class Scheduler:
             task.environment["SOAK_SECONDS"] = str(self.soak_share(task))
         with task.log.open("wb") as log:
             process = subprocess.Popen(task.supervised_command(), cwd=ROOT, env=os.environ | task.environment,
-                                       stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                                       stdin=subprocess.DEVNULL, stdout=log, stderr=None if task.shows_progress else log)
         self.running[process.pid] = task, time.monotonic(), process
 
     def run(self) -> None:
@@ -67,7 +67,8 @@ class Scheduler:
                 pid, status, usage = os.wait4(-1, 0)
                 task, start, process = self.running.pop(pid)
                 process.returncode = os.waitstatus_to_exitcode(status)
-                if self.finished(task, process.returncode, Cost(time.monotonic() - start, usage.ru_utime + usage.ru_stime)):
+                cost = Cost(time.monotonic() - start, usage.ru_utime + usage.ru_stime, task.tier)
+                if self.finished(task, process.returncode, cost):
                     self.passed.add(task.name)
                     self.pending += task.then()
                 elif not task.is_test:

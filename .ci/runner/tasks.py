@@ -1,4 +1,4 @@
-"""A task is one process: a preparation step, one pytest test, or a group of Swift tests."""
+"""A task is one process: a preparation step, or a group of tests."""
 import re
 import sys
 from collections.abc import Callable
@@ -26,7 +26,7 @@ class Cost:
 
     wall: float = 40
     cpu: float = 20
-    tier: str = "test"
+    tier: str = "area"
 
 
 @dataclass(eq=False)
@@ -36,13 +36,20 @@ class Task:
     lane: Lane
     needs: tuple[str, ...] = ()
     environment: dict[str, str] = field(default_factory=dict)
-    # A test writes `report`, and its failure does not stop the run.
-    is_test: bool = False
+    # For a test: "core", "area", "slow", "large" or "soak".
+    tier: str = ""
+    # Standard error goes to the runner's output instead of the log.
+    shows_progress: bool = False
     # An installation stops itself at a safe point, so its processes are never killed.
     installs: bool = False
     # Returns the tasks that become known when this one has passed.
     then: Callable[[], list["Task"]] = list
     expected: Cost = Cost()
+
+    @property
+    def is_test(self) -> bool:
+        """A test writes `report`, and its failure does not stop the run."""
+        return bool(self.tier)
 
     @property
     def log(self) -> Path:
@@ -66,7 +73,7 @@ def read_costs() -> dict[str, Cost]:
 
 
 def budgeted_cpu(costs: dict[str, Cost]) -> float:
-    return sum(cost.cpu for cost in costs.values() if cost.tier == "test")
+    return sum(cost.cpu for cost in costs.values() if cost.tier == "core")
 
 
 def write_costs(path: Path, costs: dict[str, Cost]) -> None:

@@ -1,4 +1,4 @@
-"""Fixtures of the end-to-end tests. docs/contributing/development.md describes how to run them."""
+"""Fixtures of the end-to-end tests. docs/contributing/testing.md describes how to run them."""
 import atexit
 import contextlib
 import functools
@@ -27,6 +27,9 @@ CAPABILITIES = {
     "mount": ("root, to mount a file system", ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", tempfile.gettempdir()]),
     "lab": ("root and cgroup2, to create the hosts of deploy/lab; run `deploy/lab/lab check`", [*PRIVATE_HOST, LAB, "check"]),
 }
+# It also accepts the sets of .ci/deps, and these values of MILLRACE_ONLY.
+TOOLS = re.findall(r"(?m)^#   (\w+)  ", (ROOT / ".ci/deps").read_text())
+PROGRAMS = ["products", "millrace-simulate", *re.findall(r'job\("\S+/(\w+)"', (ROOT / "Package.swift").read_text())]
 
 # A failed assertion in a helper module also prints its values.
 pytest.register_assert_rewrite(*(f"{path.parent.name}.{path.stem}" for path in HERE.glob("*/*.py")
@@ -37,6 +40,7 @@ def pytest_addoption(parser, pluginmanager):
     pluginmanager.register(private_host)
     pluginmanager.register(spark_session)
     parser.addoption("--list-tests", metavar="FILE", help="write the collected tests and their markers as JSON")
+    parser.addoption("--install", action="store_true", help="install the tools that the selected tests need")
 
 
 def pytest_configure():
@@ -48,26 +52,47 @@ def needs_of(item):
     return [name for mark in item.iter_markers("needs") for name in mark.args]
 
 
+def tools_of(item):
+    return [name for name in needs_of(item) if name in TOOLS]
+
+
+def check_needs(item):
+    if unknown := set(needs_of(item)) - {*CAPABILITIES, *TOOLS, *PROGRAMS}:
+        raise pytest.UsageError(f"{item.nodeid} needs '{min(unknown)}'; name a capability, a set of .ci/deps or a job")
+    if item.get_closest_marker("core") and not is_long(item) and tools_of(item):
+        raise pytest.UsageError(f"{item.nodeid} needs {tools_of(item)[0]}, which the core does not install; remove `core`")
+
+
+def is_long(item):
+    return item.get_closest_marker("slow") or item.get_closest_marker("soak")
+
+
 def describe(item):
     """What .ci/runner needs to know about a test."""
-    return {"markers": [mark.name for mark in item.iter_markers()], "needs": needs_of(item),
+    return {"markers": [mark.name for mark in item.iter_markers()], "tools": tools_of(item),
+            "programs": [name for name in needs_of(item) if name in PROGRAMS],
             "shares": "shared_directory" in item.fixturenames}
 
 
 def pytest_itemcollected(item):
-    is_long = item.get_closest_marker("slow") or item.get_closest_marker("soak")
-    if not is_long and "script" not in item.fixturenames and not item.get_closest_marker("timeout"):
+    if not is_long(item) and "script" not in item.fixturenames and not item.get_closest_marker("timeout"):
         item.add_marker(pytest.mark.timeout(TEST_TIMEOUT))
 
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
+    for item in items:
+        check_needs(item)
+
     if path := config.getoption("--list-tests"):
         Path(path).write_text(json.dumps({item.nodeid: describe(item) for item in items}))
     elif not (config.option.keyword or config.option.markexpr or any("::" in argument for argument in config.args)):
-        long = [item for item in items if item.get_closest_marker("slow") or item.get_closest_marker("soak")]
+        long = [item for item in items if is_long(item)]
         config.hook.pytest_deselected(items=long)
         items[:] = [item for item in items if item not in long]
+
+    if config.getoption("--install") and (tools := {tool for item in items for tool in tools_of(item)}):
+        subprocess.run([ROOT / ".ci/deps", *sorted(tools)], check=True)
 
 
 @functools.cache

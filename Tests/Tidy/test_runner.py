@@ -1,4 +1,5 @@
 """The runner behind `make test`."""
+import subprocess
 import sys
 
 from source_tree import ROOT
@@ -27,4 +28,18 @@ def test_a_failed_step_stops_other_steps_but_waits_for_an_installation(tmp_path,
 
 def test_recorded_cpu_time_is_within_the_budget():
     total = tasks.budgeted_cpu(tasks.read_costs())
-    assert 0 < total <= tasks.CPU_BUDGET, "make the tests cheaper, or move cases to make test-slow; then record them again"
+    assert 0 < total <= tasks.CPU_BUDGET, "make the tests cheaper, or move cases to their area; then record them again"
+
+
+def test_a_build_keeps_its_errors_and_status_without_a_terminal(tmp_path):
+    compiler = tmp_path / "swift"
+    compiler.write_text('#!/bin/sh\necho "[1/9] Compiling A a.swift"; printf "error: $MILLRACE_QUICK $*"; exit 7\n')
+    compiler.chmod(0o755)
+
+    def build(*arguments):
+        variables = {"PATH": f"{tmp_path}:/usr/bin:/bin", "MILLRACE_QUICK": "1"}
+        result = subprocess.run([ROOT / ".ci/build", *arguments], env=variables, capture_output=True, text=True)
+        return result.returncode, result.stdout
+
+    assert build("--quick") == (7, "error: 1 build -c release --scratch-path .build/quick")
+    assert build("-c", "release") == (7, "error:  build -c release")
