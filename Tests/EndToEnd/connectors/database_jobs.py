@@ -1,4 +1,4 @@
-"""What the scripts for the database sinks share: input for FilesToDatabase, its expected tables, and waiting."""
+"""What the tests of the database sinks share: input for FilesToDatabase, its expected tables, and waiting."""
 import collections
 import csv
 import gzip

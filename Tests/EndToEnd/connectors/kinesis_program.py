@@ -1,4 +1,4 @@
-"""Runs under `spark submit`: reads the streams of kinesis_connectors.py from moto, and prints the lines of `in` as JSON.
+"""Runs under `spark submit`: reads the streams of test_kinesis.py from moto, and prints the lines of `in` as JSON.
 
 The arguments are the endpoint, the secret key, and a time in Unix milliseconds that follows the first record.
 """

@@ -15,32 +15,10 @@ def test_kinesis_to_files_through_shuffled_faults(script):
                timeout=900)
 
 
-def test_job_copies_a_stream_of_moto(script):
-    script("kinesis_connectors.py")
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("flags", [["--job"], []], ids=["job", "submit"])
 def test_dstream_reads_each_record_once_and_hides_the_key(script, flags):
     script("kinesis_dstream.py", *flags, timeout=240)
-
-
-@pytest.mark.core
-def test_kinesis_is_exact_through_reshards_throttling_and_a_worker_kill(script):
-    script("kinesis_connectors.py", "--steps", "worker", timeout=300)
-
-
-@pytest.mark.slow
-def test_kinesis_survives_an_outage_of_five_minutes(script):
-    script("kinesis_connectors.py", "--workers", "2", "--outage", "300", "--steps", "outage",
-           timeout=900)
-
-
-@pytest.mark.soak
-def test_kinesis_through_shuffled_faults(script):
-    for seed in soak.seeds(2):
-        script("kinesis_connectors.py", "--workers", "2", "--seed", seed, "--outage", "20", "--steps",
-               *soak.shuffled(["worker", "freeze", "freeze", "broker", "outage"], seed), timeout=900)
 
 
 @pytest.mark.needs("namespaces")

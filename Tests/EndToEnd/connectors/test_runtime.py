@@ -1,15 +1,4 @@
-"""The socket source, custom connectors and connector secrets in real job processes."""
-import pytest
-
-
-@pytest.mark.core
-def test_socket_repeats_no_line_and_only_a_worker_kill_loses_any(script):
-    script("network_word_count.py", timeout=300)
-
-
-@pytest.mark.slow
-def test_socket_source_through_kills_of_every_broker_and_worker(script):
-    script("network_word_count.py", "--steps", "broker", "worker", "broker", "server", "worker", "broker", timeout=900)
+"""Custom connectors and connector secrets in real job processes."""
 
 
 def test_backpressure_and_runs_to_the_end_of_the_input(script):

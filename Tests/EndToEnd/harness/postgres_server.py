@@ -26,7 +26,7 @@ def program(name: str) -> str:
     """The path of a PostgreSQL program, such as `psql`, in the newest installed version."""
     found = sorted(glob.glob(f"/usr/lib/postgresql/*/bin/{name}"), key=lambda path: float(Path(path).parts[4]))
     if not found:
-        raise SystemExit(f"PostgreSQL's {name} is not installed; run `make deps`")
+        raise RuntimeError(f"PostgreSQL's {name} is not installed; run `make deps`")
     return found[-1]
 
 
@@ -74,7 +74,7 @@ class PostgresServer:
         result = subprocess.run(self._as_owner(*command), cwd=self.directory, capture_output=True, text=True, timeout=120,
                                 check=False)
         if result.returncode:
-            raise SystemExit(f"{command[0]} exited with code {result.returncode}: {result.stderr}")
+            raise RuntimeError(f"{command[0]} exited with code {result.returncode}: {result.stderr}")
 
     def _initialize(self, tls: bool, settings: dict[str, str]) -> None:
         password_file = self.directory / "password"
@@ -109,7 +109,7 @@ class PostgresServer:
                 return self.connect().close()
             except psycopg.OperationalError:
                 time.sleep(0.05)
-        raise SystemExit(f"PostgreSQL did not start within {timeout} s:\n{self.log()[-2000:]}")
+        raise RuntimeError(f"PostgreSQL did not start within {timeout} s:\n{self.log()[-2000:]}")
 
     def stop(self, crash: bool = False) -> None:
         """Disconnect all clients and stop. With `crash` there is no checkpoint, so the next start replays the WAL."""

@@ -6,7 +6,6 @@
     full     Fill the output's file system until `job describe` reports it. This needs a mount namespace.
     unmount  Hide the output behind an empty file system until `job describe` reports the missing ID file.
 """
-import argparse
 import collections
 import contextlib
 import itertools
@@ -15,54 +14,59 @@ import os
 import random
 import signal
 import subprocess
-import sys
-import threading
 import time
 from pathlib import Path
 
 import duckdb
 import pyarrow.parquet as pq
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
 
-from harness.cluster import Cluster
+from connectors.soak_round import soak_round
+from harness import soak
+from harness.background import repeating
 from harness.waiting import wait_until
+
+pytestmark = pytest.mark.needs("ConnectorTestJob")
 
 STATIONS = ("JFK", "LGA", "EWR")
 TIMEOUT = 120
 
 
-class Scenario:
-    def __init__(self, options):
-        self.options, self.chance = options, random.Random(options.seed)
-        self.output = options.dir / "output"
-        self.output.mkdir()
-        # A worker that runs as root starts its jobs as another user.
-        options.dir.chmod(0o755)
-        self.output.chmod(0o777)
-        if options.in_namespace:
-            self.mount()
-        nodes = 3 if "broker" in options.steps else 1
-        self.workers = ["worker-1", "worker-2"] if "freeze" in options.steps else ["worker-1"]
-        self.cluster = Cluster(options.millrace, str(options.dir / "cluster"), nodes, workers=len(self.workers))
-        self.cluster.admin.create_topics([NewTopic("stations", 2, nodes)])["stations"].result(30)
-        self.sent, self.files = 0, {}
-        self.stopping = threading.Event()
-        self.feeder = threading.Thread(target=self.feed, daemon=True)
+@contextlib.contextmanager
+def empty_file_system(path):
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,mode=777", "tmpfs", path], check=True)
+    try:
+        yield path
+    finally:
+        subprocess.run(["umount", "--lazy", path], check=True)
 
-    def mount(self):
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m,mode=777", "tmpfs", self.output], check=True)
+
+def create_output(directory):
+    output = directory / "output"
+    output.mkdir()
+    # A worker that runs as root starts its jobs as another user.
+    directory.chmod(0o755)
+    output.chmod(0o777)
+    return output
+
+
+class Scenario:
+    def __init__(self, cluster, output, seed):
+        self.cluster, self.output, self.chance = cluster, output, random.Random(seed)
+        self.workers = [f"worker-{number + 1}" for number in range(len(cluster.description["workers"]))]
+        cluster.admin.create_topics([NewTopic("stations", 2, len(cluster.ids))])["stations"].result(30)
+        self.producer = Producer(cluster.librdkafka(enable_idempotence=True))
+        self.sent, self.files = 0, {}
 
     def feed(self):
-        producer = Producer(self.cluster.librdkafka(enable_idempotence=True))
-        while not self.stopping.wait(0.01):
-            row = {"id": self.sent, "station": STATIONS[self.sent % len(STATIONS)]}
-            producer.produce("stations", json.dumps(row), partition=self.sent % 2)
-            self.sent += 1
-        producer.flush(TIMEOUT)
+        row = {"id": self.sent, "station": STATIONS[self.sent % len(STATIONS)]}
+        self.producer.produce("stations", json.dumps(row), partition=self.sent % 2)
+        self.sent += 1
 
     def job(self, verb, *words, check=True):
-        command = [self.options.millrace, "job", verb, "-b", self.cluster.bootstrap, *map(str, words)]
+        command = [self.cluster.program, "job", verb, "-b", self.cluster.bootstrap, *map(str, words)]
         result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
         assert not (check and result.returncode), f"{command}: {result.stderr}"
         return result.stdout
@@ -80,8 +84,8 @@ class Scenario:
         assert len(counts) == counts.total(), f"duplicate rows: {counts.most_common(5)}"
         return counts
 
-    def catch_up(self):
-        goal = set(range(self.sent + (0 if self.stopping.is_set() else 10)))
+    def catch_up(self, future_rows=10):
+        goal = set(range(self.sent + future_rows))
         self.wait(f"{len(goal)} rows", lambda: goal <= self.rows().keys())
 
     def wait_for_write(self):
@@ -139,43 +143,42 @@ class Scenario:
         filler.unlink()
 
     def unmount(self):
-        self.mount()
-        self.wait_for_error("is missing from")
-        subprocess.run(["umount", "--lazy", self.output], check=True)
-
-    def run(self):
-        self.feeder.start()
-        self.job("submit", self.options.job or Path(self.options.millrace).with_name("ConnectorTestJob"),
-                 "--name", "archive", "--processes", len(self.workers), "--",
-                 "--param", "case=file-faults", "--param", f"directory={self.output}")
-        self.catch_up()
-        for step in self.options.steps:
-            getattr(self, step)()
-            self.catch_up()
-            print(f"{step}: {self.sent} rows in {len(self.files)} files", flush=True)
-        self.stopping.set()
-        self.feeder.join()
-        self.catch_up()
-        self.job("cancel", "archive")
-        found = duckdb.sql(f"select id, station from '{self.output}/*/part-*.parquet' order by id").fetchall()
-        assert found == [(number, STATIONS[number % len(STATIONS)]) for number in range(self.sent)], "the rows differ"
-        print("file sink faults: ok")
+        with empty_file_system(self.output):
+            self.wait_for_error("is missing from")
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    parser.add_argument("--job", help="the ConnectorTestJob executable (default: next to --millrace)")
-    parser.add_argument("--steps", type=lambda text: text.split(","), default=["kill"])
-    parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
-    options = parser.parse_args()
-    if {"full", "unmount"} & set(options.steps) and not options.in_namespace:
-        user = ["--map-current-user", "--keep-caps"] if os.geteuid() else []
-        os.execvp("unshare", ["unshare", "--mount", *user, sys.executable, *sys.argv, "--in-namespace"])
-    Scenario(options).run()
+def write_through(steps, cluster, output, seed=1):
+    scenario = Scenario(cluster, output, seed)
+    with repeating(scenario.feed, 0.01):
+        scenario.job("submit", Path(cluster.program).with_name("ConnectorTestJob"),
+                     "--name", "archive", "--processes", len(scenario.workers), "--",
+                     "--param", "case=file-faults", "--param", f"directory={output}")
+        scenario.catch_up()
+
+        for step in steps:
+            getattr(scenario, step)()
+            scenario.catch_up()
+            print(f"{step}: {scenario.sent} rows in {len(scenario.files)} files")
+
+    assert scenario.producer.flush(TIMEOUT) == 0
+    scenario.catch_up(future_rows=0)
+    scenario.job("cancel", "archive")
+
+    with duckdb.connect() as reader:
+        found = reader.sql(f"select id, station from '{output}/*/part-*.parquet' order by id").fetchall()
+    assert found == [(number, STATIONS[number % len(STATIONS)]) for number in range(scenario.sent)]
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.core
+def test_each_row_is_written_once_through_a_worker_kill(cluster, directory):
+    write_through(["kill"], cluster(workers=1), create_output(directory))
+
+
+@pytest.mark.soak
+@pytest.mark.private_host
+@pytest.mark.needs("mount")
+def test_sink_through_shuffled_faults(millrace, directory):
+    for seed in soak.seeds(1):
+        steps = soak.shuffled(["kill", "kill", "kill", "freeze", "broker", "full", "unmount"], seed)
+        with soak_round(millrace, directory) as (cluster, work), empty_file_system(create_output(work)) as output:
+            write_through(steps, cluster(3, workers=2), output, seed)

@@ -1,5 +1,5 @@
 """Write every column type in every format with the file sink, and read the files with pyarrow and DuckDB."""
-import argparse
+import contextlib
 import csv
 import datetime
 import decimal
@@ -9,17 +9,17 @@ import math
 import random
 import struct
 import subprocess
-from pathlib import Path
 
 import duckdb
 import pyarrow as pa
 import pyarrow.dataset as ds
 import pyarrow.json
 import pyarrow.parquet as pq
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
-from harness.cluster import Cluster
+pytestmark = [pytest.mark.core, pytest.mark.needs("ConnectorTestJob")]
 
 SCHEMA = pa.schema({
     "id": pa.int64(), "flag": pa.bool_(), "small": pa.int32(), "big": pa.int64(), "unsigned": pa.uint64(),
@@ -42,13 +42,15 @@ LINES = ["one", "", "zwölf"]
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC)
 
 
-def typed_rows():
+@pytest.fixture(scope="module")
+def rows():
     chance = random.Random(1)
     return [{"id": number, **{name: chance.choice([*values, None]) for name, values in VALUES.items()}}
             for number in range(300)]
 
 
-def page_rows():
+@pytest.fixture(scope="module")
+def pages():
     """Enough rows for several pages, with columns that use, outgrow and never get a dictionary."""
     rows = []
     for number in range(45_000):
@@ -59,6 +61,28 @@ def page_rows():
             row["double"] = float(number % 7)
         rows.append({name: row.get(name) for name in SCHEMA.names})
     return rows
+
+
+@pytest.fixture(scope="module")
+def root(millrace, shared_node, shared_directory, rows, pages):
+    """The output of one job that writes every format."""
+    inputs = {
+        "types": map(json.dumps, rows), "lines": LINES,
+        "pages": (json.dumps({name: value for name, value in row.items() if value is not None}) for row in pages),
+        "stations": (json.dumps({"id": number, "station": text}) for number, text in enumerate(STATIONS + BAD_STATIONS))}
+    for future in shared_node.admin.create_topics([NewTopic(topic, 1, 1) for topic in inputs]).values():
+        future.result(30)
+
+    producer = Producer(shared_node.librdkafka(enable_idempotence=True))
+    for topic, values in inputs.items():
+        for value in values:
+            producer.produce(topic, value)
+    assert producer.flush(60) == 0
+
+    output = shared_directory / "output"
+    subprocess.run([millrace.with_name("ConnectorTestJob"), "-b", shared_node.bootstrap, "--name", "formats", "--lanes", "1",
+                    "--until-end", "--param", "case=file-formats", "--param", f"directory={output}"], check=True, timeout=300)
+    return output
 
 
 def comparable(name, value):
@@ -95,15 +119,19 @@ def only_file(directory):
 def check_parquet(file, rows, codec):
     table = pq.read_table(file)
     table.validate(full=True)
-    assert table.schema == SCHEMA, table.schema
+    assert table.schema == SCHEMA
     assert pq.read_metadata(file).row_group(0).column(0).compression == codec
     expect_rows(f"pyarrow, {file}", table.to_pylist(), rows)
     expect_rows(f"DuckDB, {file}", query(f"'{file}'"), rows)
 
 
-def check_statistics(file, rows):
-    """Bounds are exact, and filters that skip row groups find the same rows as a scan."""
-    parquet = pq.ParquetFile(file)
+@pytest.mark.parametrize("codec", ["snappy", "zstd", "uncompressed"])
+def test_parquet_keeps_every_value(root, rows, codec):
+    check_parquet(only_file(root / codec), rows, codec.upper())
+
+
+def test_parquet_statistics_are_exact(root):
+    parquet = pq.ParquetFile(only_file(root / "zstd"))
     assert parquet.num_row_groups > 15
     for index in range(parquet.num_row_groups):
         table = parquet.read_row_group(index)
@@ -115,29 +143,41 @@ def check_statistics(file, rows):
                 assert not statistics.has_min_max, (name, values)
             elif name != "tags" and "y" * 600 not in values:
                 assert (statistics.min, statistics.max) == (min(values), max(values)), (name, statistics, values)
+
+
+@pytest.mark.parametrize("where", [
+    "id = 77", "small < 0", f"unsigned >= {2**63}", "big < -1", "text > 'z'", "text = ''", "flag",
+    '"double" > 1e308', "\"double\" = 'NaN'", "single = 0", "time < '1970-01-01 00:00:00+00'", "big is null"])
+def test_filter_that_skips_row_groups_equals_a_scan(root, rows, where):
+    file = only_file(root / "zstd")
     duckdb.sql(f"create or replace table scanned as from '{file}'")
-    for where in ("id = 77", "small < 0", f"unsigned >= {2**63}", "big < -1", "text > 'z'", "text = ''", "flag",
-                  "\"double\" > 1e308", "\"double\" = 'NaN'", "single = 0", "time < '1970-01-01 00:00:00+00'", "big is null"):
-        expected = [rows[row["id"]] for row in query("scanned", where)]
-        assert expected, where
-        expect_rows(f"DuckDB where {where}", query(f"'{file}'", where), expected)
-    (fragment,) = ds.dataset(file).get_fragments()
+    expected = [rows[row["id"]] for row in query("scanned", where)]
+
+    assert expected
+    expect_rows("DuckDB", query(f"'{file}'", where), expected)
+
+
+def test_pyarrow_reads_one_row_group_for_one_id(root):
+    (fragment,) = ds.dataset(only_file(root / "zstd")).get_fragments()
     assert len(fragment.split_by_row_group(ds.field("id") == 77)) == 1
 
 
-def check_pages(file, rows):
-    check_parquet(file, rows, "SNAPPY")
+def test_parquet_pages_and_dictionaries(root, pages):
+    file = only_file(root / "pages")
+    check_parquet(file, pages, "SNAPPY")
+
     group = pq.read_metadata(file).row_group(0)
     columns = {name: group.column(index) for index, name in enumerate(SCHEMA.names)}
-    assert group.num_rows == len(rows)
+    assert group.num_rows == len(pages)
     assert {name for name, column in columns.items() if column.has_dictionary_page} == {"small", "big", "text", "double"}
     assert columns["small"].total_uncompressed_size < 5000
-    assert (columns["big"].statistics.min, columns["big"].statistics.max) == (5000, len(rows) - 1)
+    assert (columns["big"].statistics.min, columns["big"].statistics.max) == (5000, len(pages) - 1)
 
 
-def check_text_formats(root, rows):
+def test_json_lines_keep_every_value(root, rows):
     file = only_file(root / "jsonl")
     expect_rows("json", [json.loads(line) for line in file.read_bytes().splitlines()], rows)
+
     options = pyarrow.json.ParseOptions(
         explicit_schema=pa.schema([SCHEMA.field(name) for name in ("id", "flag", "big", "unsigned", "text")]),
         unexpected_field_behavior="ignore")
@@ -146,65 +186,40 @@ def check_text_formats(root, rows):
     lines = file.read_bytes().splitlines(keepends=True)
     table = pyarrow.json.read_json(io.BytesIO(b"".join(lines[row["id"]] for row in plain)), parse_options=options)
     expect_rows("pyarrow, JSON", table.to_pylist(), plain)
+
     found = duckdb.sql(f"select id, flag, big, \"double\", text from '{file}'").to_arrow_table().to_pylist()
     expect_rows("DuckDB, JSON", found, rows)
 
+
+def test_csv_keeps_every_value(root, rows):
     file = only_file(root / "csv")
     types = "BIGINT BOOLEAN INTEGER BIGINT UBIGINT FLOAT DOUBLE VARCHAR TIMESTAMPTZ VARCHAR VARCHAR".split()
     source = f"read_csv('{file}', header = true, allow_quoted_nulls = false, types = {types})"
     expect_rows("DuckDB, CSV", query(source), rows)
+
     with file.open(newline="", encoding="utf-8") as lines:
         found = [{name: text or None for name, text in row.items()} for row in csv.DictReader(lines, strict=True)]
     assert list(found[0]) == SCHEMA.names
     expect_rows("csv", found, [{**row, "text": row["text"] or None} for row in rows])
+
+
+def test_text_keeps_every_line(root):
     assert only_file(root / "lines").read_text(encoding="utf-8") == "".join(line + "\n" for line in LINES)
 
 
-def check_partitions(directory, cluster):
+def test_partition_directories_keep_every_value(root):
+    directory = root / "stations"
     expected = [(number, station or None) for number, station in enumerate(STATIONS)]
+
     table = ds.dataset(directory, partitioning="hive").to_table().sort_by("id")
-    assert [(row["id"], row["station"]) for row in table.to_pylist()] == expected, table
+    assert [(row["id"], row["station"]) for row in table.to_pylist()] == expected
+
     found = duckdb.sql(f"select id, station from '{directory}/*/*.parquet' order by id").fetchall()
-    assert found == expected, found
-
-    consumer = Consumer(cluster.librdkafka(group_id="check", isolation_level="read_committed"))
-    consumer.assign([TopicPartition("formats.errors", 0, 0)])
-    assert [json.loads(consumer.poll(30).value())["station"] for _ in BAD_STATIONS] == BAD_STATIONS
-    consumer.close()
+    assert found == expected
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    parser.add_argument("--job", help="the ConnectorTestJob executable (default: next to --millrace)")
-    options = parser.parse_args()
-    cluster, root = Cluster(options.millrace, str(options.dir / "cluster"), 1), options.dir / "output"
-
-    rows, pages = typed_rows(), page_rows()
-    inputs = {
-        "types": map(json.dumps, rows), "lines": LINES,
-        "pages": (json.dumps({name: value for name, value in row.items() if value is not None}) for row in pages),
-        "stations": (json.dumps({"id": number, "station": text}) for number, text in enumerate(STATIONS + BAD_STATIONS))}
-    for future in cluster.admin.create_topics([NewTopic(topic, 1, 1) for topic in inputs]).values():
-        future.result(30)
-    producer = Producer(cluster.librdkafka(enable_idempotence=True))
-    for topic, values in inputs.items():
-        for value in values:
-            producer.produce(topic, value)
-    assert producer.flush(60) == 0
-    subprocess.run([options.job or Path(options.millrace).with_name("ConnectorTestJob"), "-b", cluster.bootstrap,
-                    "--name", "formats", "--lanes", "1", "--until-end", "--param", "case=file-formats",
-                    "--param", f"directory={root}"], check=True, timeout=100)
-
-    for codec in ("snappy", "zstd", "uncompressed"):
-        check_parquet(only_file(root / codec), rows, codec.upper())
-    check_statistics(only_file(root / "zstd"), rows)
-    check_pages(only_file(root / "pages"), pages)
-    check_text_formats(root, rows)
-    check_partitions(root / "stations", cluster)
-    print("file formats: ok")
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.usefixtures("root")
+def test_invalid_partition_values_are_dead_letters(shared_node):
+    with contextlib.closing(Consumer(shared_node.librdkafka(group_id="check", isolation_level="read_committed"))) as consumer:
+        consumer.assign([TopicPartition("formats.errors", 0, 0)])
+        assert [json.loads(consumer.poll(30).value())["station"] for _ in BAD_STATIONS] == BAD_STATIONS

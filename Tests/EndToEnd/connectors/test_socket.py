@@ -6,25 +6,27 @@ Every line has a word of its own, so the topic `words` shows each lost or repeat
     worker    Kill the worker that runs the job. Lines may be lost, but none may be repeated.
     server    Restart nc. The job must name the fix while it is down, and then reconnect.
 """
-import argparse
+import contextlib
 import itertools
 import json
 import subprocess
-import time
 from pathlib import Path
 
-from harness.cluster import Cluster
-from harness.waiting import wait_until
-from harness.ports import free_port
+import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 
+from harness.ports import free_port
+from harness.waiting import wait_until
+
+pytestmark = pytest.mark.needs("NetworkWordCount")
+
 JOB = "NetworkWordCount"
+TIMEOUT = 90
 
 
 class Scenario:
-    def __init__(self, options):
-        self.options = options
-        self.cluster = Cluster(options.millrace, str(options.dir / "cluster"), 3, workers=2)
+    def __init__(self, cluster, steps):
+        self.cluster, self.steps = cluster, steps
         self.consumer = Consumer(self.cluster.librdkafka(
             group_id="checker", isolation_level="read_committed", enable_auto_commit=False))
         self.port = free_port()
@@ -33,8 +35,10 @@ class Scenario:
         self.required, self.optional = [], []
 
     def command(self, verb, *arguments):
-        words = [self.options.millrace, "job", verb, "-b", self.cluster.bootstrap, *map(str, arguments)]
-        return subprocess.run(words, capture_output=True, text=True, timeout=120, check=verb == "submit").stdout
+        words = [self.cluster.program, "job", verb, "-b", self.cluster.bootstrap, *map(str, arguments)]
+        result = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+        assert verb != "submit" or result.returncode == 0, result.stderr
+        return result.stdout
 
     def listen(self):
         self.netcat = subprocess.Popen(["nc", "-lk", "127.0.0.1", str(self.port)], stdin=subprocess.PIPE, bufsize=0)
@@ -57,7 +61,7 @@ class Scenario:
                 if not message.error():
                     self.counts[message.key().decode()] = int(message.value())
 
-        wait_until(description, condition, self.options.timeout, step=receive,
+        wait_until(description, condition, TIMEOUT, step=receive,
                    details=lambda: "\n".join(self.command(verb, JOB) for verb in ("describe", "logs")))
 
     def wait_for_new_lines(self, description, typing):
@@ -75,31 +79,33 @@ class Scenario:
 
     def start(self):
         self.listen()
-        executable = Path(self.options.examples_dir or Path(self.options.millrace).parent, JOB)
+        executable = Path(self.cluster.program).with_name(JOB)
         self.command("submit", executable, "--processes", 1, "--", "--lanes", 2, "--param", f"port={self.port}")
         self.wait("the topic words", lambda: self.cluster.partitions("words"))
         self.consumer.assign([TopicPartition("words", index, OFFSET_BEGINNING) for index in self.cluster.partitions("words")])
+
         self.netcat.stdin.write(b"to be or not to be\r\n" + b"x" * (3 << 20) + b"\nbe\n")
         self.wait("the first counts", lambda: self.counts == {"to": 2, "be": 3, "or": 1, "not": 1})
         self.wait("the printed counts", lambda: "be: 3" in self.command("logs", JOB))
+
         errors = Consumer(self.cluster.librdkafka(group_id="errors", isolation_level="read_committed"))
         errors.assign([TopicPartition(f"{JOB}.errors", index, OFFSET_BEGINNING)
                        for index in self.cluster.partitions(f"{JOB}.errors")])
-        headers = dict(errors.poll(self.options.timeout).headers())
+        headers = dict(errors.poll(TIMEOUT).headers())
         errors.close()
-        assert b"longer than 1 MiB" in headers["cause"], headers["cause"]
+        assert b"longer than 1 MiB" in headers["cause"]
 
     def broker(self):
         victim = next(self.brokers)
         # The leader of the journal is certain to interrupt the source.
-        if self.options.steps.count("broker") == 1:
+        if self.steps.count("broker") == 1:
             victim = self.cluster.partitions(f"{JOB}.in.socket")[0].leader
         self.type_line(self.required)
         self.cluster.local("kill", victim)
         self.wait_for_new_lines(f"output without broker {victim}", self.required)
         self.cluster.local("start", victim)
-        if self.options.steps.count("broker") > 1:
-            for topic in self.cluster.admin.list_topics(timeout=self.options.timeout).topics:
+        if self.steps.count("broker") > 1:
+            for topic in self.cluster.admin.list_topics(timeout=TIMEOUT).topics:
                 self.cluster.wait_until_in_sync(topic, 3)
 
     def worker(self):
@@ -115,30 +121,24 @@ class Scenario:
         self.wait("the error in job describe", lambda: f"nc -lk {self.port}" in self.command("describe", JOB))
         self.listen()
 
-    def run(self):
-        started = time.monotonic()
-        for step in ["start", *self.options.steps]:
-            getattr(self, step)()
-            self.check()
-            print(f"{time.monotonic() - started:.0f} s: {step}", flush=True)
-        lost = sum(word not in self.counts for word in self.optional)
-        print(f"{len(self.numbered())} lines counted once, {lost} lost in worker kills: ok")
+    def close(self):
+        self.stop_listening()
+        self.consumer.close()
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    parser.add_argument("--examples-dir", help="the directory of the executable (default: that of --millrace)")
-    parser.add_argument("--steps", nargs="*", choices=("broker", "worker", "server"), default=["server", "worker", "broker"])
-    parser.add_argument("--timeout", type=int, default=90, help="seconds to wait for each condition")
-    scenario = Scenario(parser.parse_args())
-    try:
-        scenario.run()
-    finally:
-        scenario.stop_listening()
-        scenario.consumer.close()
+def count_through(steps, cluster):
+    with contextlib.closing(Scenario(cluster(3, workers=2), steps)) as scenario:
+        for step in ["start", *steps]:
+            print(f"step: {step}")
+            getattr(scenario, step)()
+            scenario.check()
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.core
+def test_socket_repeats_no_line_and_only_a_worker_kill_loses_any(cluster):
+    count_through(["server", "worker", "broker"], cluster)
+
+
+@pytest.mark.slow
+def test_socket_source_through_kills_of_every_broker_and_worker(cluster):
+    count_through(["broker", "worker", "broker", "server", "worker", "broker"], cluster)

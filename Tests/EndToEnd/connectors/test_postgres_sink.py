@@ -1,10 +1,5 @@
-"""Test the PostgreSQL sink against a real server.
-
-    rows      Column types, hostile text, bad rows, upserts, deletions and a session that hangs.
-    setup     Missing tables, columns, indexes and privileges.
-    secure    FilesToDatabase on workers, with TLS and a password, through a worker kill and a database restart.
-"""
-import argparse
+"""The PostgreSQL sink of Swift jobs, against a real server."""
+import contextlib
 import datetime
 import decimal
 import itertools
@@ -15,23 +10,29 @@ import subprocess
 import uuid
 from pathlib import Path
 
+import pytest
 from confluent_kafka.admin import NewTopic
 from kafka import KafkaProducer
 
-from harness.cluster import Cluster
-from database_jobs import HOSTILE_TEXT, TABLES, Sales, read_topics, wait
+from connectors.database_jobs import HOSTILE_TEXT, TABLES, Sales, read_topics, wait
 from harness.postgres_server import PostgresServer
 
+pytestmark = pytest.mark.needs("ConnectorTestJob")
+
 UTC = datetime.timezone.utc
+LATEST = "CREATE TABLE latest (id bigint PRIMARY KEY, name text, amount bigint CHECK (amount <> 13), other int DEFAULT 7)"
 
 
 class Jobs:
     """Runs the database cases of ConnectorTestJob to the end of their input."""
 
-    def __init__(self, options, server, workers=0):
-        self.options, self.server, self.numbers = options, server, itertools.count()
-        self.cluster = Cluster(options.millrace, str(options.dir / "cluster"), 1, workers=workers)
+    def __init__(self, cluster, server):
+        self.cluster, self.server, self.numbers = cluster, server, itertools.count()
+        self.program = Path(cluster.program).with_name("ConnectorTestJob")
         self.producer = KafkaProducer(**self.cluster.kafka_python())
+
+    def close(self):
+        self.producer.close()
 
     def create(self, records, partitions=1):
         """Create a job's input, and return the job's name."""
@@ -48,7 +49,7 @@ class Jobs:
     def run(self, name, table, shape="items", key="", url=None, more=(), code=0):
         parameters = {"case": "postgres", "shape": shape, "input": name, "url": url or self.server.url, "table": table,
                       "key": key}
-        command = [self.options.jobs_dir / "ConnectorTestJob", "-b", self.cluster.bootstrap, "--name", name, "--until-end",
+        command = [self.program, "-b", self.cluster.bootstrap, "--name", name, "--until-end",
                    *(word for pair in parameters.items() for word in ("--param", "=".join(pair))), *more]
         result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
         output = result.stdout + result.stderr
@@ -63,7 +64,23 @@ class Jobs:
         return states
 
 
-def column_types(jobs, execute):
+@pytest.fixture(scope="module")
+def jobs(shared_node):
+    with (PostgresServer(settings={"timezone": "Asia/Tokyo", "datestyle": "iso, dmy"}) as server,
+          contextlib.closing(Jobs(shared_node, server)) as jobs):
+        yield jobs
+
+
+@pytest.fixture
+def execute(jobs):
+    """Run SQL in a database that is empty when the test starts."""
+    jobs.server.execute('DROP SCHEMA IF EXISTS public, "My shop" CASCADE; CREATE SCHEMA public')
+    return jobs.server.execute
+
+
+@pytest.mark.core
+@pytest.mark.parametrize("key", ["", "id"], ids=["append", "upsert"])
+def test_every_column_type_keeps_its_values(jobs, execute, key):
     execute("""CREATE SCHEMA "My shop"; CREATE TYPE mood AS ENUM ('good', 'bad');
         CREATE TABLE "My shop"."a.""b" (serial serial, id bigint UNIQUE, "Flag" boolean, small smallint, huge numeric,
             single real, ratio float8, exact numeric(30, 10), "order" text, user_id uuid, mood mood, at timestamptz,
@@ -78,16 +95,19 @@ def column_types(jobs, execute):
         (record["id"], True, -32768, 2**64 - 1, 0.1, 5e-324, decimal.Decimal(2**66), record["order"], user, "good", moment,
          moment.replace(tzinfo=None), milliseconds, moment.date(), [record["order"]], {"x": 1}, '{"a":2}') for record in records]
     table = '"My shop"."a.""b"'
-    for key in ("", "id"):
-        # Four writers start at once, and each of them finds that millrace_offsets is missing.
-        jobs.run(jobs.create([{"id": -1}, *records, {"id": 99, "ratio": 0}], partitions=4), table, shape="types", key=key)
-        *stored, last = [row[1:] for row in execute(f"SELECT * FROM {table} ORDER BY id")]
-        assert stored == expected, [pair for pair in zip(stored, expected, strict=False) if pair[0] != pair[1]][:1]
-        assert math.isnan(last[4]) and last[5] == -math.inf, last
-        execute(f"TRUNCATE {table}")
+
+    # Four writers start at once, and each of them finds that millrace_offsets is missing.
+    jobs.run(jobs.create([{"id": -1}, *records, {"id": 99, "ratio": 0}], partitions=4), table, shape="types", key=key)
+
+    *stored, last = [row[1:] for row in execute(f"SELECT * FROM {table} ORDER BY id")]
+    assert stored == expected
+    assert math.isnan(last[4])
+    assert last[5] == -math.inf
 
 
-def bad_rows(jobs, execute):
+@pytest.mark.core
+@pytest.mark.parametrize(("table", "key"), [("items", ""), ("items", "id"), ("item_view", "")], ids=["append", "upsert", "view"])
+def test_rejected_rows_are_dead_letters(jobs, execute, table, key):
     execute("""CREATE DOMAIN short AS varchar(5);
         CREATE TABLE parents (id int PRIMARY KEY); INSERT INTO parents SELECT generate_series(-1, 9);
         CREATE TABLE items (id bigint PRIMARY KEY, name short NOT NULL UNIQUE,
@@ -100,55 +120,60 @@ def bad_rows(jobs, execute):
               300: ({"amount": 2**40}, "22003"), 400: ({"amount": 10}, "23503"), 500: ({"name": "1"}, "23505"),
               501: ({"name": "no"}, "P0001"), **dict.fromkeys(range(800, 1000), ({"amount": -1}, "23514"))}
     records = [{"id": index, "name": str(index), "amount": 1, **faults.get(index, [{}])[0]} for index in range(1000)]
-    for table, key in (("items", ""), ("items", "id"), ("item_view", "")):
-        name = jobs.create(records)
-        assert "server notice" not in jobs.run(name, table, key=key)
-        assert jobs.states(name) == {index: state for index, (_, state) in faults.items()}, jobs.states(name)
-        assert execute("SELECT id FROM items ORDER BY id") == [(index,) for index in range(1000) if index not in faults]
-        execute("TRUNCATE items")
+
+    name = jobs.create(records)
+    assert "server notice" not in jobs.run(name, table, key=key)
+    assert jobs.states(name) == {index: state for index, (_, state) in faults.items()}
+    assert execute("SELECT id FROM items ORDER BY id") == [(index,) for index in range(1000) if index not in faults]
 
 
-def upserts(jobs, execute):
-    execute("CREATE TABLE latest (id bigint PRIMARY KEY, name text, amount bigint CHECK (amount <> 13), other int DEFAULT 7)")
+@pytest.mark.core
+def test_upserts_and_deletions(jobs, execute):
+    execute(LATEST)
     name = jobs.create([{"id": index % 10, "amount": index} for index in range(100)], partitions=3)
     jobs.run(name, "Latest", shape="state", key="id")
     assert execute("SELECT id, amount, other FROM latest ORDER BY id") == [(index, 90 + index, 7) for index in range(10)]
+
     jobs.send(name, [*({"id": index} for index in range(9)), {"id": 3, "amount": 1}])
     jobs.run(name, "Latest", shape="state", key="id")
     assert execute("SELECT id, amount FROM latest ORDER BY id") == [(3, 1), (9, 99)]
 
-    # If a key's last change is bad, the one before it counts.
+
+@pytest.mark.core
+def test_key_keeps_the_change_before_a_rejected_one(jobs, execute):
+    execute(LATEST)
+    execute("INSERT INTO latest (id, amount) VALUES (3, 1)")
+
     name = jobs.create([{"id": 3, "amount": 11}, {"id": 3, "amount": 12}, {"id": 3, "amount": 13}])
     jobs.run(name, "latest", key="id")
-    assert execute("SELECT amount FROM latest WHERE id = 3") == [(12,)] and jobs.states(name) == {3: "23514"}
+    assert execute("SELECT amount FROM latest WHERE id = 3") == [(12,)]
+    assert jobs.states(name) == {3: "23514"}
 
+
+@pytest.mark.core
+def test_keys_that_only_the_database_finds_equal(jobs, execute):
     execute("CREATE TABLE prices (id bigint, name numeric PRIMARY KEY, amount bigint)")
     jobs.run(jobs.create([{"id": 1, "name": "1.0"}, {"id": 2, "name": "1.00"}]), "prices", key="name")
-    assert execute("SELECT id FROM prices") == [(2,)], "keys that only the database finds equal"
+    assert execute("SELECT id FROM prices") == [(2,)]
 
 
-def stuck_session(jobs, execute):
+@pytest.mark.core
+def test_stuck_session_is_terminated(jobs, execute):
     """The sink gives up a session that does not respond, and terminates it to get its lock."""
     execute("""CREATE TABLE slow (id bigint, name text, amount bigint); CREATE SEQUENCE attempts;
         CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
             IF nextval('attempts') = 1 THEN PERFORM pg_sleep(600); END IF; RETURN new; END $$;
         CREATE TRIGGER hang BEFORE INSERT ON slow FOR EACH ROW EXECUTE FUNCTION hang()""")
+
     output = jobs.run(jobs.create([{"id": 1}]), "slow", more=["--param", "timeout=2s"])
-    assert "did not respond within" in output and "terminated the database session" in output, output
+    assert "did not respond within" in output
+    assert "terminated the database session" in output
     assert execute("SELECT id FROM slow") == [(1,)]
 
 
-def rows(options):
-    with PostgresServer(settings={"timezone": "Asia/Tokyo", "datestyle": "iso, dmy"}) as server:
-        jobs = Jobs(options, server)
-        for test in (column_types, bad_rows, upserts, stuck_session):
-            test(jobs, server.execute)
-
-
-def setup(options):
+def test_errors_suggest_the_missing_table_column_index_and_privileges(cluster):
     """Runs the SQL that each error suggests, until the job succeeds."""
-    with PostgresServer(settings={"synchronous_commit": "off"}) as server:
-        jobs = Jobs(options, server)
+    with PostgresServer(settings={"synchronous_commit": "off"}) as server, contextlib.closing(Jobs(cluster(), server)) as jobs:
         name = jobs.create([{"id": index} for index in range(20)], partitions=4)
         server.execute("CREATE USER loader")
         url = server.url.replace(server.USER, "loader")
@@ -179,13 +204,13 @@ def command_lines():
             pass
 
 
-def secure(options):
+@pytest.mark.needs("FilesToDatabase")
+def test_tls_and_password_through_a_worker_kill_and_a_database_restart(millrace, cluster, directory):
     marker = uuid.uuid4().hex
-    password, secrets = f"{marker} 'p@ss:/\\", options.dir / "secrets"
+    password, secrets = f"{marker} 'p@ss:/\\", directory / "secrets"
     secrets.mkdir()
-    with PostgresServer(password=password, tls=True) as server:
-        jobs = Jobs(options, server, workers=2)
-        cluster, name, outputs = jobs.cluster, jobs.create([{"id": 1}]), []
+    with PostgresServer(password=password, tls=True) as server, contextlib.closing(Jobs(cluster(workers=2), server)) as jobs:
+        name, outputs = jobs.create([{"id": 1}]), []
         url = f"{server.url}?sslmode=verify-full&sslrootcert={server.certificate}"
 
         def refused(url, expected):
@@ -193,7 +218,7 @@ def secure(options):
             assert expected in outputs[-1], outputs[-1]
 
         def job_command(verb, *arguments):
-            command = [options.millrace, "job", verb, "-b", cluster.bootstrap, *arguments]
+            command = [millrace, "job", verb, "-b", jobs.cluster.bootstrap, *arguments]
             result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
             # `job describe` exits with code 2 while a connector fails.
             assert result.returncode == 0 or (verb, result.returncode) == ("describe", 2), result
@@ -208,9 +233,9 @@ def secure(options):
         refused(url, "password authentication failed")
 
         server.execute(";".join(TABLES))
-        sales = Sales(options.dir / "input")
+        sales = Sales(directory / "input")
         sales.add_file()
-        job_command("submit", options.jobs_dir / "FilesToDatabase", "--name", "load", "--", "--lanes", "2", "--secrets-dir",
+        job_command("submit", millrace.with_name("FilesToDatabase"), "--name", "load", "--", "--lanes", "2", "--secrets-dir",
                     secrets, "--param", f"directory={sales.directory}", "--param", f"database={url}")
         wait("the error in `job describe`", lambda: "password authentication failed" in job_command("describe", "load"))
         (secrets / "database-password").write_text(f"{password}\n")
@@ -223,7 +248,7 @@ def secure(options):
             sales.add_file()
             wait("a blocked writer", lambda: server.execute("SELECT pid FROM pg_locks WHERE NOT granted"))
             workers = json.loads(job_command("describe", "load", "-o", "json"))["workers"]
-            cluster.local("kill", next(worker["name"] for worker in workers if worker["running"]))
+            jobs.cluster.local("kill", next(worker["name"] for worker in workers if worker["running"]))
         sales.add_file()
         sales.wait_until_stored(server.execute)
         sales.add_file()
@@ -231,27 +256,10 @@ def secure(options):
         server.start()
         sales.add_file()
         sales.wait_until_stored(server.execute)
-        sales.check_dead_letters(cluster, "load")
+        sales.check_dead_letters(jobs.cluster, "load")
 
         job_command("logs", "load")
         assert not any(marker in output for output in outputs), "the password is in a command's output"
         # The directory has all topics and the logs of the broker, the workers and the job.
-        for path in Path(cluster.folder).rglob("*"):
+        for path in Path(jobs.cluster.folder).rglob("*"):
             assert not path.is_file() or marker.encode() not in path.read_bytes(), f"the password is in {path}"
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    parser.add_argument("--jobs-dir", type=Path, help="the directory of the executables (default: that of --millrace)")
-    tests = {test.__name__: test for test in (rows, setup, secure)}
-    parser.add_argument("test", choices=tests)
-    options = parser.parse_args()
-    options.jobs_dir = options.jobs_dir or Path(options.millrace).parent
-    tests[options.test](options)
-    print(f"{options.test}: ok")
-
-
-if __name__ == "__main__":
-    main()

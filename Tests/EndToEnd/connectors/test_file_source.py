@@ -3,7 +3,6 @@
 Each fault strikes as soon as the job has delivered the first rows of a new set of files. Then a truncated gzip file
 must stop the source until the complete file replaces it.
 """
-import argparse
 import contextlib
 import csv
 import gzip
@@ -16,30 +15,33 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
-from harness.cluster import Cluster
+from connectors.soak_round import soak_round
+from harness import soak
 from harness.waiting import wait_until
+
+pytestmark = pytest.mark.needs("ConnectorTestJob")
 
 TIMEOUT = 200
 FREEZE_SECONDS = 20
-WORKERS = ("worker-1", "worker-2")
+ROWS_PER_FILE = 40_000
 DIALECTS = [(",", "\n", "utf-8", ""), (";", "\r\n", "utf-8-sig", ".gz"), ("\t", "\r\n", "utf-16", "")]
 NOTES = ["", "plain", 'a "quote"', "two\nlines", "two\r\nlines", ",;\t|", " padded ", "back\\slash", "é😀", "x" * 300]
 
 
 class Scenario:
-    def __init__(self, options):
-        self.options, self.chance = options, random.Random(options.seed)
-        self.input = options.dir / "input"
-        self.input.mkdir(parents=True)
-        self.cluster = Cluster(options.millrace, str(options.dir / "cluster"), 1, workers=len(WORKERS))
+    def __init__(self, cluster, directory, seed):
+        self.cluster, self.directory, self.chance = cluster, directory, random.Random(seed)
+        self.input = directory / "input"
+        self.input.mkdir()
         self.expected, self.bad_locations, self.rows, self.errors, self.files = [], [], [], [], 0
         self.consumer = Consumer(self.cluster.librdkafka(group_id="check", isolation_level="read_committed"))
 
     def job(self, verb, *words):
-        command = [self.options.millrace, "job", verb, "-b", self.cluster.bootstrap, *map(str, words)]
+        command = [self.cluster.program, "job", verb, "-b", self.cluster.bootstrap, *map(str, words)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
         assert verb != "submit" or done.returncode == 0, done.stderr
         return done.stdout
@@ -52,8 +54,8 @@ class Scenario:
         self.chance.shuffle(header)
         writer = csv.DictWriter(text, header, delimiter=separator, lineterminator=ending)
         writer.writeheader()
-        for index in range(self.options.rows):
-            cents = "many" if index == self.options.rows // 2 else self.chance.randint(-10**12, 10**12)
+        for index in range(ROWS_PER_FILE):
+            cents = "many" if index == ROWS_PER_FILE // 2 else self.chance.randint(-10**12, 10**12)
             writer.writerow({"ID": self.files * 10**7 + index, "Customer Name": self.chance.choice(NOTES),
                              "cents": cents, "note": self.chance.choice(NOTES), "unused": self.chance.choice(NOTES)})
         reader, line = csv.DictReader(io.StringIO(text.getvalue(), newline=""), delimiter=separator), 2
@@ -91,7 +93,7 @@ class Scenario:
     def start(self):
         self.cluster.admin.create_topics([NewTopic("rows", 1, 1)])["rows"].result(30)
         parameters = ["case=read-files", "format=csv", f"directory={self.input}", "topic=rows"]
-        program = self.options.program or Path(self.options.millrace).parent / "ConnectorTestJob"
+        program = Path(self.cluster.program).with_name("ConnectorTestJob")
         self.job("submit", program, "--name", "J", "--", *(word for text in parameters for word in ("--param", text)))
         self.wait("the errors topic", lambda: "J.errors" in self.cluster.admin.list_topics(timeout=30).topics)
         partitions = self.cluster.admin.list_topics(timeout=30).topics["J.errors"].partitions
@@ -108,7 +110,7 @@ class Scenario:
         found = []
         for process in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                if (process / "cwd").readlink().is_relative_to(self.options.dir.resolve()) and (
+                if (process / "cwd").readlink().is_relative_to(self.directory.resolve()) and (
                         b"case=read-files" in (process / "cmdline").read_bytes()):
                     found.append(int(process.name))
         return found
@@ -142,30 +144,30 @@ class Scenario:
         self.publish(name, content)
         self.wait_for_all_rows()
 
-    def run(self):
-        self.start()
-        for fault in self.options.faults.split(","):
-            self.strike(fault)
-        self.replace_truncated_file()
-        self.consumer.close()
-        for found, expected in zip(self.rows, self.expected, strict=True):
-            assert found == expected, f"{found} instead of {expected}"
-        for message, location in zip(self.errors, self.bad_locations, strict=True):
-            headers = [value.decode() for _, value in message.headers()]
-            assert b"many" in message.value() and any(location in value for value in headers), (location, headers)
-        print(f"{len(self.rows)} rows of {self.files} files: ok")
+
+def read_through(faults, cluster, directory, seed=1):
+    scenario = Scenario(cluster(workers=2), directory, seed)
+    with contextlib.closing(scenario.consumer):
+        scenario.start()
+        for fault in faults:
+            scenario.strike(fault)
+        scenario.replace_truncated_file()
+
+    for found, expected in zip(scenario.rows, scenario.expected, strict=True):
+        assert found == expected
+
+    for message, location in zip(scenario.errors, scenario.bad_locations, strict=True):
+        assert b"many" in message.value()
+        assert location in "\n".join(value.decode() for _, value in message.headers())
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    parser.add_argument("--program", help="ConnectorTestJob (default: in the directory of --millrace)")
-    parser.add_argument("--faults", default="kill", help="a list of kill, freeze and broker")
-    parser.add_argument("--rows", type=int, default=40_000, help="rows per file")
-    parser.add_argument("--seed", type=int, default=1)
-    Scenario(parser.parse_args()).run()
+@pytest.mark.core
+def test_each_row_is_read_once_through_a_worker_kill(cluster, directory):
+    read_through(["kill"], cluster, directory)
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.soak
+def test_source_through_kills_and_freezes(millrace, directory):
+    for seed in soak.seeds(2):
+        with soak_round(millrace, directory) as (cluster, work):
+            read_through(["kill", "freeze", "broker", "kill"], cluster, work, seed)

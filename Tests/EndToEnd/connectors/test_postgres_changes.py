@@ -1,5 +1,4 @@
 """Change data capture from a real PostgreSQL server: values and refusals in the shell, and recovery in a Swift job."""
-import argparse
 import base64
 import contextlib
 import json
@@ -12,20 +11,17 @@ import socketserver
 import subprocess
 import threading
 import time
-from pathlib import Path
 
+import pytest
 from confluent_kafka.admin import NewTopic
-from database_jobs import HOSTILE_TEXT, read_topics, wait
-from harness.cluster import Cluster
+
+from connectors.database_jobs import HOSTILE_TEXT, read_topics, wait
 from harness.postgres_server import PostgresServer
 from harness.waiting import wait_for_value, wait_until
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--millrace", type=Path, required=True)
-parser.add_argument("--dir", type=Path, required=True)
-parser.add_argument("scenario", choices=["shell", "job", "upgrade", "many"])
-options = parser.parse_args()
-
+# None of these defaults may affect a value.
+UNUSUAL_DEFAULTS = {"fsync": "off", "DateStyle": "German", "TimeZone": "Asia/Kolkata", "bytea_output": "escape",
+                    "extra_float_digits": "0"}
 # It cannot be compressed, so the server stores it outside the row.
 LARGE = base64.b64encode(os.urandom(30_000)).decode()
 # The type and the text in PostgreSQL, the declared type, and the JSON that the shell prints.
@@ -82,76 +78,138 @@ def declaration(server, name, table, columns="id INT", user=PostgresServer.USER,
             'database-name' = 'postgres', 'table-name' = '{table}' {more});"""
 
 
-def shell_command(server, *arguments, **more):
-    return [options.millrace, "sql", "-o", "json", declaration(server, "t", *arguments, **more) + " SELECT * FROM t"]
-
-
 def execute(command, error=None):
     result = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
-    assert result.returncode == (1 if error else 0) and (error or "") in result.stderr, f"{error}: {result.stderr}"
+    assert result.returncode == (1 if error else 0), result.stderr
+    assert (error or "") in result.stderr
     return result
 
 
-@contextlib.contextmanager
-def following(command, stderr=None):
-    """Run a query, and yield a function that waits until its changes add up to the given rows."""
-    path = options.dir / "query.log"
+class Shell:
+    """Reads tables of one server with `millrace sql`."""
 
-    def current():
-        assert query.poll() is None, "the query has ended"
-        rows = []
-        for change in map(json.loads, path.read_bytes().split(b"\n")[:-1]):
-            (rows.append if change["op"].startswith("+") else rows.remove)(tuple(change["row"].values()))
-        return sorted(rows, key=lambda row: row[0])
+    def __init__(self, millrace, directory, server):
+        self.millrace, self.directory, self.server = millrace, directory, server
 
-    with path.open("wb") as output, subprocess.Popen(command, stdout=output, stderr=stderr) as query:
-        try:
-            yield lambda expected: wait_for_value(f"the rows {expected}"[:2000], current, expected.__eq__)
-        finally:
-            query.kill()
+    def command(self, *arguments, **more):
+        return [self.millrace, "sql", "-o", "json", declaration(self.server, "t", *arguments, **more) + " SELECT * FROM t"]
+
+    def refused(self, error, *arguments, **more):
+        return execute(self.command(*arguments, **more), error).stderr
+
+    def apply_fix(self, error, *arguments, **more):
+        """Run the statement that an error suggests."""
+        self.server.execute(self.refused(error, *arguments, **more).split("run: ")[1].splitlines()[0])
+
+    @contextlib.contextmanager
+    def following(self, command, stderr=None):
+        """Run a query, and yield a function that waits until its changes add up to the given rows."""
+        path = self.directory / "query.log"
+
+        def current():
+            assert query.poll() is None, "the query has ended"
+            rows = []
+            for change in map(json.loads, path.read_bytes().split(b"\n")[:-1]):
+                (rows.append if change["op"].startswith("+") else rows.remove)(tuple(change["row"].values()))
+            return sorted(rows, key=lambda row: row[0])
+
+        with path.open("wb") as output, subprocess.Popen(command, stdout=output, stderr=stderr) as query:
+            try:
+                yield lambda expected: wait_for_value(f"the rows {expected}"[:2000], current, expected.__eq__)
+            finally:
+                query.kill()
 
 
-def check_refusals(server):
-    def refused(error, *arguments, **more):
-        return execute(shell_command(server, *arguments, **more), error).stderr
+@pytest.fixture(scope="module")
+def server():
+    with PostgresServer(settings={**UNUSUAL_DEFAULTS, "wal_level": "logical"}) as server:
+        server.execute("""
+            CREATE TABLE plain (id int PRIMARY KEY, note text, twice int GENERATED ALWAYS AS (id * 2) STORED);
+            CREATE TABLE keyless (id int); CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE);
+            CREATE TABLE whole (id int); ALTER TABLE whole REPLICA IDENTITY FULL;
+            CREATE TABLE other (id int, code int PRIMARY KEY); CREATE UNLOGGED TABLE unlogged (id int PRIMARY KEY);
+            CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
+            ALTER TABLE part REPLICA IDENTITY NOTHING; INSERT INTO plain VALUES (1);
+            CREATE PUBLICATION inserts FOR TABLE plain WITH (publish = 'insert')""")
+        yield server
 
-    server.execute("""
-        CREATE TABLE plain (id int PRIMARY KEY, note text, twice int GENERATED ALWAYS AS (id * 2) STORED);
-        CREATE TABLE keyless (id int); CREATE TABLE deferred (id int PRIMARY KEY DEFERRABLE);
-        CREATE TABLE other (id int, code int PRIMARY KEY); CREATE UNLOGGED TABLE unlogged (id int PRIMARY KEY);
-        CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT;
-        ALTER TABLE part REPLICA IDENTITY NOTHING; CREATE ROLE reader LOGIN; INSERT INTO plain VALUES (1)""")
-    refused("ALTER SYSTEM SET wal_level = logical", "plain")
-    assert json.loads(execute([*shell_command(server, "plain"), "--bounded"]).stdout) == {"id": 1}
-    server.execute("ALTER SYSTEM SET wal_level = logical")
-    server.stop()
-    server.start()
-    for table in ("keyless", "deferred", "parted"):
-        refused("ADD PRIMARY KEY", table)
-    refused("declare PRIMARY KEY (code)", "other")
-    refused("SET LOGGED", "unlogged")
-    refused("does not exist", "absent")
-    refused("has no column 'absent'", "plain", "id INT, absent INT")
-    refused("is generated", "plain", "id INT, twice INT")
-    refused("is text; declare", "plain", "id INT, note INT")
-    refused("lowercase letters", "plain", more=", 'slot.name' = 'a-b'")
-    assert not server.execute("SELECT 1 FROM pg_publication")
-    server.execute("CREATE PUBLICATION inserts FOR TABLE plain WITH (publish = 'insert')")
-    refused("omits operations", "plain", more=", 'publication.name' = 'inserts'")
+
+@pytest.fixture(scope="module")
+def shell(millrace, shared_directory, server):
+    return Shell(millrace, shared_directory, server)
+
+
+@pytest.fixture
+def database():
+    """A server for one test, whose job leaves a replication slot."""
+    with PostgresServer(settings={"fsync": "off", "wal_level": "logical"}) as server:
+        yield server
+
+
+def test_only_a_bounded_query_works_without_logical_wal(millrace, shared_directory):
+    with PostgresServer(settings=UNUSUAL_DEFAULTS) as server:
+        server.execute("CREATE TABLE plain (id int PRIMARY KEY, note text, twice int GENERATED ALWAYS AS (id * 2) STORED)")
+        server.execute("INSERT INTO plain VALUES (1)")
+        shell = Shell(millrace, shared_directory, server)
+
+        shell.refused("ALTER SYSTEM SET wal_level = logical", "plain")
+        assert json.loads(execute([*shell.command("plain"), "--bounded"]).stdout) == {"id": 1}
+        assert server.execute("SELECT pubname FROM pg_publication") == []
+
+        server.execute("ALTER SYSTEM SET wal_level = logical")
+        server.stop()
+        server.start()
+        with shell.following(shell.command("plain")) as expect:
+            expect([(1,)])
+
+
+@pytest.mark.parametrize(("table", "options", "error"), [
+    pytest.param("keyless", {}, "ADD PRIMARY KEY", id="no_key"),
+    pytest.param("deferred", {}, "ADD PRIMARY KEY", id="deferrable_key"),
+    pytest.param("parted", {}, "ADD PRIMARY KEY", id="partition_without_identity"),
+    pytest.param("other", {}, "declare PRIMARY KEY (code)", id="other_key"),
+    pytest.param("whole", {}, "remove PRIMARY KEY", id="key_only_declared"),
+    pytest.param("unlogged", {}, "SET LOGGED", id="unlogged"),
+    pytest.param("absent", {}, "does not exist", id="missing_table"),
+    pytest.param("plain", {"columns": "id INT, absent INT"}, "has no column 'absent'", id="missing_column"),
+    pytest.param("plain", {"columns": "id INT, twice INT"}, "is generated", id="generated_column"),
+    pytest.param("plain", {"columns": "id INT, note INT"}, "is text; declare", id="wrong_type"),
+    pytest.param("plain", {"more": ", 'slot.name' = 'a-b'"}, "lowercase letters", id="slot_name"),
+    pytest.param("plain", {"more": ", 'publication.name' = 'inserts'"}, "omits operations", id="partial_publication")])
+def test_refused_table_creates_no_publication(shell, server, table, options, error):
+    publications = "SELECT pubname FROM pg_publication ORDER BY 1"
+    before = server.execute(publications)
+
+    shell.refused(error, table, **options)
+
+    assert server.execute(publications) == before
+
+
+def test_errors_suggest_the_missing_privileges(shell, server):
+    server.execute("CREATE TABLE guarded (LIKE plain INCLUDING ALL); INSERT INTO guarded VALUES (1); CREATE ROLE reader LOGIN")
+
     for fix in ("GRANT SELECT", "CREATE PUBLICATION", "REPLICATION"):
-        server.execute(refused(fix, "plain", user="reader").split("run: ")[1].splitlines()[0])
-    with following(shell_command(server, "plain", user="reader")) as expect:
+        shell.apply_fix(fix, "guarded", user="reader")
+
+    with shell.following(shell.command("guarded", user="reader")) as expect:
         expect([(1,)])
-    server.execute("ALTER TABLE part REPLICA IDENTITY DEFAULT; CREATE PUBLICATION everything FOR ALL TABLES")
+
+
+def test_publication_serves_either_a_table_or_its_partitions(shell, server):
+    server.execute("""
+        CREATE TABLE parent (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE child PARTITION OF parent DEFAULT;
+        CREATE PUBLICATION everything FOR ALL TABLES""")
     everything = ", 'publication.name' = 'everything'"
-    server.execute(refused("publish_via_partition_root", "parted", more=everything).split("run: ")[1].splitlines()[0])
-    refused("as those of its parent", "part", more=everything)
-    server.execute("DROP PUBLICATION everything; ALTER TABLE keyless REPLICA IDENTITY FULL")
-    refused("remove PRIMARY KEY", "keyless")
+
+    try:
+        shell.apply_fix("publish_via_partition_root", "parent", more=everything)
+        shell.refused("as those of its parent", "child", more=everything)
+    finally:
+        server.execute("DROP PUBLICATION everything")
 
 
-def check_values(server):
-    """The snapshot and the stream give equal values. The names need quoting."""
+def test_snapshot_and_stream_give_equal_values(shell, server):
+    """The names need quoting."""
     name, table = "Va'l\"; --.x", '"Va\'l""; --.x"'
     columns = ", ".join(f'"c""{index}:" {value[0]}' for index, value in enumerate(VALUES))
     declared = ", ".join(f'`c"{index}:` {value[2]}' for index, value in enumerate(VALUES))
@@ -164,19 +222,19 @@ def check_values(server):
             rows.append((len(rows), *shown))
 
     insert()
-    with following(shell_command(server, name, f"id INT, {declared}")) as expect:
+    with shell.following(shell.command(name, f"id INT, {declared}")) as expect:
         expect(rows)
         insert()
         expect(rows)
 
 
-def check_statements(server):
+def test_query_follows_every_kind_of_statement(shell, server):
     server.execute(f"""
         CREATE TABLE notes (id int PRIMARY KEY, body text, n int) PARTITION BY RANGE (id);
         CREATE TABLE low PARTITION OF notes FOR VALUES FROM (0) TO (100);
         CREATE TABLE high (n int, body text, id int NOT NULL); ALTER TABLE notes ATTACH PARTITION high DEFAULT;
         INSERT INTO notes VALUES (1, '{LARGE}', 0), (2, 'small', 0), (100, '{LARGE[::-1]}', 0)""")
-    with following(shell_command(server, "notes", "id INT, body STRING, n BIGINT")) as expect:
+    with shell.following(shell.command("notes", "id INT, body STRING, n BIGINT")) as expect:
         for statement in [
                 "SELECT 1", "UPDATE notes SET n = 1", "UPDATE notes SET id = id + 10; UPDATE notes SET id = id + 10",
                 "UPDATE notes SET id = 200 WHERE id = 21", "ALTER TABLE notes ADD extra int; DELETE FROM notes WHERE id = 22",
@@ -187,7 +245,7 @@ def check_statements(server):
     wait("the temporary slots to end", lambda: not server.execute("SELECT 1 FROM pg_replication_slots"))
 
 
-def check_time_zone(server):
+def test_times_use_the_scripts_zone(shell, server):
     """The two instants of the key have the same wall time."""
     server.execute("""
         CREATE TABLE times (id timestamptz PRIMARY KEY, wall timestamp, day date, same timestamp, many timestamptz[]);
@@ -196,23 +254,23 @@ def check_time_zone(server):
     row = ("2026-10-25T02:30:00.250", "2026-01-02T11:00:00Z", "2026-07-01T22:00:00Z", "2026-01-02T12:00:00",
            ["2026-01-02T13:00:00", "9999-12-31T00:00:00"])
     columns = "id TIMESTAMP(3), wall TIMESTAMP_LTZ(0), `day` TIMESTAMP_LTZ(0), same TIMESTAMP(0), many ARRAY<TIMESTAMP(0)>"
-    *command, script = shell_command(server, "times", columns, key="")
+    *command, script = shell.command("times", columns, key="")
     command.append(f"SET 'table.local-time-zone' = 'Europe/Berlin'; {script}")
     assert tuple(json.loads(execute([*command, "--bounded"]).stdout).values()) == row
-    with following(command) as expect:
+    with shell.following(command) as expect:
         expect([row])
         server.execute("INSERT INTO times SELECT id + '1 hour', wall, day, same, many FROM times")
         expect([row, row])
 
 
-def check_repeated_rows(server):
+def test_table_without_a_key_keeps_repeated_rows(shell, server):
     server.execute(f"""
         CREATE TABLE bag (n int, body text, ignored int); ALTER TABLE bag REPLICA IDENTITY FULL;
         INSERT INTO bag VALUES (1, 'a', 0), (1, 'a', 1), (1, 'a', 2), (2, '{LARGE}', 0), (3, NULL, 0)""")
-    command = shell_command(server, "bag", "n INT, body STRING", key="")
+    command = shell.command("bag", "n INT, body STRING", key="")
     # The planner must not assume that the rows are unique.
     command[-1] = command[-1].replace("SELECT * FROM t", "SELECT n, MAX(body), COUNT(*) FROM t GROUP BY n")
-    with following(command) as expect:
+    with shell.following(command) as expect:
         for statement in ["SELECT 1", "DELETE FROM bag WHERE ignored = 1; UPDATE bag SET n = 4 WHERE n = 2",
                           "UPDATE bag SET ignored = 7; INSERT INTO bag VALUES (3), (3)",
                           "TRUNCATE bag; INSERT INTO bag VALUES (3)"]:
@@ -220,12 +278,12 @@ def check_repeated_rows(server):
             expect(server.execute("SELECT n, max(body), count(*) FROM bag GROUP BY n ORDER BY n"))
 
 
-def check_latest_offset(server):
+def test_latest_offset_skips_the_first_snapshot(shell, server):
     server.execute(f"""CREATE TABLE late (id int PRIMARY KEY, body text); ALTER TABLE late REPLICA IDENTITY FULL;
                        INSERT INTO late VALUES (1, 'a'), (2, 'b'), (3, '{LARGE}')""")
     wait("the earlier queries to end", lambda: not server.execute("SELECT 1 FROM pg_stat_replication"))
     latest = ", 'scan.startup.mode' = 'latest-offset'"
-    with following(shell_command(server, "late", "id INT, body STRING", more=latest)) as expect:
+    with shell.following(shell.command("late", "id INT, body STRING", more=latest)) as expect:
         wait("the stream", lambda: server.execute("SELECT 1 FROM pg_stat_replication WHERE state = 'streaming'"))
         server.execute("DELETE FROM late WHERE id = 2; UPDATE late SET id = 4 WHERE id = 3")
         expect([(4, LARGE)])
@@ -233,18 +291,18 @@ def check_latest_offset(server):
         expect([(1, "a"), (4, LARGE), (5, None)])
 
 
-def check_outside_changes(server):
+def test_unreported_changes_cause_a_new_snapshot(millrace, directory, shell, server):
     """One query reads more tables than the server has slots. One of them is a partition of another."""
     for name, (kind, value, _, _) in OUTSIDE_CHANGES.items():
         parts = "PARTITION BY RANGE (id); CREATE TABLE {t}_a PARTITION OF {t} FOR VALUES FROM (0) TO (10)" * name.startswith("p_")
         server.execute(f"""
             CREATE TYPE {{t}}_e AS ENUM ('payed'); CREATE DOMAIN {{t}}_d AS {{t}}_e; CREATE TYPE {{t}}_c AS (x int);
             CREATE TABLE {{t}} (id int PRIMARY KEY, v {kind}) {parts}; INSERT INTO {{t}} VALUES (1, '{value}')""".format(t=name))
-    names, log = [*OUTSIDE_CHANGES, "p_created_a"], options.dir / "warnings.log"
+    names, log = [*OUTSIDE_CHANGES, "p_created_a"], directory / "warnings.log"
     script = "".join(declaration(server, name, name, "id INT, v STRING") for name in names)
     query = " UNION ALL ".join(f"SELECT '{name} ' || CAST(id AS VARCHAR(9)) AS k, CAST(v AS VARCHAR(99)) FROM {name}"
                                for name in names)
-    with log.open("w") as stderr, following([options.millrace, "sql", "-o", "json", script + query], stderr) as expect:
+    with log.open("w") as stderr, shell.following([millrace, "sql", "-o", "json", script + query], stderr) as expect:
         expect(sorted(server.execute(query)))
         for name, (_, _, change, _) in OUTSIDE_CHANGES.items():
             server.execute(change.format(t=name))
@@ -277,114 +335,135 @@ class CuttingRelay(socketserver.BaseRequestHandler):
             time.sleep(0.3)
 
 
-def check_job(server):
-    cluster = Cluster(str(options.millrace), str(options.dir / "cluster"), 1)
-    cluster.admin.create_topics([NewTopic("changes", 1, 1)])["changes"].result(30)
-    relay = socketserver.ThreadingTCPServer(("127.0.0.1", 0), CuttingRelay)
-    relay.target, relay.cuts, relay.daemon_threads = server.port, [100_000], True
-    threading.Thread(target=relay.serve_forever, daemon=True).start()
-    url, seen = server.url.replace(str(server.port), str(relay.server_address[1])), []
+@pytest.fixture
+def relay(database):
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), CuttingRelay) as relay:
+        relay.target, relay.cuts, relay.daemon_threads = database.port, [], True
+        threading.Thread(target=relay.serve_forever, daemon=True).start()
+        yield relay
+        relay.shutdown()
+
+
+@pytest.mark.core
+@pytest.mark.needs("ConnectorTestJob")
+def test_job_recovers_from_lost_connections_and_a_lost_slot(millrace, cluster, database, relay):
+    node = cluster()
+    node.admin.create_topics([NewTopic("changes", 1, 1)])["changes"].result(30)
+    url, seen = database.url.replace(str(database.port), str(relay.server_address[1])), []
 
     def command(name="cdc", lost="stop"):
-        return [options.millrace.with_name("ConnectorTestJob"), "-b", cluster.bootstrap, "--name", name, "--lanes", "2",
+        return [millrace.with_name("ConnectorTestJob"), "-b", node.bootstrap, "--name", name, "--lanes", "2",
                 "--param", "case=postgres-changes", "--param", f"url={url}", "--param", f"lost={lost}", "--until-end"]
 
     def new_changes(**more):
         """Run the job to the end, and return the amounts before and after each change."""
         execute(command(**more))
         assert not relay.cuts
-        assert server.execute("TABLE copy ORDER BY id") == server.execute("TABLE items ORDER BY id")
-        added = [json.loads(record.value) for record in read_topics(cluster, ["changes"])[len(seen):]]
+        assert database.execute("TABLE copy ORDER BY id") == database.execute("TABLE items ORDER BY id")
+        added = [json.loads(record.value) for record in read_topics(node, ["changes"])[len(seen):]]
         seen.extend(added)
         return [tuple(change.get(side, {}).get("amount") for side in ("before", "after")) for change in added]
 
-    server.execute(f"""
+    database.execute(f"""
         CREATE TABLE items (id bigint PRIMARY KEY, name text, amount bigint); CREATE TABLE copy (LIKE items INCLUDING ALL);
         INSERT INTO items VALUES (0, '{LARGE}', 0);
         INSERT INTO items SELECT n, repeat('x', 200), n FROM generate_series(1, 999) n""")
+    relay.cuts.append(100_000)
     assert new_changes() == [(None, n) for n in range(1000)], "an interrupted snapshot"
+
     relay.cuts += [100_000, 200_000]
-    server.execute("UPDATE items SET amount = amount + 1 WHERE id = 1;" * 1000 + "UPDATE items SET id = -1 WHERE id = 0")
+    database.execute("UPDATE items SET amount = amount + 1 WHERE id = 1;" * 1000 + "UPDATE items SET id = -1 WHERE id = 0")
     assert new_changes() == [*((n, n + 1) for n in range(1, 1001)), (0, None), (None, 0)], "an interrupted transaction"
-    server.execute("ALTER TABLE items ALTER amount TYPE bigint USING CASE id WHEN 2 THEN 200 ELSE amount END")
+
+    database.execute("ALTER TABLE items ALTER amount TYPE bigint USING CASE id WHEN 2 THEN 200 ELSE amount END")
     assert new_changes() == [(2, 200)], "a conversion while the job is stopped"
+
     execute(command(name="other"), "this job has not created it")
-    server.execute("SELECT pg_drop_replication_slot('items')")
-    server.execute("DELETE FROM items WHERE id = 5; UPDATE items SET amount = -6 WHERE id = 6")
+
+    database.execute("SELECT pg_drop_replication_slot('items')")
+    database.execute("DELETE FROM items WHERE id = 5; UPDATE items SET amount = -6 WHERE id = 6")
     execute(command(), "is missing; to take a new snapshot and correct the results, run: millrace job resync cdc")
     assert new_changes(lost="skip") == [(6, -6), (5, None)], "a new snapshot"
-    server.execute("DELETE FROM items WHERE id = 7")
-    server.execute("SELECT pg_replication_slot_advance('items', pg_current_wal_lsn())")
+
+    database.execute("DELETE FROM items WHERE id = 7")
+    database.execute("SELECT pg_replication_slot_advance('items', pg_current_wal_lsn())")
     execute(command(), "another client has advanced")
-    deleted = execute([options.millrace, "job", "delete", "cdc", "--yes", "-b", cluster.bootstrap])
+
+    deleted = execute([millrace, "job", "delete", "cdc", "--yes", "-b", node.bootstrap])
     assert "pg_drop_replication_slot('items')" in deleted.stderr, deleted
 
 
-def check_upgrade(server):
+@pytest.mark.slow
+def test_copy_stays_exact_through_an_upgrade_and_a_rescale(millrace, cluster, directory, database):
     """State on disk, a row of 3 MB, an added column, a rescale, and a TRUNCATE that takes several transactions."""
-    cluster, script = Cluster(str(options.millrace), str(options.dir / "cluster"), 1, workers=1), options.dir / "wide.sql"
+    node, script = cluster(workers=1), directory / "wide.sql"
 
     def job(*words):
-        return execute([options.millrace, "job", *words, "-b", cluster.bootstrap]).stdout
+        return execute([millrace, "job", *words, "-b", node.bootstrap]).stdout
 
     def declare(column, value):
-        table = shell_command(server, "wide", f"id INT, body STRING{column}")[-1].split(";")[0]
+        table = declaration(database, "t", "wide", f"id INT, body STRING{column}")
         script.write_text(f"""
-            SET 'state.backend.type' = 'rocksdb'; SET 'pipeline.bad-records' = 'dead-letter'; {table};
+            SET 'state.backend.type' = 'rocksdb'; SET 'pipeline.bad-records' = 'dead-letter'; {table}
             CREATE TABLE sizes (id INT, size INT, n INT, PRIMARY KEY (id) NOT ENFORCED) WITH (
-                'connector' = 'jdbc', 'url' = 'jdbc:{server.url}', 'table-name' = 'sizes');
+                'connector' = 'jdbc', 'url' = 'jdbc:{database.url}', 'table-name' = 'sizes');
             INSERT INTO sizes SELECT id, CHAR_LENGTH(body), {value} FROM t""")
         return script
 
     def expect(value="n"):
-        rows = server.execute(f"SELECT id, length(body), {value} FROM wide ORDER BY id")
-        wait_for_value("the copy", lambda: server.execute("TABLE sizes ORDER BY id"), rows.__eq__, 180, interval=0.5,
+        rows = database.execute(f"SELECT id, length(body), {value} FROM wide ORDER BY id")
+        wait_for_value("the copy", lambda: database.execute("TABLE sizes ORDER BY id"), rows.__eq__, 180, interval=0.5,
                        details=lambda: job("logs", "wide"))
 
-    server.execute("""
+    database.execute("""
         CREATE TABLE wide (id int PRIMARY KEY, body text); CREATE TABLE sizes (id int PRIMARY KEY, size int, n int);
         INSERT INTO wide VALUES (0, 'small')""")
     job("submit", declare("", "0"))
     expect("0")
-    assert any(b"\n\n\xf5R" in record.value for record in read_topics(cluster, ["wide.in.t"]))
-    shown = execute([options.millrace, "consume", "wide.in.t", "--offset=earliest", "--exit", "-b", cluster.bootstrap]).stdout
+    assert any(b"\n\n\xf5R" in record.value for record in read_topics(node, ["wide.in.t"]))
+    shown = execute([millrace, "consume", "wide.in.t", "--offset=earliest", "--exit", "-b", node.bootstrap]).stdout
     assert 'R0\n\n{"id":0,"body":"small"}' in shown, shown
-    server.execute("ALTER TABLE wide ADD n bigint DEFAULT 7")
+
+    database.execute("ALTER TABLE wide ADD n bigint DEFAULT 7")
     job("upgrade", "wide", declare(", n INT", "n"), "--resync")
     expect()
+
     job("rescale", "wide", "--lanes", "3")
-    server.execute("INSERT INTO wide SELECT n, repeat('x', 3000000) FROM generate_series(1, 11) n")
+    database.execute("INSERT INTO wide SELECT n, repeat('x', 3000000) FROM generate_series(1, 11) n")
     expect()
-    server.execute("TRUNCATE wide; INSERT INTO wide VALUES (11, 'last')")
+
+    database.execute("TRUNCATE wide; INSERT INTO wide VALUES (11, 'last')")
     expect()
-    server.execute("UPDATE wide SET n = 2 ^ 40")
-    [letter] = wait_for_value("a dead letter", lambda: read_topics(cluster, ["wide.errors"]), bool)
+
+    database.execute("UPDATE wide SET n = 2 ^ 40")
+    [letter] = wait_for_value("a dead letter", lambda: read_topics(node, ["wide.errors"]), bool)
     assert json.loads(letter.value) == {"id": 11, "body": "last", "n": 2**40}, letter
 
 
-def check_many_tables(server):
+@pytest.mark.slow
+def test_job_copies_many_tables_through_one_slot(millrace, cluster, directory, database):
     """One job copies 30 tables with the server's default limits, through a kill, a failing table, an upgrade and a lost slot."""
-    cluster, script = Cluster(str(options.millrace), str(options.dir / "cluster"), 1, workers=1), options.dir / "many.sql"
+    node, script = cluster(workers=1), directory / "many.sql"
     names, chance = [f"t{number}" for number in range(31)], random.Random(1)
 
     def job(verb, *words):
-        return execute([options.millrace, "job", verb, "-b", cluster.bootstrap, *words])
+        return execute([millrace, "job", verb, "-b", node.bootstrap, *words])
 
     def once_successful(*words):
-        command = [options.millrace, "job", *words, "-b", cluster.bootstrap]
+        command = [millrace, "job", *words, "-b", node.bootstrap]
         return wait_for_value(words, lambda: subprocess.run(command, capture_output=True, text=True, timeout=60, check=False),
                               lambda result: not result.returncode, 120, interval=1)
 
     def declare(tables):
         sinks = [f"""CREATE TABLE {name}_copy (id INT, n INT, PRIMARY KEY (id) NOT ENFORCED) WITH (
-            'connector' = 'jdbc', 'url' = 'jdbc:{server.url}', 'table-name' = '{name}_copy');""" for name in tables]
+            'connector' = 'jdbc', 'url' = 'jdbc:{database.url}', 'table-name' = '{name}_copy');""" for name in tables]
         inserts = [f"INSERT INTO {name}_copy SELECT * FROM {name};" for name in tables]
-        sources = [declaration(server, name, name, "id INT, n INT") for name in tables]
+        sources = [declaration(database, name, name, "id INT, n INT") for name in tables]
         script.write_text("\n".join([*sources, *sinks, "EXECUTE STATEMENT SET BEGIN", *inserts, "END;"]))
         return script
 
     def write(tables):
-        with server.connect() as connection:
+        with database.connect() as connection:
             for _ in range(100):
                 one, other = chance.sample(tables, 2)
                 connection.execute(f"""
@@ -395,66 +474,52 @@ def check_many_tables(server):
     def expect(tables):
         query = " UNION ".join(f"SELECT '{name}' FROM {name} a FULL JOIN {name}_copy b USING (id) WHERE a.n IS DISTINCT FROM b.n"
                                for name in tables)
-        wait_for_value("equal copies", lambda: server.execute(query), [].__eq__, 180, interval=0.5,
+        wait_for_value("equal copies", lambda: database.execute(query), [].__eq__, 180, interval=0.5,
                        details=lambda: job("logs", "many").stdout)
 
     def is_confirmed(position):
-        return server.execute("SELECT confirmed_flush_lsn >= %s FROM pg_replication_slots WHERE NOT temporary", position)[0][0]
+        return database.execute("SELECT confirmed_flush_lsn >= %s FROM pg_replication_slots WHERE NOT temporary", position)[0][0]
 
     for name in names:
-        server.execute(f"""CREATE TABLE {name} (id int PRIMARY KEY, n int); CREATE TABLE {name}_copy (LIKE {name} INCLUDING ALL);
-                           INSERT INTO {name} SELECT n, n FROM generate_series(1, 100) n""")
+        database.execute(f"""
+            CREATE TABLE {name} (id int PRIMARY KEY, n int); CREATE TABLE {name}_copy (LIKE {name} INCLUDING ALL);
+            INSERT INTO {name} SELECT n, n FROM generate_series(1, 100) n""")
     job("submit", declare(names[:30]))
     write(names)
     expect(names[:30])
     write(names)
-    cluster.local("kill", "worker-1")
+    node.local("kill", "worker-1")
     write(names)
     # The first table fails from the job's start, so its reader never joins the stream.
-    server.execute("UPDATE t0 SET n = -n; ALTER TABLE t0 RENAME TO hidden")
-    [hidden] = server.execute("SELECT pg_current_wal_lsn()")
-    cluster.local("start", "worker-1")
+    database.execute("UPDATE t0 SET n = -n; ALTER TABLE t0 RENAME TO hidden")
+    [hidden] = database.execute("SELECT pg_current_wal_lsn()")
+    node.local("start", "worker-1")
     write(names[1:])
     expect(names[1:30])
     time.sleep(7)
     assert not is_confirmed(hidden), "the slot has released changes of the failing table"
-    server.execute("ALTER TABLE hidden RENAME TO t0")
+    database.execute("ALTER TABLE hidden RENAME TO t0")
     expect(names[:30])
     sources = json.loads(once_successful("describe", "many", "-o", "json").stdout)["connectors"]
     assert not [source for source in sources if "snapshots" in source["counters"]], sources
+
     job("upgrade", "many", declare(names[1:]), "--drop-state", "in.t0.rows", "--drop-state", "many.in.t0")
     write(names)
     expect(names[1:])
-    [end] = server.execute("SELECT pg_current_wal_lsn()")
+    [end] = database.execute("SELECT pg_current_wal_lsn()")
     wait("the slot to release the WAL of the removed table", lambda: is_confirmed(end))
-    assert server.execute("SELECT slot_name FROM pg_replication_slots") == [("millrace_many_postgres",)]
-    assert len(server.execute("SELECT 1 FROM pg_stat_replication")) == 1
-    cluster.local("kill", "worker-1")
-    wait("the slot to be released", lambda: not server.execute("SELECT 1 FROM pg_replication_slots WHERE active"))
-    server.execute("SELECT pg_drop_replication_slot('millrace_many_postgres')")
+    assert database.execute("SELECT slot_name FROM pg_replication_slots") == [("millrace_many_postgres",)]
+    assert len(database.execute("SELECT 1 FROM pg_stat_replication")) == 1
+    node.local("kill", "worker-1")
+    wait("the slot to be released", lambda: not database.execute("SELECT 1 FROM pg_replication_slots WHERE active"))
+    database.execute("SELECT pg_drop_replication_slot('millrace_many_postgres')")
     write(names)
-    cluster.local("start", "worker-1")
+    node.local("start", "worker-1")
     wait_until("the advice", lambda: "millrace job resync many" in job("logs", "many").stdout, 120, interval=1)
     job("resync", "many", "--yes")
     write(names)
     expect(names[1:])
+
     job("cancel", "many")
     advice = once_successful("delete", "many", "--yes", "--discard-undelivered").stderr
     assert advice.count("pg_drop_replication_slot") == advice.count("'millrace_many_postgres'") == 1, advice
-
-
-if options.scenario == "shell":
-    # None of these defaults may affect a value.
-    with PostgresServer(settings={"fsync": "off", "DateStyle": "German", "TimeZone": "Asia/Kolkata", "bytea_output": "escape",
-                                  "extra_float_digits": "0"}) as postgres:
-        check_refusals(postgres)
-        check_values(postgres)
-        check_statements(postgres)
-        check_time_zone(postgres)
-        check_repeated_rows(postgres)
-        check_latest_offset(postgres)
-        check_outside_changes(postgres)
-else:
-    with PostgresServer(settings={"fsync": "off", "wal_level": "logical"}) as postgres:
-        {"job": check_job, "upgrade": check_upgrade, "many": check_many_tables}[options.scenario](postgres)
-print("postgres_changes: ok")
