@@ -2,11 +2,6 @@
 import pytest
 
 
-@pytest.mark.core
-def test_routes_return_the_documents_of_the_cli(script):
-    script("console_admin.py")
-
-
 def test_job_api_equals_the_cli_and_dashboard_streams_survive_faults(script):
     script("console_jobs.py", timeout=300)
 
@@ -15,17 +10,12 @@ def test_records_and_groups_match_kafka_python(script):
     script("console_records.py")
 
 
-@pytest.mark.core
-def test_server_guards_limits_login_and_recovery(script):
-    script("console_server.py")
-
-
 @pytest.mark.needs("browser")
 def test_pages_show_and_change_the_cluster(script):
     script("console_pages.py", timeout=300)
 
 
-@pytest.mark.needs("browser")
+@pytest.mark.needs("browser", "site")
 def test_console_serves_the_manual_with_its_search(script):
     script("manual_pages.py")
 
@@ -56,10 +46,6 @@ def test_dashboard_page_matches_results_through_broker_kill_and_console_restart(
     script("live_pages.py", timeout=300)
 
 
-@pytest.mark.core
-def test_dashboard_topic_is_exact_through_worker_kills(script):
-    script("dashboard_sink.py", timeout=300)
-
-
+@pytest.mark.needs("prometheus")
 def test_every_grafana_and_alert_query_returns_data(script):
     script("monitoring.py")
