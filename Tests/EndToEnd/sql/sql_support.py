@@ -11,10 +11,11 @@ from confluent_kafka.admin import NewTopic
 from harness.cluster import Cluster
 
 
-class SQL:
-    def __init__(self, options, **cluster):
-        self.program, self.dir = options.millrace, options.dir
-        self.cluster = Cluster(options.millrace, os.path.join(options.dir, "cluster"), 1, **cluster)
+class SQLClient:
+    """Runs scripts in `directory`."""
+
+    def __init__(self, cluster, directory):
+        self.cluster, self.program, self.dir = cluster, cluster.program, directory
         self.bootstrap = self.cluster.description["bootstrap"]["plaintext"]
 
     def topic(self, name, records, partitions=1, batch=1000, **config):
@@ -36,6 +37,13 @@ class SQL:
         result = self.run(script, "--bounded", "-o", "json", *flags, env=env)
         assert result.returncode == 0, f"exit status {result.returncode}: {result.stderr[-2000:]}"
         return [json.loads(line, parse_float=Decimal) for line in result.stdout.splitlines()]
+
+
+class SQL(SQLClient):
+    """Starts its own cluster, for a script with `--millrace` and `--dir`. Tests use the fixture `sql`."""
+
+    def __init__(self, options, **cluster):
+        super().__init__(Cluster(options.millrace, os.path.join(options.dir, "cluster"), 1, **cluster), options.dir)
 
 
 def comparable(value):

@@ -33,7 +33,6 @@ def test_more_frames_and_large_partitions(script):
     script("sql_frames.py", "--rounds", "25", "--large", timeout=900)
 
 
-@pytest.mark.needs("analytics")
 def test_python_aggregates_and_series(script):
     script("sql_python_aggregates.py", timeout=300)
 

@@ -1,15 +1,9 @@
-"""The learning and graph functions of SQL."""
+"""The manual's examples of the learning and graph functions of SQL."""
 import itertools
 
 import pytest
 from harness import ROOT
 from harness.markdown import code_blocks
-
-
-@pytest.mark.core
-@pytest.mark.needs("analytics")
-def test_sql_models_and_graphs_equal_numpy_and_networkx(script):
-    script("sql_analytics.py", timeout=400)
 
 
 @pytest.mark.parametrize("page", ["learning", "prediction", "features", "graphs", "graph-algorithms"])

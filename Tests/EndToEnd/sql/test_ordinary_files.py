@@ -1,33 +1,25 @@
 """Files and records as people and other programs write them give the right rows, or a message with the cause and the fix."""
-import argparse
 import gzip
-import itertools
 import json
 import os
-import re
 import subprocess
-import traceback
-from concurrent.futures import ThreadPoolExecutor
+import tempfile
 from contextlib import contextmanager
 from pathlib import Path
 
-from sql_support import SQL, difference
+import pytest
 from harness.waiting import wait_until
 
-parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--millrace", required=True)
-parser.add_argument("--dir", required=True)
-parser.add_argument("--only", help="run the cases whose names match this regular expression")
-options = parser.parse_args()
-sql, root, cases, numbers = SQL(options), Path(options.dir).resolve(), [], itertools.count()
-case = cases.append
+from sql.sql_support import difference
+
+pytestmark = pytest.mark.core
+
 ALL = "SELECT * FROM t"
 
 
-def directory(files):
+def saved(sql, files):
     """Create a directory with the given text or bytes at each relative path."""
-    path = root / f"files-{next(numbers)}"
-    path.mkdir()
+    path = Path(tempfile.mkdtemp(dir=sql.dir))
     for name, content in files.items():
         (path / name).parent.mkdir(parents=True, exist_ok=True)
         (path / name).write_bytes(content.encode() if isinstance(content, str) else content)
@@ -43,15 +35,15 @@ def files(columns, path, format_name, settings=None, clause=""):
     return table(columns, {"connector": "filesystem", "path": path, "format": format_name, **(settings or {})}, clause)
 
 
-def csv(columns, content, settings=None):
-    return files(columns, directory({"a.csv": content}), "csv", settings) + ALL
+def csv(sql, columns, content, settings=None):
+    return files(columns, saved(sql, {"a.csv": content}), "csv", settings) + ALL
 
 
-def json_lines(columns, content, settings=None):
-    return files(columns, directory({"a.json": content}), "json", settings) + ALL
+def json_lines(sql, columns, content, settings=None):
+    return files(columns, saved(sql, {"a.json": content}), "json", settings) + ALL
 
 
-def check(script, expected, *warnings):
+def check(sql, script, expected, *warnings):
     """Compare the rows. Each text must appear once in the messages; without any, there must be no warning."""
     result = sql.run(script, "--bounded", "-o", "json")
     assert result.returncode == 0, (result.stderr, script)
@@ -61,16 +53,17 @@ def check(script, expected, *warnings):
     assert warnings or "warning" not in result.stderr, (result.stderr, script)
 
 
-def fails(script, *texts):
+def fails(sql, script, *texts):
     result = sql.run(script, "--bounded", "-o", "json")
     assert result.returncode == 1 and all(text in result.stderr for text in texts), (result.stdout, result.stderr, script)
     assert "CSVReadOptions" not in result.stderr, result.stderr
 
 
 @contextmanager
-def following(script):
+def following(sql, script):
     """Run a query until the block ends. Yields a function that waits for the expected rows and a message."""
-    output, errors = (root / f"following-{next(numbers)}" for _ in range(2))
+    logs = saved(sql, {})
+    output, errors = logs / "stdout.log", logs / "stderr.log"
     command = [sql.program, "sql", "-b", sql.bootstrap, "-o", "json", script]
 
     def rows():
@@ -89,95 +82,87 @@ def following(script):
                 process.kill()
 
 
-@case
-def json_names_match_or_are_reported():
-    check(json_lines("userid INT", '{"userId":1}\n{"schema":{"type":"struct"},"payload":{"userid":2}}\n'), [(1,), (2,)])
-    check(json_lines("id INT, amount INT", '{"id":1,"total":5}\n{"id":2,"total":6}\n'), [(1, None), (2, None)],
+def test_json_names_match_or_are_reported(sql):
+    check(sql, json_lines(sql, "userid INT", '{"userId":1}\n{"schema":{"type":"struct"},"payload":{"userid":2}}\n'), [(1,), (2,)])
+    check(sql, json_lines(sql, "id INT, amount INT", '{"id":1,"total":5}\n{"id":2,"total":6}\n'), [(1, None), (2, None)],
           "the field 'amount'", "id, total")
     event = '{"before":null,"after":{"id":1},"op":"c"}\n'
-    check(json_lines("id INT", event), [(None,)], "'format' = 'debezium-json'")
+    check(sql, json_lines(sql, "id INT", event), [(None,)], "'format' = 'debezium-json'")
 
 
-@case
-def upsert_keys_do_not_collapse():
+def test_upsert_keys_do_not_collapse(sql):
     keys = [b'{"ID":1}', b'{"ID":2}', b'{"schema":{"type":"struct"},"payload":{"id":3}}']
     sql.topic("keys", [(key, {"v": number}) for number, key in enumerate(keys)])
     settings = {"connector": "upsert-kafka", "topic": "keys", "key.format": "json", "value.format": "json"}
-    check(table("id INT, v INT, PRIMARY KEY (id) NOT ENFORCED", settings) + ALL, [(1, 0), (2, 1), (3, 2)])
-    fails(table("k INT, v INT, PRIMARY KEY (k) NOT ENFORCED", settings) + ALL, "PRIMARY KEY column 'k' is NULL", "has ID")
+    check(sql, table("id INT, v INT, PRIMARY KEY (id) NOT ENFORCED", settings) + ALL, [(1, 0), (2, 1), (3, 2)])
+    fails(sql, table("k INT, v INT, PRIMARY KEY (k) NOT ENFORCED", settings) + ALL, "PRIMARY KEY column 'k' is NULL", "has ID")
 
 
-@case
-def directories_fill_columns():
+def test_directories_fill_columns(sql):
     columns, by_day, row = "id INT, dt STRING", "PARTITIONED BY (dt)", [(1, "2026-03-01")]
-    path = directory({"DT=2026-03-01/a": "id\n1\n"})
-    check(files(columns, path, "csv", clause=by_day) + ALL, row)
-    check(files(columns, path / "DT=2026-03-01", "csv", clause=by_day) + ALL, row)
-    check(files(columns, path, "csv") + ALL, row)
-    check(files(columns, directory({"dt=2026-03-01/a": '{"id":1}\n'}), "json") + ALL, row)
-    check(files(columns, directory({"2026-03-01/a": "id\n1\n"}), "csv", clause=by_day) + ALL, [(1, None)],
+    path = saved(sql, {"DT=2026-03-01/a": "id\n1\n"})
+    check(sql, files(columns, path, "csv", clause=by_day) + ALL, row)
+    check(sql, files(columns, path / "DT=2026-03-01", "csv", clause=by_day) + ALL, row)
+    check(sql, files(columns, path, "csv") + ALL, row)
+    check(sql, files(columns, saved(sql, {"dt=2026-03-01/a": '{"id":1}\n'}), "json") + ALL, row)
+    check(sql, files(columns, saved(sql, {"2026-03-01/a": "id\n1\n"}), "csv", clause=by_day) + ALL, [(1, None)],
           "no directory dt=VALUE")
 
 
-@case
-def absent_columns_and_files_are_reported():
-    path = directory({"a.csv": "id,name\n1,Ann\n", "b.csv": "id,amount\n2,5\n", "c.txt": "id,name\n3,Cy\n"})
+def test_absent_columns_and_files_are_reported(sql):
+    path = saved(sql, {"a.csv": "id,name\n1,Ann\n", "b.csv": "id,amount\n2,5\n", "c.txt": "id,name\n3,Cy\n"})
     columns, rows = "id INT, name STRING, amount INT", [(1, "Ann", None), (2, None, 5)]
-    check(files(columns, path / "*.csv", "csv") + ALL, rows, "a.csv: no column is named amount", "b.csv: no column is named name")
-    check(files(columns, path / "*.tsv", "csv") + ALL, [], "found no file", "*.tsv")
+    check(sql, files(columns, path / "*.csv", "csv") + ALL, rows,
+          "a.csv: no column is named amount", "b.csv: no column is named name")
+    check(sql, files(columns, path / "*.tsv", "csv") + ALL, [], "found no file", "*.tsv")
 
 
-@case
-def headers_are_not_read_as_rows():
-    check(csv("id STRING, name STRING, city STRING", "Customers,,\nname,id,city\nAnn,1,Oslo\n"), [("1", "Ann", "Oslo")])
-    check(csv("id INT, qty INT, amount INT", "Report\nid,amount,qty\n1,100,2\n"), [(1, 2, 100)])
+def test_headers_are_not_read_as_rows(sql):
+    check(sql, csv(sql, "id STRING, name STRING, city STRING", "Customers,,\nname,id,city\nAnn,1,Oslo\n"), [("1", "Ann", "Oslo")])
+    check(sql, csv(sql, "id INT, qty INT, amount INT", "Report\nid,amount,qty\n1,100,2\n"), [(1, 2, 100)])
     columns, text = "city STRING, name STRING", "customer,city\nAnn,Oslo\n"
-    fails(csv(columns, text), "may be a header", "'csv.header' = 'true'", "'csv.column-names'")
-    fails(csv(columns, text, {"csv.header": "true", "csv.column-names": "name,city"}), "semicolons")
-    check(csv(columns, text, {"csv.header": "true", "csv.column-names": "name;city"}), [("Oslo", "Ann")])
-    fails(csv("id INT, qty INT", "Nr,Anzahl\n1,2\n"), "if this line is a header", "'csv.column-names'")
+    fails(sql, csv(sql, columns, text), "may be a header", "'csv.header' = 'true'", "'csv.column-names'")
+    fails(sql, csv(sql, columns, text, {"csv.header": "true", "csv.column-names": "name,city"}), "semicolons")
+    check(sql, csv(sql, columns, text, {"csv.header": "true", "csv.column-names": "name;city"}), [("Oslo", "Ann")])
+    fails(sql, csv(sql, "id INT, qty INT", "Nr,Anzahl\n1,2\n"), "if this line is a header", "'csv.column-names'")
     text = "Exported by,Bo\nname,city\nAnn,Oslo\n"
-    fails(csv(columns, text), "'csv.skip-lines' = '1'")
-    check(csv(columns, text, {"csv.skip-lines": "1"}), [("Oslo", "Ann")])
+    fails(sql, csv(sql, columns, text), "'csv.skip-lines' = '1'")
+    check(sql, csv(sql, columns, text, {"csv.skip-lines": "1"}), [("Oslo", "Ann")])
 
 
 LIVE = {"source.monitor-interval": "20 ms", "source.last-line-delay": "1 h"}
 
 
-def grow(format_name, start, rest):
+@pytest.mark.parametrize("format_name, start, rest", [
+    ("csv", "id,amount\n1,500\n2,12", "50\n3,700\n"),
+    ("json", '{"id":1,"amount":500}\n{"id":2,"amount":12', '50}\n{"id":3,"amount":700}'),
+], ids=["csv", "json"])
+def test_growing_files_give_whole_rows(sql, format_name, start, rest):
     """`start` ends inside the second row. The first row shows that the query has read that far."""
-    path = directory({"a": start})
-    with following(files("id INT, amount INT", path, format_name, LIVE) + ALL) as expect:
+    path = saved(sql, {"a": start})
+    with following(sql, files("id INT, amount INT", path, format_name, LIVE) + ALL) as expect:
         expect([(1, 500)])
         with (path / "a").open("a") as file:
             file.write(rest)
         expect([(1, 500), (2, 1250), (3, 700)])
 
 
-@case
-def growing_files_give_whole_rows():
-    grow("csv", "id,amount\n1,500\n2,12", "50\n3,700\n")
-    grow("json", '{"id":1,"amount":500}\n{"id":2,"amount":12', '50}\n{"id":3,"amount":700}')
-
-
-@case
-def source_options_decide_about_appended_lines_and_bad_files():
-    path = directory({"a": "1\n"})
+def test_source_options_decide_about_appended_lines_and_bad_files(sql):
+    path = saved(sql, {"a": "1\n"})
     settings = {**LIVE, "source.last-line-delay": "10 ms", "source.read-appended-lines": "false"}
-    with following(files("id INT", path, "csv", settings) + ALL) as expect:
+    with following(sql, files("id INT", path, "csv", settings) + ALL) as expect:
         expect([(1,)])
         with (path / "a").open("a") as file:
             file.write("2\n")
         expect([(1,)], "'source.read-appended-lines' = 'true'")
-    path = directory({"a": '[{"id":1}]', "b": '{"id":2}\n'})
+    path = saved(sql, {"a": '[{"id":1}]', "b": '{"id":2}\n'})
     for value in ("false", "true"):
-        fails(files("id INT", path, "json", {"source.continue-past-bad-files": value}) + ALL, "JSON array")
+        fails(sql, files("id INT", path, "json", {"source.continue-past-bad-files": value}) + ALL, "JSON array")
 
 
-@case
-def renamed_files_are_read_once():
-    path = directory({"a.csv.tmp": "1\n", "b.csv._COPYING_": "2\n"})
-    with following(files("id INT", path, "csv", {**LIVE, "source.last-line-delay": "10 ms"}) + ALL) as expect:
+def test_renamed_files_are_read_once(sql):
+    path = saved(sql, {"a.csv.tmp": "1\n", "b.csv._COPYING_": "2\n"})
+    with following(sql, files("id INT", path, "csv", {**LIVE, "source.last-line-delay": "10 ms"}) + ALL) as expect:
         expect([], "temporary name")
         os.rename(path / "a.csv.tmp", path / "a.csv")
         os.rename(path / "b.csv._COPYING_", path / "b.csv")
@@ -185,8 +170,7 @@ def renamed_files_are_read_once():
         expect([(1,), (2,), (3,)])
 
 
-@case
-def inferred_columns_report_what_they_lose():
+def test_inferred_columns_report_what_they_lose(sql):
     # The sample is the first and last 1,000 records.
     usual = [(None, {"id": 1, "ts": "2026-03-01T00:00:00.100Z", "tags": {"a": "1"}})] * 1000
     unusual = {"id": 2, "ts": "2026-03-01T00:00:00.100456Z", "tags": {"b": "2"}, "coupon": "x"}
@@ -195,12 +179,11 @@ def inferred_columns_report_what_they_lose():
     texts = ["'coupon' is left out", "'tags.b' is left out", "cuts off microseconds"]
     assert result.returncode == 0 and all(result.stderr.count(text) == 1 for text in texts), result.stderr
     sql.topic("wide", [(None, {"n": 9007199254740993}), (None, {"n": 1.0})])
-    check("SELECT COUNT(n) FROM wide", [(2,)], "rounds 9007199254740993")
+    check(sql, "SELECT COUNT(n) FROM wide", [(2,)], "rounds 9007199254740993")
 
 
-@case
-def csv_output_reads_back():
-    declaration = files("a ARRAY<STRING>, s STRING", root / "written", "csv", {"csv.null-literal": "NA"})
+def test_csv_output_reads_back(sql):
+    declaration = files("a ARRAY<STRING>, s STRING", sql.dir / "written", "csv", {"csv.null-literal": "NA"})
     insert = "INSERT INTO t VALUES (ARRAY['x;y', 'NA', '\"z'], 'NA'), (ARRAY['z'], CAST(NULL AS STRING))"
     result = sql.run(declaration + insert, "--bounded")
     assert result.returncode == 0, result.stderr
@@ -214,46 +197,42 @@ HEADER = "order_id,name,amount,sold\n"
 TEXT = HEADER + "1,Zoë,1250.50,2026-03-14\n2,Bo,3.50,2026-03-04\n"
 
 
-@case
-def saved_csv_files_give_the_clean_rows():
+def test_saved_csv_files_give_the_clean_rows(sql):
     forms = [TEXT, TEXT.replace(",", ";"), TEXT.replace(",", "\t"), "\ufeff" + TEXT.replace("\n", "\r\n"),
              TEXT.encode("utf-16"), TEXT.replace(",", ", "), "sep=|\n" + TEXT.replace(",", "|"),
              TEXT.replace(HEADER, "Order ID,NAME,Amount,Sold\n"), "Sales,,,\n\n" + TEXT, TEXT.replace("\n", "\n\n"),
              TEXT.replace("\n1,", "\n1.0,"), TEXT.replace("2026-03-14", "14.03.2026").replace("2026-03-04", "4 Mar 2026")]
-    path = directory({f"{number}.csv": form for number, form in enumerate(forms)})
-    check(files(COLUMNS, path, "csv") + ALL, CLEAN * len(forms))
+    path = saved(sql, {f"{number}.csv": form for number, form in enumerate(forms)})
+    check(sql, files(COLUMNS, path, "csv") + ALL, CLEAN * len(forms))
 
 
-@case
-def unclear_csv_files_name_an_option_that_works():
+def test_unclear_csv_files_name_an_option_that_works(sql):
     for content, option, value in [
             (TEXT.replace(",", ";").replace("1250.", "1.250,").replace("3.5", "3,5"), "csv.decimal-separator", ","),
             (TEXT.replace("2026-03-14", "3/14/2026").replace("2026-03-04", "3/4/2026"), "csv.date-order", "month-first"),
             (TEXT.encode("latin-1"), "source.encoding", "windows-1252")]:
-        fails(csv(COLUMNS, content), f"'{option}'")
-        check(csv(COLUMNS, content, {option: value}), CLEAN)
-    check(csv(COLUMNS, TEXT + ",,,\n"), [*CLEAN, (None,) * 4], "'csv.skip-empty-rows'")
-    check(csv(COLUMNS, TEXT + ",,,\n", {"csv.skip-empty-rows": "true"}), CLEAN)
+        fails(sql, csv(sql, COLUMNS, content), f"'{option}'")
+        check(sql, csv(sql, COLUMNS, content, {option: value}), CLEAN)
+    check(sql, csv(sql, COLUMNS, TEXT + ",,,\n"), [*CLEAN, (None,) * 4], "'csv.skip-empty-rows'")
+    check(sql, csv(sql, COLUMNS, TEXT + ",,,\n", {"csv.skip-empty-rows": "true"}), CLEAN)
 
 
-@case
-def encodings_have_the_names_of_pyspark():
+def test_encodings_have_the_names_of_pyspark(sql):
     for name, codec, text in [("ISO-8859-1", "latin-1", "é\x80"), ("cp1252", "cp1252", "é€"), ("US-ASCII", "ascii", "a"),
                               ("UTF-16LE", "utf-16-le", "名前"), ("UTF-16", "utf-16-be", "名前"), ("UTF-16LE", "utf-8", "é")]:
-        path = directory({"a": f"{text}\r\nb\n".encode(codec)})
-        check(files("s STRING", path, "raw", {"source.encoding": name}) + ALL, [(text,), ("b",)])
-    fails(csv("s STRING", "s\n", {"source.encoding": "KOI8-R"}), "'source.encoding'", "KOI8-R")
+        path = saved(sql, {"a": f"{text}\r\nb\n".encode(codec)})
+        check(sql, files("s STRING", path, "raw", {"source.encoding": name}) + ALL, [(text,), ("b",)])
+    fails(sql, csv(sql, "s STRING", "s\n", {"source.encoding": "KOI8-R"}), "'source.encoding'", "KOI8-R")
 
 
-@case
-def compressed_output_reads_back():
+def test_compressed_output_reads_back(sql):
     # The long value ends a gzip member.
     values = ["x" * 300_000, "é"]
     for format_name, option, suffix, lines in [
             ("csv", "sink.compression", ".csv.gz", values), ("raw", "sink.compression", ".txt.gz", values),
             ("json", "sink.compression", ".jsonl.gz", [f'{{"s":"{value}"}}' for value in values]),
             ("parquet", "parquet.compression", ".parquet", None)]:
-        path = directory({})
+        path = saved(sql, {})
         declaration = files("s STRING", path, format_name, {option: "gzip"})
         result = sql.run(declaration + "INSERT INTO t VALUES (REPEAT('x', 300000)), ('é')", "--bounded")
         assert result.returncode == 0, result.stderr
@@ -261,68 +240,64 @@ def compressed_output_reads_back():
         # Snappy would need more than 14,000 bytes.
         assert written.name.endswith(suffix) and written.stat().st_size < 3000, written
         assert not lines or gzip.decompress(written.read_bytes()).decode().splitlines() == lines
-        check(declaration + "SELECT CHAR_LENGTH(s) FROM t", [(300_000,), (1,)])
-    fails(csv("s STRING", "s\n", {"sink.compression": "zstd"}), "'sink.compression'", "gzip")
-    fails(csv("s STRING", "s\n", {"parquet.compression": "gzip"}), "'parquet.compression'")
+        check(sql, declaration + "SELECT CHAR_LENGTH(s) FROM t", [(300_000,), (1,)])
+    fails(sql, csv(sql, "s STRING", "s\n", {"sink.compression": "zstd"}), "'sink.compression'", "gzip")
+    fails(sql, csv(sql, "s STRING", "s\n", {"parquet.compression": "gzip"}), "'parquet.compression'")
 
 
-@case
-def a_percent_sign_without_two_digits_stays_in_a_partition_value():
-    path = directory({"k=5%+5/a": "id\n1\n", "k=%C3%A9%2F/a": "id\n2\n"})
-    check(files("id INT, k STRING", path, "csv", clause="PARTITIONED BY (k)") + ALL + " ORDER BY id", [(1, "5%+5"), (2, "é/")])
+def test_a_percent_sign_without_two_digits_stays_in_a_partition_value(sql):
+    path = saved(sql, {"k=5%+5/a": "id\n1\n", "k=%C3%A9%2F/a": "id\n2\n"})
+    check(sql, files("id INT, k STRING", path, "csv", clause="PARTITIONED BY (k)") + ALL + " ORDER BY id",
+          [(1, "5%+5"), (2, "é/")])
 
 
-@case
-def the_advice_for_spreadsheet_cells_works():
+def test_the_advice_for_spreadsheet_cells_works(sql):
     text = TEXT + "Total,,1254.00,\n"
     skip = "SET 'pipeline.bad-records' = 'dead-letter'"
-    fails(csv(COLUMNS, text), "a.csv:4", skip)
-    check(f"{skip};{csv(COLUMNS, text)}", CLEAN, " 1 bad")
-    fails(csv("n INT", "n\n(17)\n"), "declare it as STRING")
-    fails(csv("d DATE", "d\n46095\n"), "TIMESTAMPADD(DAY, value, DATE '1899-12-30')", "TO_DATE(value, 'yyyyMMdd')")
-    fails(json_lines("d DATE", '{"d":20526}\n'), "TIMESTAMPADD(DAY, value, DATE '1970-01-01')")
-    check("""SELECT TIMESTAMPADD(DAY, 46095, DATE '1899-12-30'), TO_DATE('20260314', 'yyyyMMdd'),
+    fails(sql, csv(sql, COLUMNS, text), "a.csv:4", skip)
+    check(sql, f"{skip};{csv(sql, COLUMNS, text)}", CLEAN, " 1 bad")
+    fails(sql, csv(sql, "n INT", "n\n(17)\n"), "declare it as STRING")
+    fails(sql, csv(sql, "d DATE", "d\n46095\n"), "TIMESTAMPADD(DAY, value, DATE '1899-12-30')", "TO_DATE(value, 'yyyyMMdd')")
+    fails(sql, json_lines(sql, "d DATE", '{"d":20526}\n'), "TIMESTAMPADD(DAY, value, DATE '1970-01-01')")
+    check(sql, """SELECT TIMESTAMPADD(DAY, 46095, DATE '1899-12-30'), TO_DATE('20260314', 'yyyyMMdd'),
         TIMESTAMPADD(DAY, 20526, DATE '1970-01-01')""", [("2026-03-14",) * 3])
 
 
-@case
-def csv_of_other_programs_is_read_with_options():
+def test_csv_of_other_programs_is_read_with_options(sql):
     columns, spark = "s STRING, n INT, ts TIMESTAMP(0)", '"say \\"hi\\"",N/A,1773493500\n'
     settings = {}
     for option, value in [("csv.escape-character", "\\"), ("csv.null-values", "N/A;-"), ("csv.timestamp-unit", "seconds")]:
-        fails(csv(columns, spark, settings), f"'{option}'")
+        fails(sql, csv(sql, columns, spark, settings), f"'{option}'")
         settings[option] = value
-    check(csv(columns, spark, settings), [('say "hi"', None, "2026-03-14T13:05:00")])
+    check(sql, csv(sql, columns, spark, settings), [('say "hi"', None, "2026-03-14T13:05:00")])
     hive = {"csv.field-delimiter": "\\u0001", "csv.trim-text": "true", "source.partitions": "2"}
-    check(csv(columns, " a,b \x017\x012026-03-14 13:05:00 UTC\n", hive), [("a,b", 7, "2026-03-14T13:05:00")])
+    check(sql, csv(sql, columns, " a,b \x017\x012026-03-14 13:05:00 UTC\n", hive), [("a,b", 7, "2026-03-14T13:05:00")])
 
 
-@case
-def saved_json_files_give_the_clean_rows():
+def test_saved_json_files_give_the_clean_rows(sql):
     rows = [json.dumps(dict(zip(HEADER.strip().split(","), row, strict=True)), ensure_ascii=False) for row in CLEAN]
     text = "\n".join(rows)
     forms = [text, "".join(rows), "\ufeff" + "\r\n\r\n".join(rows), text.replace("order_id", "Order ID"),
              text.replace("2026-03-14", "14.03.2026"), gzip.compress(text.encode())]
-    path = directory({f"{number}.json": form for number, form in enumerate(forms)})
-    check(files(COLUMNS, path, "json") + ALL, CLEAN * len(forms))
+    path = saved(sql, {f"{number}.json": form for number, form in enumerate(forms)})
+    check(sql, files(COLUMNS, path, "json") + ALL, CLEAN * len(forms))
     text = text.replace("2026-03-04", "4/3/2026")
-    fails(json_lines(COLUMNS, text), "'json.date-order'")
-    check(json_lines(COLUMNS, text, {"json.date-order": "day-first"}), CLEAN)
-    fails(json_lines("ts TIMESTAMP(0)", '{"ts":1773493500}\n'), "'json.timestamp-unit'")
-    check(json_lines("ts TIMESTAMP(0)", '{"ts":1773493500}\n', {"json.timestamp-unit": "seconds"}), [("2026-03-14T13:05:00",)])
+    fails(sql, json_lines(sql, COLUMNS, text), "'json.date-order'")
+    check(sql, json_lines(sql, COLUMNS, text, {"json.date-order": "day-first"}), CLEAN)
+    fails(sql, json_lines(sql, "ts TIMESTAMP(0)", '{"ts":1773493500}\n'), "'json.timestamp-unit'")
+    check(sql, json_lines(sql, "ts TIMESTAMP(0)", '{"ts":1773493500}\n', {"json.timestamp-unit": "seconds"}),
+          [("2026-03-14T13:05:00",)])
 
 
-@case
-def unreadable_lines_are_skipped_and_counted():
+def test_unreadable_lines_are_skipped_and_counted(sql):
     long = b"x" * (1 << 20)
     settings = {"csv.ignore-parse-errors": "true", "csv.header": "false", "csv.field-delimiter": ","}
-    check(csv("id INT, s STRING", b"1,a\n2,Zo\xeb\n3," + long + b"\n4,d\n", settings), [(1, "a"), (4, "d")], " 2 bad")
+    check(sql, csv(sql, "id INT, s STRING", b"1,a\n2,Zo\xeb\n3," + long + b"\n4,d\n", settings), [(1, "a"), (4, "d")], " 2 bad")
     content = b'{"id":1}\n{"id":2,"s":"Zo\xeb"}\n{"id":3,"s":"' + long + b'"}\n{"id":4}\n'
-    check(json_lines("id INT", content, {"json.ignore-parse-errors": "true"}), [(1,), (4,)], " 2 bad")
+    check(sql, json_lines(sql, "id INT", content, {"json.ignore-parse-errors": "true"}), [(1,), (4,)], " 2 bad")
 
 
-@case
-def debezium_events_keep_the_last_row_of_each_key():
+def test_debezium_events_keep_the_last_row_of_each_key(sql):
     fields = [{"field": "price", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2"}},
               {"field": "sold", "name": "io.debezium.time.Date"}]
     update = {"before": None, "after": {"id": 1, "price": "AeI=", "sold": 20000}, "op": "u"}
@@ -331,67 +306,48 @@ def debezium_events_keep_the_last_row_of_each_key():
                {"before": {"id": 2}, "after": None, "op": "d"}, None]
     sql.topic("changes", [(b"key", event) for event in events])
     columns = "id INT, price DECIMAL(9, 2), sold DATE, PRIMARY KEY (id) NOT ENFORCED"
-    check(table(columns, {"connector": "kafka", "topic": "changes", "format": "debezium-json"}) + ALL, [(1, 4.82, "2024-10-04")])
+    check(sql, table(columns, {"connector": "kafka", "topic": "changes", "format": "debezium-json"}) + ALL,
+          [(1, 4.82, "2024-10-04")])
 
 
-@case
-def time_formats_follow_flink():
-    path = directory({"a": "2025-06-09 14:30:00.250,9 June 2025,2025/06/09 14:30\n"})
+def test_time_formats_follow_flink(sql):
+    path = saved(sql, {"a": "2025-06-09 14:30:00.250,9 June 2025,2025/06/09 14:30\n"})
     query = """SELECT TO_DATE(a, 'yyyy-MM-dd'), UNIX_TIMESTAMP(a, 'yyyy-MM-dd HH:mm:ss'), TO_TIMESTAMP(a, 'yyyy-MM-dd HH:mm:ss'),
         TO_DATE(b, 'd MMM yyyy'), DATE_FORMAT(TO_TIMESTAMP(c, 'yyyy/MM/dd HH:mm[:ss]'), 'yyyy-MM-dd[ HH:mm]') FROM t"""
-    check("SET 'table.local-time-zone' = 'UTC';" + files("a STRING, b STRING, c STRING", path, "csv") + query,
+    check(sql, "SET 'table.local-time-zone' = 'UTC';" + files("a STRING, b STRING, c STRING", path, "csv") + query,
           [("2025-06-09", 1749479400, "2025-06-09T14:30:00.250", "2025-06-09", "2025-06-09 14:30")])
 
 
-@case
-def mistakes_in_time_formats_are_reported():
+def test_mistakes_in_time_formats_are_reported(sql):
     formats = {"yyyy-MM-DD": "day of the month is 'dd'", "yyyy-mm-dd": "month is 'MM'", "HH:MM": "minute is 'mm'",
                "HH:mm:SS": "second is 'ss'", "hh:mm": "0 to 23 is 'HH'"}
     columns = ", ".join(f"DATE_FORMAT(a, '{pattern}') IS NULL" for pattern in formats)
-    script = files("a TIMESTAMP(0), b STRING", directory({"a": "2026-03-15 12:30:00,03/01/2026\n"}), "csv")
-    check(f"{script}SELECT {columns}, TO_DATE(b) FROM t", [(False,) * 5 + (None,)],
+    script = files("a TIMESTAMP(0), b STRING", saved(sql, {"a": "2026-03-15 12:30:00,03/01/2026\n"}), "csv")
+    check(sql, f"{script}SELECT {columns}, TO_DATE(b) FROM t", [(False,) * 5 + (None,)],
           *formats.values(), "'03/01/2026' is not a time")
 
 
-@case
-def hints_apply_or_warn():
+def test_hints_apply_or_warn(sql):
     sql.topic("numbers", [(None, {"a": 1})])
     sql.topic("others", [(None, {"a": 2})])
-    check("SELECT * FROM numbers /*+ OPTIONS('scan.startup.mode' = 'latest-offset') */", [])
-    check("SELECT a FROM numbers /*+ OPTIONS('topic' = 'others') */ UNION ALL SELECT a FROM numbers", [(1,), (2,)])
-    check("SELECT /*+ STATE_TTL('numbers' = '1h') */ * FROM numbers", [(1,)], "the hint STATE_TTL has no effect")
+    check(sql, "SELECT * FROM numbers /*+ OPTIONS('scan.startup.mode' = 'latest-offset') */", [])
+    check(sql, "SELECT a FROM numbers /*+ OPTIONS('topic' = 'others') */ UNION ALL SELECT a FROM numbers", [(1,), (2,)])
+    check(sql, "SELECT /*+ STATE_TTL('numbers' = '1h') */ * FROM numbers", [(1,)], "the hint STATE_TTL has no effect")
     both = "SELECT * FROM t UNION ALL SELECT * FROM t /*+ OPTIONS('csv.date-order' = 'month-first') */"
-    check(files("d DATE", directory({"a": "3/4/2026\n"}), "csv", {"csv.date-order": "day-first"}) + both,
+    check(sql, files("d DATE", saved(sql, {"a": "3/4/2026\n"}), "csv", {"csv.date-order": "day-first"}) + both,
           [("2026-04-03",), ("2026-03-04",)])
 
 
-@case
-def bounded_joins_avoid_products():
-    declaration = files("x INT", directory({"a": "".join(f"{x}\n" for x in range(20))}), "csv")
+def test_bounded_joins_avoid_products(sql):
+    declaration = files("x INT", saved(sql, {"a": "".join(f"{x}\n" for x in range(20))}), "csv")
     query = "SELECT COUNT(*) FROM t a, t b, t c, t f WHERE f.x = a.x AND f.x = b.x AND f.x = c.x"
     plan = sql.run(f"{declaration}EXPLAIN {query}", "--bounded").stdout
     assert plan.count("Join inner keys=[left.x = right.x]") == 3, plan
-    check(declaration + query, [(20,)])
-    check(declaration + "SELECT COUNT(*) FROM t a, t b WHERE a.x < b.x", [(190,)], "has no equality")
+    check(sql, declaration + query, [(20,)])
+    check(sql, declaration + "SELECT COUNT(*) FROM t a, t b WHERE a.x < b.x", [(190,)], "has no equality")
 
 
-@case
-def differences_from_flink_are_reported():
-    check("SELECT CAST(DATE '2025-06-09' AS CHAR(7)), MAP['p', 1, 'q', 2] = MAP['q', 2, 'p', 1]", [("2025-06-09", True)],
+def test_differences_from_flink_are_reported(sql):
+    check(sql, "SELECT CAST(DATE '2025-06-09' AS CHAR(7)), MAP['p', 1, 'q', 2] = MAP['q', 2, 'p', 1]", [("2025-06-09", True)],
           "length")
-    fails("SELECT REGEXP('millrace', '[a-z&&[^x]]')", "nested character classes")
-
-
-def failure(function):
-    try:
-        function()
-    except Exception:
-        return f"{function.__name__} failed: {traceback.format_exc()}"
-
-
-selected = [function for function in cases if re.search(options.only or "", function.__name__)]
-# A query spends most of its time waiting for its files to settle.
-with ThreadPoolExecutor(3) as pool:
-    failures = [text for text in pool.map(failure, selected) if text]
-assert selected and not failures, "\n".join(failures)
-print(f"{len(selected)} cases: ok")
+    fails(sql, "SELECT REGEXP('millrace', '[a-z&&[^x]]')", "nested character classes")

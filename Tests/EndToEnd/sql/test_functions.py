@@ -1,29 +1,20 @@
 """Compares scalar expressions with DuckDB, with Python's decimal and zoneinfo, and with fixed results."""
-import argparse
 import decimal
 import json
 import operator
-import os
 import random
+import re
 import sys
 from datetime import datetime, timedelta, timezone
 from decimal import ROUND_DOWN, ROUND_HALF_UP, Decimal
 from zoneinfo import ZoneInfo
 
 import duckdb
+import pytest
 
-from sql_support import SQL, comparable
+from sql.sql_support import comparable
 
-parser = argparse.ArgumentParser()
-parser.add_argument("--millrace", required=True)
-parser.add_argument("--dir", required=True)
-sql, rng, failures = SQL(parser.parse_args()), random.Random(1), []
-decimal.getcontext().prec = 200
-
-
-def check(subject, found, expected):
-    if found != expected:
-        failures.append(f"{subject}: {found!r} instead of {expected!r}")
+pytestmark = pytest.mark.core
 
 
 def table(columns, rows):
@@ -39,7 +30,7 @@ def select(expressions, source):
     return f"SELECT id, {', '.join(f'{text} AS c{n}' for n, text in enumerate(expressions))} FROM {source}"
 
 
-def evaluate(expressions, source, prefix=""):
+def evaluate(sql, expressions, source, prefix=""):
     rows = sorted(sql.rows(prefix + select(expressions, source)), key=lambda row: row["id"])
     return [list(row.values())[1:] for row in rows]
 
@@ -87,7 +78,10 @@ SHARED = [
 ]
 
 
-def compare_with_duckdb():
+@pytest.fixture(scope="module")
+def shared_results(sql):
+    """For each expression of SHARED: the input rows, each with the values of Millrace and DuckDB. One query computes all."""
+    rng = random.Random(1)
     texts = ["", "a", "abc", " a b ", "é", "aéb😀c", "a,b,,c", "ABCé", "50%", "a.c", "%b_", "-12", "aba"]
     edges = ["2000-02-29 00:00:00", "1969-12-31 23:59:59.999", "2021-01-03 12:00:00", "2024-12-30 00:00:00",
              "1900-01-31 01:02:03"]
@@ -101,48 +95,76 @@ def compare_with_duckdb():
     types = {"a": "BIGINT", "b": "INT", "d": "DECIMAL(6, 2)", "x": "DOUBLE", "s": "STRING", "t": "STRING", "ts": "TIMESTAMP(3)"}
     source = table(types, rows)
     ours, theirs = zip(*[(item, item) if isinstance(item, str) else item for item in SHARED], strict=True)
-    # DuckDB evaluates both operands of AND and OR.
-    oracle = duckdb.connect().execute("SET error_on_division_by_zero = false")
-    expected = oracle.execute(select(theirs, source) + " ORDER BY id").fetchall()
-    for found, wanted, row in zip(evaluate(ours, source), expected, rows, strict=True):
+    # DuckDB evaluates both operands of AND and OR, and gives NULL for a division by zero.
+    expected = duckdb.connect().execute(select(theirs, source) + " ORDER BY id").fetchall()
+
+    results = {text: [] for text in ours}
+    for found, wanted, row in zip(evaluate(sql, ours, source), expected, rows, strict=True):
         for text, one, other in zip(ours, found, wanted[1:], strict=True):
-            check(f"{text} for {row}", comparable(one), comparable(other))
+            results[text].append((row, comparable(one), comparable(other)))
+    return results
 
 
-def compare_decimals():
+def case_name(text):
+    return re.sub(r"[^A-Za-z0-9]+", "_", text).strip("_")[:60]
+
+
+@pytest.mark.parametrize("text", [item if isinstance(item, str) else item[0] for item in SHARED], ids=case_name)
+def test_expression_matches_duckdb(shared_results, text):
+    for row, found, expected in shared_results[text]:
+        assert found == expected, f"{text} for {row}"
+
+
+@pytest.fixture
+def exact_decimals():
+    with decimal.localcontext(prec=200):
+        yield
+
+
+@pytest.mark.usefixtures("exact_decimals")
+@pytest.mark.parametrize("left, right, scales", [
+    ((10, 2), (5, 3), (3, 5, 8)),
+    ((38, 18), (38, 10), (9, 6, 8)),
+    ((38, 38), (38, 38), (37, 37, 6)),
+    ((38, 0), (20, 10), (6, 6, 6)),
+], ids=["narrow", "wide", "fractions", "whole"])
+def test_decimals_match_python(sql, left, right, scales):
     """Each case has the operands' types and the scales that Flink gives +, * and /."""
+    rng = random.Random(1)
+
     def number(precision, scale, whole):
         digits = rng.randint(1, min(precision, scale + whole))
         return Decimal(rng.choice([-1, 1]) * rng.randrange(1, 10**digits)).scaleb(-scale)
 
     def rounded(value, scale, mode=ROUND_HALF_UP):
         return value.quantize(Decimal(1).scaleb(-scale), mode)
-    for left, right, scales in [((10, 2), (5, 3), (3, 5, 8)), ((38, 18), (38, 10), (9, 6, 8)), ((38, 38), (38, 38), (37, 37, 6)),
-                                ((38, 0), (20, 10), (6, 6, 6))]:
-        rows = [(number(*left, 18), number(*right, 12)) for _ in range(100)]
-        rows = [(a, b) for a, b in rows if abs(a / b) < 10**30]
-        source = table({"a": f"DECIMAL{left}", "b": f"DECIMAL{right}"}, [(f"{a:f}", f"{b:f}") for a, b in rows])
-        found = evaluate(["a + b", "a - b", "a * b", "a / b", "a % b", "a < b", "CAST(a AS DOUBLE)", "CAST(b AS BIGINT)"], source)
-        for (a, b), values in zip(rows, found, strict=True):
-            operations = zip((operator.add, operator.sub, operator.mul, operator.truediv), scales[:1] + scales, strict=True)
-            expected = [rounded(apply(a, b), scale) for apply, scale in operations]
-            values[6] = float(values[6])
-            check(f"decimals {a}, {b}", values, [*expected, a % b, a < b, float(a), rounded(b, 0, ROUND_DOWN)])
+
+    rows = [(number(*left, 18), number(*right, 12)) for _ in range(100)]
+    rows = [(a, b) for a, b in rows if abs(a / b) < 10**30]
+    source = table({"a": f"DECIMAL{left}", "b": f"DECIMAL{right}"}, [(f"{a:f}", f"{b:f}") for a, b in rows])
+    expressions = ["a + b", "a - b", "a * b", "a / b", "a % b", "a < b", "CAST(a AS DOUBLE)", "CAST(b AS BIGINT)"]
+
+    found = evaluate(sql, expressions, source)
+    for (a, b), values in zip(rows, found, strict=True):
+        operations = zip((operator.add, operator.sub, operator.mul, operator.truediv), scales[:1] + scales, strict=True)
+        expected = [rounded(apply(a, b), scale) for apply, scale in operations]
+        values[6] = float(values[6])
+        assert values == [*expected, a % b, a < b, float(a), rounded(b, 0, ROUND_DOWN)], (a, b)
 
 
-def compare_time_zones():
+def test_time_zones_match_zoneinfo(sql):
     zone = ZoneInfo("America/New_York")
     starts = [datetime(2024, 3, 10, tzinfo=timezone.utc), datetime(2024, 11, 3, tzinfo=timezone.utc)]
     instants = [start + timedelta(minutes=35 * step) for start in starts for step in range(20)]
     source = table({"n": "BIGINT", "s": "STRING"}, [(int(time.timestamp()), f"{time:%F %T}") for time in instants])
-    found = evaluate(["FROM_UNIXTIME(n, 'yyyy-MM-dd HH:mm Z')", "HOUR(TO_TIMESTAMP_LTZ(n * 1000, 3))", "UNIX_TIMESTAMP(s)",
+    found = evaluate(sql, ["FROM_UNIXTIME(n, 'yyyy-MM-dd HH:mm Z')", "HOUR(TO_TIMESTAMP_LTZ(n * 1000, 3))", "UNIX_TIMESTAMP(s)",
                       "EXTRACT(EPOCH FROM FLOOR(TO_TIMESTAMP_LTZ(n, 0) TO DAY))",
                       "EXTRACT(EPOCH FROM FLOOR(TO_TIMESTAMP_LTZ(n, 0) TO HOUR))"],
                      source, "SET 'table.local-time-zone' = 'America/New_York'; ")
     for time, values in zip(instants, found, strict=True):
         local = time.astimezone(zone)
-        check(f"time zone at {time}", values, [f"{local:%F %H:%M %z}", local.hour, time.replace(tzinfo=zone).timestamp(),
-                                               local.replace(hour=0, minute=0).timestamp(), time.replace(minute=0).timestamp()])
+        assert values == [f"{local:%F %H:%M %z}", local.hour, time.replace(tzinfo=zone).timestamp(),
+                          local.replace(hour=0, minute=0).timestamp(), time.replace(minute=0).timestamp()], time
 
 
 # Cases in which DuckDB differs or has no equivalent. The results are cast to STRING.
@@ -186,50 +208,65 @@ ERRORS = {
 }
 
 
-def check_fixed_results():
-    found = evaluate([f"CAST({text} AS STRING)" for text in FIXED], "(VALUES (0)) AS v (id)")
-    for (text, expected), value in zip(FIXED.items(), found[0], strict=True):
-        check(text, value, expected)
-    for text, message in ERRORS.items():
-        result = sql.run(f"SELECT {text}", "--bounded")
-        check(text, (result.returncode, message if message in result.stderr else result.stderr), (1, message))
+@pytest.fixture(scope="module")
+def fixed_results(sql):
+    [found] = evaluate(sql, [f"CAST({text} AS STRING)" for text in FIXED], "(VALUES (0)) AS v (id)")
+    return dict(zip(FIXED, found, strict=True))
 
 
-def check_operators():
-    check("VALUES in three lanes", sql.rows("SELECT * FROM (VALUES (1 + 1)) AS v (n)", "--lanes", "3"), [{"n": 2}])
+@pytest.mark.parametrize("text", FIXED, ids=case_name)
+def test_expression_has_a_fixed_result(fixed_results, text):
+    assert fixed_results[text] == FIXED[text], text
+
+
+@pytest.mark.parametrize("text", ERRORS, ids=case_name)
+def test_invalid_expression_is_explained(sql, text):
+    result = sql.run(f"SELECT {text}", "--bounded")
+    assert ERRORS[text] in result.stderr
+    assert result.returncode == 1
+
+
+def test_three_lanes_read_values_once(sql):
+    assert sql.rows("SELECT * FROM (VALUES (1 + 1)) AS v (n)", "--lanes", "3") == [{"n": 2}]
+
+
+def test_left_join_with_unnest(sql):
     rows = sql.rows("SELECT s, p FROM (VALUES ('a,b'), ('')) AS v (s) LEFT JOIN UNNEST(SPLIT(s, ',')) AS u (p) ON TRUE")
-    check("UNNEST", sorted((row["s"], row["p"]) for row in rows), [("", None), ("a,b", "a"), ("a,b", "b")])
-    # Together these values exceed the memory limit of one batch.
+    assert sorted((row["s"], row["p"]) for row in rows) == [("", None), ("a,b", "a"), ("a,b", "b")]
+
+
+def test_values_that_together_exceed_the_memory_limit_of_a_batch(sql):
     rows = sql.rows(f"SELECT COUNT(*) AS n FROM {table({'s': 'STRING'}, [['x']] * 40)} "
                     "WHERE LPAD(s, 4000000, LPAD('', 1000, 'y')) LIKE '%yx'")
-    check("large values", rows, [{"n": 40}])
+    assert rows == [{"n": 40}]
 
 
-def check_retractions():
-    """A retraction must carry the result of the earlier call, or old rows would remain."""
-    with open(os.path.join(sql.dir, "noise.py"), "w") as file:
+@pytest.fixture(scope="module")
+def live_values(sql):
+    """Creates the module `noise` and the topic `changes`. Returns the last value of each key that is not deleted."""
+    with open(sql.dir / "noise.py", "w") as file:
         file.write("import random\nfrom typing import Iterator\n\n"
                    "def noise(v: int) -> int:\n    return random.getrandbits(60)\n\n"
                    "def noises(v: int) -> Iterator[int]:\n    yield from (noise(v), noise(v))\n")
+
+    rng = random.Random(1)
     changes = [(key, None if rng.random() < 0.2 else {"k": key, "v": rng.randrange(3)}) for key in rng.choices(range(6), k=40)]
     sql.topic("changes", [(json.dumps({"k": key}), row) for key, row in changes], 3, batch=5)
+    return [row["v"] for row in dict(changes).values() if row]
+
+
+@pytest.mark.parametrize("query, copies", [
+    ("SELECT k, v, noise(v) AS r, NOW() AS t FROM changes", 1),
+    ("SELECT v, r FROM changes, LATERAL TABLE(noises(v)) AS n (r)", 2),
+    ("SELECT v FROM changes JOIN (VALUES (0), (1), (2)) AS once (n) ON v = n", 1),
+], ids=["scalar", "table", "join"])
+def test_retraction_carries_the_result_of_the_earlier_call(sql, live_values, query, copies):
+    """Otherwise old rows would remain."""
     declarations = f"""SET 'python.executable' = '{sys.executable}';
         CREATE TABLE changes (k BIGINT, v BIGINT, PRIMARY KEY (k) NOT ENFORCED)
         WITH ('connector' = 'upsert-kafka', 'topic' = 'changes', 'key.format' = 'json', 'value.format' = 'json');
         CREATE FUNCTION noise AS 'noise.noise' LANGUAGE PYTHON; CREATE FUNCTION noises AS 'noise.noises' LANGUAGE PYTHON;"""
-    live = [row["v"] for row in dict(changes).values() if row]
-    for query, copies in [("SELECT k, v, noise(v) AS r, NOW() AS t FROM changes", 1),
-                          ("SELECT v, r FROM changes, LATERAL TABLE(noises(v)) AS n (r)", 2),
-                          ("SELECT v FROM changes JOIN (VALUES (0), (1), (2)) AS once (n) ON v = n", 1)]:
-        # Small commits with restarts between them, so that updates are not netted out before the call.
-        rows = sql.rows(declarations + query, "--lanes", "2", env={"MILLRACE_SQL_REPLAY": "5,6"})
-        check(query, sorted(row["v"] for row in rows), sorted(live * copies))
 
-
-for part in (compare_with_duckdb, compare_decimals, compare_time_zones, check_fixed_results, check_operators, check_retractions):
-    try:
-        part()
-    except AssertionError as error:
-        failures.append(f"{part.__name__}: {error}")
-assert not failures, f"{len(failures)} failures:\n" + "\n".join(failures[:40])
-print(f"{len(SHARED) + len(FIXED) + len(ERRORS)} expressions: ok")
+    # Small commits with restarts between them, so that updates are not netted out before the call.
+    rows = sql.rows(declarations + query, "--lanes", "2", env={"MILLRACE_SQL_REPLAY": "5,6"})
+    assert sorted(row["v"] for row in rows) == sorted(live_values * copies)

@@ -3,21 +3,21 @@
 One script runs as a job with three lanes that loses a worker, and as a bounded query on one lane and on three.
 The input has late and bad records, empty batches, removals and expiry.
 """
-import argparse
 import json
 import random
 import subprocess
-from pathlib import Path
 
 import networkx as nx
 import numpy as np
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 
-from harness.cluster import Cluster
 from harness.waiting import wait_until
 from jobs import graph_reference as graphs
 from jobs import learning_reference as learning
+
+pytestmark = pytest.mark.core
 
 TIMEOUT = 120
 BATCH = f"INTERVAL '{learning.EVERY}' MILLISECOND"
@@ -92,9 +92,8 @@ def differences(name, found, expected):
 
 
 class Scenario:
-    def __init__(self, options):
-        self.options = options
-        self.cluster = Cluster(options.millrace, str(options.dir / "cluster"), 1, workers=2)
+    def __init__(self, cluster, directory):
+        self.cluster, self.directory = cluster, directory
         self.producer = Producer(self.cluster.librdkafka(**{"enable.idempotence": True}))
         self.workloads = {"kmeans": learning.Workload(learning.KMeans("batches", 0.8), 1),
                           "logistic": learning.Workload(learning.Regression("logistic", 1, 8, 0.01, 1), 2)}
@@ -104,7 +103,7 @@ class Scenario:
             future.result(TIMEOUT)
 
     def millrace(self, *words, check=True):
-        command = [self.options.millrace, *map(str, words)]
+        command = [self.cluster.program, *map(str, words)]
         position = 3 if words[0] == "job" else 2
         command[position:position] = ["-b", self.cluster.bootstrap]
         result = subprocess.run(command, capture_output=True, text=True, timeout=TIMEOUT, check=False)
@@ -112,7 +111,7 @@ class Scenario:
         return result.stdout
 
     def write_script(self, run):
-        path = self.options.dir / f"{run}.sql"
+        path = self.directory / f"{run}.sql"
         path.write_text(script(run))
         return path
 
@@ -175,41 +174,43 @@ class Scenario:
         description = json.loads(self.millrace("job", "describe", "job", "-o", "json", check=False) or "{}")
         return [worker["running"] for worker in description.get("workers", [])] == [1, 1]
 
-    def run_job(self):
-        self.send_round()
-        self.millrace("job", "submit", self.write_script("job"), "--processes", 2, "--", "--lanes", 3)
-        self.wait_for_job("the first results")
-        wait_until("a process on each worker", self.is_on_both_workers, TIMEOUT, interval=0.3)
-        self.send_round()
-        self.cluster.local("kill", "worker-1")
-        self.send_round()
-        self.wait_for_job("the results after the kill")
-        # Once the job has stopped, its topics are final.
-        self.millrace("job", "cancel", "job")
-        assert not (problems := self.problems("job", self.expected())), problems
-        bad = len(self.edges.bad) + sum(len(workload.bad) for workload in self.workloads.values())
-        assert (letters := len(self.read(["job.errors"])["job.errors"])) == bad, f"{letters} dead letters instead of {bad}"
-        assert self.edges.late and all(workload.late for workload in self.workloads.values())
 
-    def run_queries(self):
-        # A bounded query also closes the batches that hold the last records.
-        self.edges.end += graphs.EVERY
-        for workload in self.workloads.values():
-            workload.time += 2 * learning.EVERY
-        for lanes in (1, 3):
-            self.millrace("sql", "--bounded", "--lanes", lanes, "-f", self.write_script(f"lanes{lanes}"))
-            assert not (problems := self.problems(f"lanes{lanes}", self.expected())), problems
+def test_job_gives_the_reference_results_through_a_kill(cluster, shared_directory):
+    scenario = Scenario(cluster(workers=2), shared_directory)
+    scenario.send_round()
+    scenario.millrace("job", "submit", scenario.write_script("job"), "--processes", 2, "--", "--lanes", 3)
+    scenario.wait_for_job("the first results")
+    wait_until("a process on each worker", scenario.is_on_both_workers, TIMEOUT, interval=0.3)
+
+    scenario.send_round()
+    scenario.cluster.local("kill", "worker-1")
+    scenario.send_round()
+    scenario.wait_for_job("the results after the kill")
+
+    # Once the job has stopped, its topics are final.
+    scenario.millrace("job", "cancel", "job")
+    assert scenario.problems("job", scenario.expected()) == []
+
+    inputs = [scenario.edges, *scenario.workloads.values()]
+    assert len(scenario.read(["job.errors"])["job.errors"]) == sum(len(each.bad) for each in inputs)
+    assert all(each.late for each in inputs)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", type=Path, required=True)
-    scenario = Scenario(parser.parse_args())
-    scenario.run_job()
-    scenario.run_queries()
-    print("sql_analytics: ok")
+@pytest.fixture(scope="module")
+def bounded(shared_node, shared_directory):
+    """A scenario whose input is complete."""
+    scenario = Scenario(shared_node, shared_directory)
+    for _ in range(3):
+        scenario.send_round()
+
+    # A bounded query also closes the batches that hold the last records.
+    scenario.edges.end += graphs.EVERY
+    for workload in scenario.workloads.values():
+        workload.time += 2 * learning.EVERY
+    return scenario
 
 
-if __name__ == "__main__":
-    main()
+@pytest.mark.parametrize("lanes", [1, 3])
+def test_bounded_query_gives_the_reference_results(bounded, lanes):
+    bounded.millrace("sql", "--bounded", "--lanes", lanes, "-f", bounded.write_script(f"lanes{lanes}"))
+    assert bounded.problems(f"lanes{lanes}", bounded.expected()) == []
