@@ -1,6 +1,8 @@
 """Swift packages outside this one: the manual's examples, `millrace job new`, and a job written for an earlier release."""
+import os
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 from harness import ROOT
@@ -90,9 +92,10 @@ def add_examples(package):
 
 
 @pytest.mark.core
+@pytest.mark.needs("products")
 def test_new_job_and_the_examples_of_the_manual_have_valid_types(millrace, directory, run):
     """Uses the modules that the product's build has left."""
-    build = millrace.parent if (millrace.parent / "Modules").exists() else ROOT / ".build/release"
+    build = Path(os.environ.get("MILLRACE_BUILD") or millrace.parent).resolve()
     run(millrace, "job", "new", "top-words", "--source", ROOT, cwd=directory)
     add_examples(directory / "top-words")
     maps = [*ROOT.glob("Sources/C/*/module.modulemap"), *build.glob("CMillrace*.build/module.modulemap")]
@@ -116,6 +119,7 @@ def test_new_job_with_the_examples_of_the_manual(new_job, swift, run):
 
 
 @pytest.mark.slow
+@pytest.mark.large
 @pytest.mark.compiles
 def test_job_is_recompiled_when_a_record_of_the_library_grows(new_job, library, swift):
     """Code that was compiled for the old size would read wrong values."""
@@ -176,7 +180,7 @@ def test_new_job_resolves_millrace_from_a_git_url_or_a_moved_directory(millrace,
 
 @pytest.mark.slow
 @pytest.mark.compiles
-@pytest.mark.parametrize("origin", ["git", "debian"])
+@pytest.mark.parametrize("origin", ["git", pytest.param("debian", marks=pytest.mark.needs("package"))])
 def test_job_package_of_82ed6a4_builds(request, millrace, directory, run, origin):
     """The package has the template and every example job of that release."""
     run("tar", "-xf", ROOT / "Tests/Fixtures/82ed6a4-job-package.tgz", "-C", directory)

@@ -6,6 +6,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote
 
+import pytest
 from harness import ROOT
 from test_links import Page
 
@@ -59,6 +60,7 @@ def faults_of(path, documents, site):
             yield f"{url} matches no heading"
 
 
+@pytest.mark.needs("site")
 def test_site(run, directory):
     run(ROOT / "deploy/site", directory, timeout=300)
     documents = {path: Document(path) for path in directory.rglob("*.html")}

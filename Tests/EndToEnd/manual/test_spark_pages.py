@@ -1,4 +1,4 @@
-"""The PySpark tutorials and the examples of the reference pages, run as written."""
+"""The PySpark tutorial and the examples of the reference pages, run as written."""
 import os
 import re
 
@@ -34,12 +34,6 @@ def test_tutorial(millrace, directory, run):
             assert text in outputs[index]
         else:
             assert sorted(re.findall(r"(?m)^2026-03-02 .*", outputs[index])) == text.splitlines()
-
-
-@pytest.mark.core
-@pytest.mark.parametrize("flags", [pytest.param([], id="page"), pytest.param(["--faults"], id="faults", marks=pytest.mark.slow)])
-def test_dstream_tutorial(script, flags):
-    script("dstream_tutorial.py", *flags, timeout=300)
 
 
 @pytest.mark.slow
