@@ -33,6 +33,18 @@ def as_json(row):
     return json.dumps(row, default=lambda value: value.isoformat() if isinstance(value, datetime.datetime) else float(value))
 
 
+def delta_rows(path, key):
+    """The rows of a Delta table, sorted by a column; none if the table does not exist."""
+    import deltalake  # the tests of the other stores save the time to import it
+    import pyarrow
+
+    if not deltalake.DeltaTable.is_deltatable(str(path)):
+        return []
+
+    # `to_pyarrow_table` can abort the interpreter at its exit (delta-io/delta-rs#2184). `scan` does not use Arrow's threads.
+    return sorted(pyarrow.table(deltalake.DeltaTable(path).scan()).to_pylist(), key=lambda row: row[key])
+
+
 def copy_through_kills(pool, sink, read_ids, restart_store=None):
     """Copy orders with a job on two workers while its driver is killed, and then the store. Return the orders.
 

@@ -5,11 +5,9 @@
         server.restart()
         assert len(server.rows("numbers")) == 3
 
-A server stops when this process ends. Only `connect` requires a store's library, so any environment can import this module.
+A server stops when this process ends.
 """
 import atexit
-import datetime
-import decimal
 import json
 import os
 import shutil
@@ -23,15 +21,6 @@ from pathlib import Path
 from harness import ROOT
 from harness.ports import free_port
 from harness.waiting import wait_until
-
-PYTHON = ROOT / ".venv/test/bin/python"
-
-
-def ask(program, *arguments):
-    """Run code with the libraries of the stores, and return the value of the expression that it prints."""
-    result = subprocess.run([PYTHON, "-c", program, *map(str, arguments)], capture_output=True, text=True, timeout=120)
-    assert result.returncode == 0, result.stderr
-    return eval(result.stdout, {"datetime": datetime, "Decimal": decimal.Decimal})
 
 
 class Server:
@@ -162,11 +151,19 @@ class MongoDB(Server):
 
     def rows(self, collection):
         """The documents in the database `shop`, with Python's own types. An ObjectId is a string."""
-        return ask("""import bson, datetime, pymongo, sys
-bson.ObjectId.__repr__ = lambda value: repr(str(value))
-bson.Decimal128.__repr__ = lambda value: repr(value.to_decimal())
-print(list(pymongo.MongoClient(sys.argv[1], tz_aware=True, tzinfo=datetime.timezone.utc).shop[sys.argv[2]].find()))""",
-                   self.url, collection)
+        import bson
+
+        def plain(value):
+            if isinstance(value, dict):
+                return {key: plain(item) for key, item in value.items()}
+            if isinstance(value, list):
+                return [*map(plain, value)]
+            if isinstance(value, bson.Decimal128):
+                return value.to_decimal()
+            return str(value) if isinstance(value, bson.ObjectId) else value
+
+        with self.connect() as client:
+            return plain(list(client.shop[collection].find()))
 
 
 class OpenSearch(Server):

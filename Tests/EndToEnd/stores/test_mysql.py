@@ -10,6 +10,8 @@ from spark.test_jobs import pool  # noqa: F401
 from stores.store_checks import PYTHON, copy_through_kills
 from stores.store_servers import MariaDB
 
+pytestmark = pytest.mark.needs("mariadb")
+
 PROGRAM = Path(__file__).with_name("mysql_program.py")
 
 

@@ -22,6 +22,7 @@ def document(row):
     return {**row, "_id": str(row["id"]), "price": float(row["price"]), "at": round(row["at"].timestamp() * 1000)}
 
 
+@pytest.mark.needs("opensearch")
 @pytest.mark.skipif(bool(OpenSearch.missing()), reason=OpenSearch.missing() or "")
 def test_opensearch_reads_writes_and_has_each_key_once_after_kills(pool, cluster, millrace, run, directory):  # noqa: F811
     """This is one test, because the server's start is expensive."""

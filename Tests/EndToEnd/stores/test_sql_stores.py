@@ -6,8 +6,8 @@ import pytest
 from harness.ports import free_port
 from spark.test_jobs import pool  # noqa: F401
 
-from stores.store_checks import PYTHON, as_json, order
-from stores.store_servers import MariaDB, MongoDB, OpenSearch, ask
+from stores.store_checks import PYTHON, as_json, delta_rows, order
+from stores.store_servers import MariaDB, MongoDB, OpenSearch
 
 COLUMNS = "id BIGINT, price DECIMAL(12, 3), `at` TIMESTAMP_LTZ(3), note STRING, tags ARRAY<STRING>"
 ORDERS = f"""SET 'python.executable' = '{PYTHON}';
@@ -17,11 +17,6 @@ CREATE TABLE orders ({COLUMNS}) WITH (
 # A group leaves the result when it has its third row.
 PAIRS = "SELECT MOD(id, 4), COUNT(*), MAX(note) FROM orders GROUP BY MOD(id, 4) HAVING COUNT(*) < 3"
 PAIR_COLUMNS = "bucket BIGINT, n BIGINT, note STRING, PRIMARY KEY (bucket) NOT ENFORCED"
-# `to_pyarrow_table` can abort the interpreter at its exit (delta-io/delta-rs#2184). `scan` does not use Arrow's threads.
-READ_DELTA = """import deltalake, pyarrow, sys
-exists = deltalake.DeltaTable.is_deltatable(sys.argv[1])
-rows = pyarrow.table(deltalake.DeltaTable(sys.argv[1]).scan()).to_pylist() if exists else []
-print([{key: value.isoformat() if key == "at" and value else value for key, value in row.items()} for row in rows])"""
 
 
 def options(**values):
@@ -33,13 +28,8 @@ def pairs(count):
     return [(bucket, len(notes), max(filter(None, notes))) for bucket, notes in groups.items() if len(notes) < 3]
 
 
-def delta_rows(path, key):
-    return sorted(ask(READ_DELTA, path), key=lambda row: row[key])
-
-
 def stored_orders(count):
-    rows = [{name: row[name] for name in ("id", "price", "at", "note", "tags")} for row in map(order, range(count))]
-    return [{**row, "at": row["at"] and row["at"].isoformat()} for row in rows]
+    return [{name: row[name] for name in ("id", "price", "at", "note", "tags")} for row in map(order, range(count))]
 
 
 def send(pool, numbers):  # noqa: F811
@@ -78,6 +68,7 @@ def test_a_script_appends_to_delta_and_refuses_passwords(millrace, run, director
 
 
 @pytest.mark.slow
+@pytest.mark.needs("mariadb")
 def test_a_job_keeps_delta_and_mysql_exact_through_kills(pool, directory):  # noqa: F811
     lake = directory / "lake"
     lake.mkdir()
@@ -125,7 +116,8 @@ def test_a_job_keeps_delta_and_mysql_exact_through_kills(pool, directory):  # no
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", [MongoDB, OpenSearch])
+@pytest.mark.parametrize("kind", [pytest.param(MongoDB, marks=pytest.mark.needs("mongodb")),
+                                  pytest.param(OpenSearch, marks=pytest.mark.needs("opensearch"))])
 def test_a_job_upserts_and_deletes_documents(pool, kind):  # noqa: F811
     if reason := kind.missing():
         pytest.skip(reason)

@@ -3,11 +3,9 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from harness import ROOT
 from harness.ports import free_port
 from spark.test_jobs import pool  # noqa: F401
 from stores.store_checks import PYTHON
-from stores.test_delta import WITH_S3
 
 HERE = Path(__file__).parent
 JOB = """import sys
@@ -32,8 +30,8 @@ spark.streams.awaitAnyTermination()
 def submit(millrace, run, directory):
     (directory / "work").mkdir()
 
-    def submit(program, *arguments, bootstrap=None, prefix=(), **options):
-        return run(*prefix, millrace, "spark", "submit", "-b", bootstrap or f"127.0.0.1:{free_port()}", "--python", PYTHON,
+    def submit(program, *arguments, bootstrap=None, **options):
+        return run(millrace, "spark", "submit", "-b", bootstrap or f"127.0.0.1:{free_port()}", "--python", PYTHON,
                    HERE / program, *arguments, cwd=directory / "work", timeout=300, **options).stdout
 
     return submit
@@ -63,9 +61,8 @@ def test_programs_share_a_warehouse(submit):
 
 
 @pytest.mark.slow
-def test_external_tables_in_a_bucket(submit):
-    assert submit("table_checks.py", "bucket", prefix=[ROOT / ".venv/test/bin/python", "-c", WITH_S3],
-                  env={"PYTHONPATH": str(ROOT / "Tests/EndToEnd")}) == "passed bucket\n"
+def test_external_tables_in_a_bucket(submit, s3_endpoint):
+    assert submit("table_checks.py", "bucket", env={"S3_ENDPOINT": s3_endpoint}) == "passed bucket\n"
 
 
 @pytest.mark.slow
