@@ -13,10 +13,18 @@ from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession, Window
 from pyspark.sql import functions as F
 
-warnings.simplefilter("ignore")
-spark = (SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1)
-         .config("spark.sql.session.timeZone", "UTC").getOrCreate())
-people = spark.createDataFrame([(1, "Al", 30), (2, "Bo", None), (3, "Cy", 20)], "id INT, name STRING, age INT")
+CASES = {}
+
+
+def people_of(spark):
+    return spark.createDataFrame([(1, "Al", 30), (2, "Bo", None), (3, "Cy", 20)], "id INT, name STRING, age INT")
+
+
+def write_two_files(directory):
+    Path(directory).mkdir()
+    for name in "ab":
+        Path(directory, name).write_text("x\n")
+    return directory
 
 
 def rows(frame):
@@ -32,10 +40,14 @@ def outcome(action):
 
 
 def case(function):
-    print(f"{function.__name__}: {outcome(function)}")
+    CASES[function.__name__] = function
 
 
-def in_session(settings, action):
+def result_of(spark, name):
+    return str(outcome(lambda: CASES[name](spark)))
+
+
+def in_session(spark, settings, action):
     for key, value in settings.items():
         spark.conf.set(key, value)
     try:
@@ -46,7 +58,8 @@ def in_session(settings, action):
 
 
 @case
-def a_chain_of_columns_with_each_form_of_reference():
+def a_chain_of_columns_with_each_form_of_reference(spark):
+    people = people_of(spark)
     first = frame = people.alias("p").withColumn("s", F.struct("id", "name")).withColumn("x", F.lit(100))
     for step in range(40):
         previous = f"c{step - 1}" if step else "id"
@@ -59,7 +72,7 @@ def a_chain_of_columns_with_each_form_of_reference():
 
 
 @case
-def a_view_that_reads_its_own_name():
+def a_view_that_reads_its_own_name(spark):
     spark.range(3).createOrReplaceTempView("v")
     tens = spark.sql("SELECT id * 10 id FROM v")
     tens.createOrReplaceTempView("v")
@@ -67,7 +80,7 @@ def a_view_that_reads_its_own_name():
 
 
 @case
-def a_view_that_is_replaced_and_dropped():
+def a_view_that_is_replaced_and_dropped(spark):
     counts = []
     for size in (1, 2, 3):
         spark.range(size).createOrReplaceTempView("v")
@@ -77,7 +90,7 @@ def a_view_that_is_replaced_and_dropped():
 
 
 @case
-def a_view_of_sql_follows_its_input():
+def a_view_of_sql_follows_its_input(spark):
     spark.range(1).createOrReplaceTempView("v")
     spark.sql("CREATE OR REPLACE TEMP VIEW w AS SELECT count(*) n FROM v")
     before = spark.table("w")
@@ -86,7 +99,7 @@ def a_view_of_sql_follows_its_input():
 
 
 @case
-def rows_that_are_appended_to_their_own_input():
+def rows_that_are_appended_to_their_own_input(spark):
     spark.range(2).write.parquet("seen")
     new = spark.range(4).join(spark.read.parquet("seen"), "id", "left_anti")
     new.write.mode("append").parquet("seen")
@@ -94,7 +107,7 @@ def rows_that_are_appended_to_their_own_input():
 
 
 @case
-def a_write_refreshes_a_cached_read():
+def a_write_refreshes_a_cached_read(spark):
     spark.range(2).write.parquet("cached")
     cached, plain = spark.read.parquet("cached").cache(), spark.read.parquet("cached").filter("id >= 0")
     before = cached.count()
@@ -105,7 +118,7 @@ def a_write_refreshes_a_cached_read():
 
 
 @case
-def files_that_appear_and_disappear():
+def files_that_appear_and_disappear(spark):
     os.mkdir("lines")
     Path("lines/a").write_text("1\n")
     lines = spark.read.text("lines")
@@ -122,7 +135,7 @@ def files_that_appear_and_disappear():
 
 
 @case
-def variables_of_functions():
+def variables_of_functions(spark):
     frame = spark.range(1)
     for step in (1, 2):
         frame = frame.withColumn(f"k{step}", F.udf(lambda x: x + step, "long")("id"))  # noqa: B023
@@ -135,7 +148,7 @@ def variables_of_functions():
 
 
 @case
-def a_registered_function_that_is_replaced():
+def a_registered_function_that_is_replaced(spark):
     spark.udf.register("f", lambda x: x + 1, "int")
     first = spark.sql("SELECT f(1)")
     spark.udf.register("f", lambda x: x + 2, "int")
@@ -143,7 +156,8 @@ def a_registered_function_that_is_replaced():
 
 
 @case
-def errors_at_the_definition():
+def errors_at_the_definition(spark):
+    people = people_of(spark)
     definitions = [lambda: people["absent"], lambda: people.select("absent"), lambda: spark.table("absent"),
                    lambda: spark.read.parquet("absent"), lambda: people.filter("absent > 1"), lambda: people["name.first"],
                    lambda: people.crossJoin(people.toDF("id", "b", "c"))["id"], lambda: people["ID"]]
@@ -151,7 +165,7 @@ def errors_at_the_definition():
 
 
 @case
-def seeds():
+def seeds(spark):
     frame = spark.range(3).select(F.expr("uuid()"), F.expr("rand()"))
     text = spark.sql("SELECT uuid(), randn() FROM range(3)")
     stable = [rows(each) == rows(each.select("*")) for each in (frame, text)]
@@ -159,7 +173,7 @@ def seeds():
 
 
 @case
-def a_time_zone_that_changes():
+def a_time_zone_that_changes(spark):
     frame = spark.range(1).select(F.timestamp_seconds("id").alias("t"))
     frame = frame.withColumn("utc", F.date_format("t", "HH")).withColumn("all", F.transform(F.array("t"), lambda t: F.hour(t)))
     spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
@@ -169,27 +183,30 @@ def a_time_zone_that_changes():
 
 
 @case
-def columns_of_related_frames():
+def columns_of_related_frames(spark):
+    people = people_of(spark)
     adults = people.filter("age > 25").withColumn("one", F.lit(1))
     return (outcome(lambda: people.select(adults.name)), outcome(lambda: people.join(people, people.id == people.id).count()),
             outcome(lambda: people.select(adults.one)).split()[0])
 
 
 @case
-def a_filter_protects_each_use_of_a_frame():
+def a_filter_protects_each_use_of_a_frame(spark):
     ratios = spark.range(3).withColumn("ratio", 2 / F.col("id"))
     left, right = ratios.filter("id > 0").alias("l"), ratios.filter("id > 1").alias("r")
     return left.join(right, "id").select("l.ratio", "r.ratio")
 
 
 @case
-def a_correlated_subquery():
+def a_correlated_subquery(spark):
+    people = people_of(spark)
     older = people.alias("o").where(F.col("o.age") > F.col("p.age").outer()).select(F.lit(1))
     return people.alias("p").where(older.exists()).select("name")
 
 
 @case
-def the_order_of_a_union():
+def the_order_of_a_union(spark):
+    people = people_of(spark)
     old = spark.createDataFrame([(1, "old")], "k INT, v STRING")
     old.write.parquet("old")
     new = spark.sql("SELECT 1 k, 'new' v")
@@ -203,15 +220,17 @@ def the_order_of_a_union():
 
 
 @case
-def variables_in_sql():
+def variables_in_sql(spark):
+    people = people_of(spark)
     text = "SELECT ${my.number} + 1, '${spark:my.text}', '${my.absent}', '${other:x}', '${env:BINDING_CASE_ABSENT}', '$1'"
-    return (in_session({"my.number": "2", "my.text": "n=${my.number}"}, lambda: spark.sql(text)),
-            in_session({"my.number": "2"}, lambda: people.filter("id = ${my.number}").selectExpr("${my.number} * id")),
-            in_session({"spark.sql.variable.substitute": "false"}, lambda: spark.sql("SELECT '${my.number}'")))
+    return (in_session(spark, {"my.number": "2", "my.text": "n=${my.number}"}, lambda: spark.sql(text)),
+            in_session(spark, {"my.number": "2"}, lambda: people.filter("id = ${my.number}").selectExpr("${my.number} * id")),
+            in_session(spark, {"spark.sql.variable.substitute": "false"}, lambda: spark.sql("SELECT '${my.number}'")))
 
 
 @case
-def case_sensitive_names():
+def case_sensitive_names(spark):
+    people = people_of(spark)
     Path("trade.json").write_text('{"e": "trade", "E": 5, "s": {"p": 1, "P": 2}}\n')
 
     def steps():
@@ -226,11 +245,11 @@ def case_sensitive_names():
             lambda: spark.read.parquet("trades").select("E", "e", "s.P"), lambda: people.select("NAME"), lambda: only_upper,
             lambda: parsed.unionByName(parsed.select("E", "e")), lambda: trade.select(trade.s.dropFields("p")))]
 
-    return in_session({"spark.sql.caseSensitive": "true"}, steps), outcome(lambda: spark.read.json("trade.json"))
+    return in_session(spark, {"spark.sql.caseSensitive": "true"}, steps), outcome(lambda: spark.read.json("trade.json"))
 
 
 @case
-def a_memory_table_shows_later_rows():
+def a_memory_table_shows_later_rows(spark):
     os.mkdir("input")
     Path("input/a").write_text("")
     query = spark.readStream.text("input").writeStream.format("memory").queryName("lines").start()
@@ -245,7 +264,8 @@ def a_memory_table_shows_later_rows():
 
 
 @case
-def views_of_batch_functions():
+def views_of_batch_functions(spark):
+    people = people_of(spark)
     people.select("name").limit(1).createOrReplaceTempView("data")
     spark.range(0).createOrReplaceTempView("latest")
     both_have_views, seen = threading.Barrier(2, timeout=60), {}
@@ -260,14 +280,15 @@ def views_of_batch_functions():
 
         return write
 
-    lines = spark.readStream.text("input")
+    lines = spark.readStream.text(write_two_files("tagged"))
     for query in [lines.writeStream.foreachBatch(function(tag)).trigger(availableNow=True).start() for tag in "ab"]:
         query.awaitTermination()
     return sorted(seen.items()), rows(spark.table("data")), spark.table("latest").count()
 
 
 @case
-def the_session_of_a_batch_function():
+def the_session_of_a_batch_function(spark):
+    people = people_of(spark)
     zone, seen, has_changed = "spark.sql.session.timeZone", [], threading.Event()
     spark.conf.set("app.stage", "before")
     spark.range(1).createOrReplaceTempView("lookup")
@@ -291,10 +312,7 @@ def the_session_of_a_batch_function():
             hour = F.hour(F.timestamp_seconds(F.lit(0)))
             seen.append([frame.select(hour).first()[0] for frame in (batch.crossJoin(people), people.crossJoin(batch))])
 
-    Path("two").mkdir()
-    for name in "ab":
-        Path("two", name).write_text("x\n")
-    lines = spark.readStream.option("maxFilesPerTrigger", 1).text("two")
+    lines = spark.readStream.option("maxFilesPerTrigger", 1).text(write_two_files("two"))
     query = lines.writeStream.foreachBatch(write).trigger(availableNow=True).start()
     spark.conf.set("app.stage", "after")
     spark.range(2).createOrReplaceTempView("lookup")
@@ -305,8 +323,9 @@ def the_session_of_a_batch_function():
 
 
 @case
-def random_values_on_the_static_side():
+def random_values_on_the_static_side(spark):
     """For each DataFrame, whether two triggers see the same rows."""
+    people = people_of(spark)
     Path("numbers.csv").write_text("1\n2\n")
     numbers, local = spark.range(40), spark.createDataFrame(pandas.DataFrame({"id": range(200)}))
     sides = {"rand": numbers.select(F.rand()), "seed": numbers.select(F.randn(7)), "uuid": numbers.select(F.expr("uuid()")),
@@ -320,27 +339,41 @@ def random_values_on_the_static_side():
              "pandas groups": local.groupBy("id").count().select(F.rand())}
     tagged = [side.toDF("v").select(F.lit(name).alias("name"), F.col("v").cast("string")) for name, side in sides.items()]
     seen = []
-    (spark.readStream.option("maxFilesPerTrigger", 1).text("two").crossJoin(functools.reduce(lambda a, b: a.union(b), tagged))
+    lines = spark.readStream.option("maxFilesPerTrigger", 1).text(write_two_files("triggers"))
+    (lines.crossJoin(functools.reduce(lambda a, b: a.union(b), tagged))
      .writeStream.foreachBatch(lambda batch, _: seen.append(batch.collect()))
      .trigger(availableNow=True).start().awaitTermination())
     return [(name, len({frozenset(row.v for row in batch if row.name == name) for batch in seen}) == 1) for name in sides]
 
 
 @case
-def session_gaps_across_a_change_of_the_clocks():
+def session_gaps_across_a_change_of_the_clocks(spark):
     def ends():
         times = spark.sql("SELECT * FROM VALUES (timestamp'2026-03-28 12:00:00', '1 day'), (timestamp'2026-10-24 12:00:00', "
                           "'2 days 1 hour'), (timestamp'2026-06-01 12:00:00', '24 hours') AS t(time, gap)")
         return [sorted(rows(times.groupBy(F.session_window("time", gap)).count().selectExpr("string(session_window.end)")))
                 for gap in ("1 day", "24 hours", F.col("gap"))]
 
-    return in_session({"spark.sql.session.timeZone": "Europe/Berlin"}, ends)
+    return in_session(spark, {"spark.sql.session.timeZone": "Europe/Berlin"}, ends)
 
 
 @case
-def a_pandas_aggregate_of_no_rows():
+def a_pandas_aggregate_of_no_rows(spark):
+    people = people_of(spark)
     @F.pandas_udf("long")
     def size(values: pandas.Series) -> int:
         return len(values)
 
     return [rows(people.where(test).agg(size("id"))) for test in ("id > 0", "id > 9")]
+
+
+def main():
+    warnings.simplefilter("ignore")
+    spark = (SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1)
+             .config("spark.sql.session.timeZone", "UTC").getOrCreate())
+    for name in CASES:
+        print(f"{name}: {result_of(spark, name)}")
+
+
+if __name__ == "__main__":
+    main()

@@ -12,7 +12,7 @@ import pyarrow.parquet as pq
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
-spark = SparkSession.builder.config("spark.sql.session.timeZone", "Europe/Berlin").getOrCreate()
+TIME_ZONE = "Europe/Berlin"
 HEADER, INFER = {"header": True}, {"header": True, "inferSchema": True}
 BAD_CSV, BAD_JSON = "1,a\nx,b\n3\n4,d,e\n", '{"n":1,"s":"a"}\n{"n":"x","s":"b"}\n{"n":\n7\n'
 TREE = {"y=1/c=a%2Fb/f": "1\n", "y=2/c=__HIVE_DEFAULT_PARTITION__/f": "2\n", "y=2/c=x y/f": "3\n"}
@@ -65,10 +65,10 @@ READS = [
     ("whole text", "text", "a\nb\n", {"wholetext": True}),
     ("separator", "text", "a||b\n||", {"lineSep": "||"}),
 ]
-ROWS = spark.sql("""SELECT * FROM VALUES
+ROWS = """SELECT * FROM VALUES
     (1, 'a,"b"', 1.5D, DATE'2026-03-02', TIMESTAMP'2026-03-02 10:00:00.123', 1.25, true, 'x/y'),
     (2, '', NULL, NULL, NULL, NULL, NULL, NULL), (3, 'é\\nz', -0.25D, NULL, NULL, 2.5, false, 'x/y')
-    AS t(n, s, f, d, t, m, b, p)""")
+    AS t(n, s, f, d, t, m, b, p)"""
 
 
 def show(name, make):
@@ -89,7 +89,7 @@ def show_files(directory):
             print(path.parent, "".join(path.suffixes) or path.name, b"" if path.suffix == ".parquet" else data)
 
 
-def read(name, format, files, options, schema=None, path=""):
+def read(spark, name, format, files, options, schema=None, path=""):
     directory = Path(name.replace(" ", "_"))
     for file, content in (files if isinstance(files, dict) else {"data": files}).items():
         (directory / file).parent.mkdir(parents=True, exist_ok=True)
@@ -97,38 +97,60 @@ def read(name, format, files, options, schema=None, path=""):
     show(name, lambda: spark.read.load(str(directory / path), format, schema, **options))
 
 
-for case in READS:
-    read(*case)
+def parquet_reads(spark):
+    os.mkdir("arrow")
+    pq.write_table(pa.table({"id": [1], "User_Name": ["a"], "tags": [["x", None]]}), "arrow/1.parquet")
+    pq.write_table(pa.table({"id": [2], "at": [{"x": 1.5}]}), "arrow/2.parquet", compression="zstd")
+    show("parquet", lambda: spark.read.parquet("file:" + os.path.abspath("arrow")))
+    show("merged", lambda: spark.read.parquet("arrow", mergeSchema=True))
+    show("declared parquet", lambda: spark.read.schema("ID long, username string").parquet("arrow/1.parquet", "arrow/2.parquet"))
+    show("self join",
+         lambda: spark.read.parquet("arrow").select("id").join(spark.read.parquet("arrow"), "id").groupBy().count())
 
-os.mkdir("arrow")
-pq.write_table(pa.table({"id": [1], "User_Name": ["a"], "tags": [["x", None]]}), "arrow/1.parquet")
-pq.write_table(pa.table({"id": [2], "at": [{"x": 1.5}]}), "arrow/2.parquet", compression="zstd")
-show("parquet", lambda: spark.read.parquet("file:" + os.path.abspath("arrow")))
-show("merged", lambda: spark.read.parquet("arrow", mergeSchema=True))
-show("declared parquet", lambda: spark.read.schema("ID long, username string").parquet("arrow/1.parquet", "arrow/2.parquet"))
-show("self join", lambda: spark.read.parquet("arrow").select("id").join(spark.read.parquet("arrow"), "id").groupBy().count())
 
-one = ROWS.coalesce(1)
-one.write.csv("out/csv", header=True)
-one.write.csv("out/options", sep="\t", nullValue="NA", escape='"', compression="gzip", timestampFormat="HH:mm")
-one.write.partitionBy("p", "t").json("out/json")
-one.select("s").write.text("out/text")
-one.limit(0).write.csv("out/empty", header=True)
-one.selectExpr("*", "array(n, NULL) a", "map('k', struct(s)) k", "X'00FF' x").write.partitionBy("b").save("out/parquet")
-show_files("out")
-show("written parquet", lambda: spark.read.parquet("out/parquet"))
-show("written json", lambda: spark.read.json("out/json"))
+def numbers_of(spark):
+    return spark.range(2).selectExpr("id", "id p")
 
-numbers = spark.range(2).selectExpr("id", "id p")
-show("exists", lambda: numbers.write.json("out/json"))
-for mode, options, frame in [("ignore", {}, numbers), ("ignore", {}, numbers), ("append", {}, numbers),
-                             ("overwrite", {"partitionOverwriteMode": "dynamic"}, numbers.where("p = 1")),
-                             ("overwrite", {}, numbers.where("p = 0"))]:
-    frame.write.options(**options).parquet("modes", mode, partitionBy="p")
-    show(f"{mode} {options}", lambda: spark.read.parquet("modes"))
-show("cached", lambda: spark.read.parquet("modes").cache())
-numbers.write.parquet("modes", "append", partitionBy="p")
-show("cached and appended", lambda: spark.read.parquet("modes"))
-show("nested csv", lambda: numbers.selectExpr("array(id)").write.csv("refused"))
-show("only partitions", lambda: numbers.write.partitionBy("id", "p").csv("refused"))
-show("same names", lambda: numbers.select("id", "id").write.json("refused"))
+
+def writes(spark):
+    one = spark.sql(ROWS).coalesce(1)
+    one.write.csv("out/csv", header=True)
+    one.write.csv("out/options", sep="\t", nullValue="NA", escape='"', compression="gzip", timestampFormat="HH:mm")
+    one.write.partitionBy("p", "t").json("out/json")
+    one.select("s").write.text("out/text")
+    one.limit(0).write.csv("out/empty", header=True)
+    one.selectExpr("*", "array(n, NULL) a", "map('k', struct(s)) k", "X'00FF' x").write.partitionBy("b").save("out/parquet")
+    show_files("out")
+    show("written parquet", lambda: spark.read.parquet("out/parquet"))
+    show("written json", lambda: spark.read.json("out/json"))
+    show("exists", lambda: numbers_of(spark).write.json("out/json"))
+
+
+def save_modes(spark):
+    numbers = numbers_of(spark)
+    for mode, options, frame in [("ignore", {}, numbers), ("ignore", {}, numbers), ("append", {}, numbers),
+                                 ("overwrite", {"partitionOverwriteMode": "dynamic"}, numbers.where("p = 1")),
+                                 ("overwrite", {}, numbers.where("p = 0"))]:
+        frame.write.options(**options).parquet("modes", mode, partitionBy="p")
+        show(f"{mode} {options}", lambda: spark.read.parquet("modes"))
+    show("cached", lambda: spark.read.parquet("modes").cache())
+    numbers.write.parquet("modes", "append", partitionBy="p")
+    show("cached and appended", lambda: spark.read.parquet("modes"))
+
+
+def refused_writes(spark):
+    numbers = numbers_of(spark)
+    show("nested csv", lambda: numbers.selectExpr("array(id)").write.csv("refused"))
+    show("only partitions", lambda: numbers.write.partitionBy("id", "p").csv("refused"))
+    show("same names", lambda: numbers.select("id", "id").write.json("refused"))
+
+
+# Each case has the start of the first line that it prints, and a function of the session.
+CASES = {case[0].replace(" ", "_"): (f"== {case[0]}\n", lambda spark, case=case: read(spark, *case)) for case in READS} | {
+    "parquet_reads": ("== parquet\n", parquet_reads), "writes": ("out/", writes), "save_modes": ("== ignore", save_modes),
+    "refused_writes": ("== nested csv", refused_writes)}
+
+if __name__ == "__main__":
+    session = SparkSession.builder.config("spark.sql.session.timeZone", TIME_ZONE).getOrCreate()
+    for _, function in CASES.values():
+        function(session)

@@ -1,4 +1,4 @@
-"""Copies the directory `in` with three queries at once, and prints how each ends. file_buckets.py freezes the first run."""
+"""Copies the directory `in` with three queries at once, and prints how each ends. test_buckets.py freezes the first run."""
 import sys
 import time
 from pathlib import Path

@@ -173,14 +173,19 @@ def results(source, spark):
             spark.catalog.clearCache()
 
 
+def outcome(spark, seed):
+    source = "\n".join(Program(seed).lines)
+    text = "\n".join(results(source, spark) or [])
+    digest = hashlib.sha256(text.encode()).hexdigest()[:12] if text else "crash"
+    return source, text, digest
+
+
 def main():
     warnings.simplefilter("ignore")
     spark = SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1).getOrCreate()
     first, count = map(int, sys.argv[1:3])
     for seed in range(first, first + count):
-        source = "\n".join(Program(seed).lines)
-        text = "\n".join(results(source, spark) or [])
-        digest = hashlib.sha256(text.encode()).hexdigest()[:12] if text else "crash"
+        source, text, digest = outcome(spark, seed)
         print(f"{seed} {digest}" + (f"\n{source}\n{text}\n" if "--show" in sys.argv else ""), flush=True)
 
 

@@ -1,5 +1,6 @@
 """Compares pyspark.ml with results that were recorded on Apache Spark, and prints each difference.
 
+    export PYTHONPATH=..
     millrace spark submit ml_cases.py compare [PATTERN...]
     .venv/pyspark/bin/python ml_cases.py record [PATTERN...]
 
@@ -21,13 +22,12 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import ml_data
-import ml_models
-from ml_scenarios import SCENARIOS
-from ml_stages import STAGES
-from ml_values import EXACT, Observations, compare, is_failure, observe
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
+from spark import ml_data, ml_models
+from spark.ml_scenarios import SCENARIOS
+from spark.ml_stages import STAGES
+from spark.ml_values import EXACT, Observations, compare, is_failure, observe
 
 RECORDED = Path(__file__).resolve().with_name("recorded")
 RESULTS = RECORDED / "ml_cases.json.xz"
@@ -161,20 +161,25 @@ def brief(value: Any) -> str:
     return text if len(text) <= 400 else f"{text[:400]}… ({len(value)} items)"
 
 
+def differences(name: str, case: Case) -> list[tuple[str, Any, Any]]:
+    """The first difference of each value: its place, and the results of Spark and of this session."""
+    expected, got = case.expected(), observe(case.run())
+    if "setup" in expected or "setup" in got:
+        # What Spark rejects in a constructor or a fit can be rejected by the transform, and the reverse.
+        both_fail = all(is_failure(each.get("setup") or each.get("rows")) for each in (expected, got))
+        return [] if both_fail else [("setup", expected.get("setup", "no error"), got.get("setup", "no error"))]
+
+    # Without rows, there is no schema to report.
+    names = [what for what in expected if what in got or not is_failure(got.get("rows"))]
+    names = [what for what in names if not is_accepted(name, what)]
+    return [first for what in names for first in compare(what, expected[what], got.get(what), case.tolerance)[:1]]
+
+
 def report(cases: dict[str, Case]) -> int:
     """Print the first difference of each value, and return the number of cases that differ."""
     failed = 0
     for name, case in cases.items():
-        expected, got = case.expected(), observe(case.run())
-        if "setup" in expected or "setup" in got:
-            # What Spark rejects in a constructor or a fit can be rejected by the transform, and the reverse.
-            both_fail = all(is_failure(each.get("setup") or each.get("rows")) for each in (expected, got))
-            found = [] if both_fail else [("setup", expected.get("setup", "no error"), got.get("setup", "no error"))]
-        else:
-            # Without rows, there is no schema to report.
-            names = [what for what in expected if what in got or not is_failure(got.get("rows"))]
-            names = [what for what in names if not is_accepted(name, what)]
-            found = [first for what in names for first in compare(what, expected[what], got.get(what), case.tolerance)[:1]]
+        found = differences(name, case)
         for what, wanted, value in found:
             print(f"{name}: {what}\n    expected {brief(wanted)}\n    got      {brief(value)}", flush=True)
         failed += bool(found)

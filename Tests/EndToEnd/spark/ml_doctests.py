@@ -1,4 +1,4 @@
-"""The docstrings of pyspark.ml that doctest_checks.py runs, and the examples in them that can differ from Spark."""
+"""The docstrings of pyspark.ml that test_doctests.py runs, and the examples in them that can differ from Spark."""
 import doctest
 import re
 import tempfile
@@ -7,6 +7,7 @@ from typing import Any
 
 import numpy
 from pyspark.ml import classification, clustering, evaluation, feature, functions, pipeline, regression, tuning
+from spark.doctest_runner import Runner
 
 CLASSES = {
     feature: "VectorAssembler StringIndexer StandardScaler OneHotEncoder MinMaxScaler IndexToString Imputer Bucketizer "
@@ -42,6 +43,22 @@ def is_refused(name: str, error: str) -> bool:
 
 def can_differ(name: str, source: str) -> bool:
     return any(re.search(pattern, source) for pattern, _ in DIFFERENCES.get(name, []))
+
+
+class MLRunner(Runner):
+    def report_failure(self, out, test, example, got):
+        # Many of these tables end with a line of dots, which matches only the blank line that FLAGS would remove.
+        if doctest.OutputChecker().check_output(example.want, got, doctest.ELLIPSIS):
+            return
+        kind = "equivalent" if can_differ(test.name, example.source) else "wrong"
+        self.found[kind] = f"{self.found.get(kind, '')}{example.source}expected:\n{example.want}got:\n{got}"
+
+    def report_unexpected_exception(self, out, test, example, exc_info):
+        text = f"{exc_info[0].__name__}: {exc_info[1]}\n"
+        if is_refused(test.name, text):
+            self.found.setdefault("equivalent", text)
+        else:
+            self.found["wrong"] = f"{self.found.get('wrong', '')}{example.source}{text}"
 
 
 def docstrings(spark: Any) -> Iterator[tuple[str, str, dict[str, Any]]]:

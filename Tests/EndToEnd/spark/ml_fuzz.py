@@ -1,5 +1,6 @@
 """Damages models that Spark saved. Loading and using each must give a result or an error, and never a crash or a hang.
 
+    export PYTHONPATH=..
     millrace spark submit ml_fuzz.py SEED ROUNDS
 """
 import collections
@@ -15,11 +16,11 @@ from typing import Any
 
 import pyarrow as pa
 import pyarrow.parquet as pq
-from ml_cases import SAVED, model_class, unpacked
-from ml_data import session, temporary
-from ml_models import properties
-from ml_stages import STAGES
 from pyspark.errors import PySparkException
+from spark.ml_cases import SAVED, model_class, unpacked
+from spark.ml_data import session, temporary
+from spark.ml_models import properties
+from spark.ml_stages import STAGES
 
 INTEGERS = [-1, 0, 1, 2, 3, 7, 127, 10**6, 2**31 - 1, -2**31]
 FLOATS = [0.0, -1.0, 0.5, 3.0, 1e10, 1e308, -1e308, math.inf, math.nan]

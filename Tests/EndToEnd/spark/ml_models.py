@@ -3,10 +3,10 @@ import functools
 import inspect
 from typing import Any
 
-from ml_stages import Stage
-from ml_values import EXACT, Observations, field_of
 from pyspark.ml import PipelineModel
 from pyspark.sql import DataFrame
+from spark.ml_stages import Stage
+from spark.ml_values import EXACT, Observations, field_of
 
 PREDICTIONS = ["predict", "predictRaw", "predictProbability", "predictLeaf"]
 

@@ -5,10 +5,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from ml_data import NAN, blobs, frame, gaps, population, scored, sentences, session, table, temporary, tokens, train, unseen
-from ml_models import attributes, output, rows_of
-from ml_stages import SMALL, STAGES, TIGHT
-from ml_values import CONVERGED, EXACT, Observations, field_of
 from pyspark.ml import Pipeline, PipelineModel, Transformer
 from pyspark.ml import classification as C
 from pyspark.ml import evaluation as E
@@ -20,6 +16,10 @@ from pyspark.ml.functions import array_to_vector, vector_to_array
 from pyspark.ml.linalg import Vectors
 from pyspark.ml.util import DefaultParamsReadable, DefaultParamsWritable
 from pyspark.sql import DataFrame
+from spark.ml_data import NAN, blobs, frame, gaps, population, scored, sentences, session, table, temporary, tokens, train, unseen
+from spark.ml_models import attributes, output, rows_of
+from spark.ml_stages import SMALL, STAGES, TIGHT
+from spark.ml_values import CONVERGED, EXACT, Observations, field_of
 
 Case = Callable[[], Observations]
 SCENARIOS: dict[str, tuple[Case, float]] = {}

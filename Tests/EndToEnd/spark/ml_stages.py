@@ -4,14 +4,14 @@ from dataclasses import dataclass
 from math import inf
 from typing import Any
 
-from ml_data import blobs, documents, gaps, new_reviews, novel, reviews, sentences, table, tokens, train, unseen
-from ml_values import CONVERGED, EXACT
 from pyspark.ml import Estimator, Pipeline
 from pyspark.ml import classification as C
 from pyspark.ml import feature as F
 from pyspark.ml import regression as R
 from pyspark.ml.clustering import KMeans
 from pyspark.sql import DataFrame
+from spark.ml_data import blobs, documents, gaps, new_reviews, novel, reviews, sentences, table, tokens, train, unseen
+from spark.ml_values import CONVERGED, EXACT
 
 Data = Callable[[], DataFrame]
 

@@ -1,7 +1,7 @@
-"""Compares the Swift declarations of Spark Connect's messages with the descriptors of pyspark-client and graphframes-py.
+"""Derives the Swift declarations of Spark Connect's messages from the descriptors of pyspark-client and graphframes-py.
 
-Run it with .venv/spark/bin/python. Without arguments, it checks every declaration in Sources/Spark and prints its name.
-With names such as `Join` or `Join.JoinType`, it prints their declarations for Sources/Spark/SparkPlans/Proto.
+Run it with .venv/spark/bin/python and names such as `Join` or `Join.JoinType`, to print their declarations for
+Sources/Spark/SparkPlans/Proto. test_protocol.py checks the existing declarations.
 """
 import ast
 import importlib
@@ -28,9 +28,6 @@ KEYWORDS = {"extension", "func", "in", "operator", "struct", "try"}
 
 
 def load_descriptors():
-    # Importing the client's packages takes seconds, so they are registered without running their `__init__`.
-    for package in ("pyspark", "pyspark.sql", "pyspark.sql.connect", "pyspark.sql.connect.proto", "graphframes"):
-        sys.modules[package] = importlib.util.module_from_spec(importlib.util.find_spec(package))
     for module in ("pyspark.sql.connect.proto.base_pb2", "google.rpc.status_pb2", "google.rpc.error_details_pb2",
                    "graphframes.connect.proto.graphframes_pb2"):
         importlib.import_module(module)
@@ -89,25 +86,6 @@ def declared(source):
                 scopes[-1][2][label.strip()] = int(number) if number else None
 
 
-def check():
-    for path in sorted(SOURCES.rglob("*.swift")):
-        if path.stem in OWN:
-            continue
-        source = path.read_text()
-        count = len(re.findall(rf"(?:enum|extension|struct) [\w.]+: .*\b(?:ProtoEnum|{'|'.join(MESSAGE_PROTOCOLS)})\b", source))
-        found = list(declared(source)) if count else []
-        assert len(found) == count, f"{path}: a declaration does not have the form `enum Name: Int, ProtoField {{`"
-        for name, protocol, numbers in found:
-            is_message, wanted = expected(name)
-            assert is_message == (protocol in MESSAGE_PROTOCOLS), f"{name} must not conform to {protocol}"
-            assert numbers == wanted, (f"{name} has {dict(numbers.items() - wanted.items())}, "
-                                       f"but the client has {dict(wanted.items() - numbers.items())}")
-            print(name)
-
-
 if __name__ == "__main__":
     load_descriptors()
-    if sys.argv[1:]:
-        print("\n".join(map(declaration, sys.argv[1:])))
-    else:
-        check()
+    print("\n".join(map(declaration, sys.argv[1:])))

@@ -1,4 +1,7 @@
-"""Records the results of Spark's GraphX in recorded/graphx.json, for graph_checks.py. Run it with .venv/pyspark/bin/python."""
+"""Records the results of Spark's GraphX in recorded/graphx.json, for test_graph_results.py.
+
+Run it with .venv/pyspark/bin/python.
+"""
 import json
 import random
 import tempfile

@@ -1,13 +1,8 @@
-"""The PySpark formats jdbc, dashboard, postgres-cdc, socket, rate and rate-micro-batch."""
+"""The PySpark sources kinesis and postgres-cdc through kills, and the reference of all options."""
 import subprocess
 
 import pytest
 from harness import ROOT
-
-
-@pytest.mark.core
-def test_formats_work_and_stay_exact_after_a_kill(script):
-    script("connector_cases.py", timeout=400)
 
 
 @pytest.mark.slow

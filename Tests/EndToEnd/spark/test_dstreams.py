@@ -1,4 +1,4 @@
-"""The sources, checkpoints and jobs of DStreams. test_programs.py compares their results with Spark's."""
+"""DStreams in jobs and at scale. test_programs.py compares their results with Spark's."""
 import collections
 import json
 import re
@@ -11,15 +11,6 @@ from spark.test_jobs import PYTHON, pool  # noqa: F401
 
 HERE = Path(__file__).parent
 KEYS = 200
-
-
-@pytest.mark.core
-def test_sources_and_checkpoints(millrace, cluster, directory, run):
-    node = cluster(tls=True)
-    result = run(millrace, "spark", "submit", *PYTHON, HERE / "dstream_checks.py", node.bootstrap, node.ca, directory,
-                 timeout=300)
-    assert "dstream_checks: ok" in result.stdout
-    assert "is ignored" not in result.stderr
 
 
 class Words:

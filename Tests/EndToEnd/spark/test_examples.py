@@ -23,7 +23,7 @@ CLIENT = ROOT / ".venv/spark"
 TIMEOUT = 120
 LINE = "spark apache spark"
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.needs("pyspark")]
 
 
 class Example:

@@ -1,4 +1,4 @@
-"""PySpark programs read and write JSON, CSV, text and Parquet files, on this host and in S3."""
+"""PySpark programs read and write JSON, CSV, text and Parquet files."""
 import re
 from pathlib import Path
 
@@ -6,16 +6,6 @@ import pytest
 from harness import ROOT
 
 HERE = Path(__file__).parent
-
-
-@pytest.mark.core
-def test_reads_and_writes_match_spark(millrace, cluster, directory, run):
-    (directory / "work").mkdir()
-    result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python",
-                 HERE / "file_cases.py", cwd=directory / "work", env={"TZ": "UTC"}, timeout=240)
-    assert result.stdout.splitlines() == (HERE / "file_cases.txt").read_text().splitlines()
-    for advice in ["set the option multiLine", "set the option escape"]:
-        assert advice in result.stderr
 
 
 def test_damaged_files_strings_and_restarts_match_spark(millrace, cluster, directory, run):
@@ -60,21 +50,6 @@ def test_a_stream_caches_its_listing_and_forgets_old_files(millrace, cluster, di
     result = submit(millrace, cluster, directory, run, "file_ages.py")
     assert result.stdout == "ok\n"
     assert "aged/too-old: older than" in result.stderr
-
-
-@pytest.mark.core
-def test_streams_buckets_and_refusals(cluster, script):
-    script("file_buckets.py", "checks", cluster().bootstrap, timeout=300)
-
-
-@pytest.mark.core
-def test_a_file_sink_is_exact_after_a_kill_between_two_files_of_a_trigger(cluster, script):
-    script("file_buckets.py", "kill", cluster().bootstrap, timeout=300)
-
-
-@pytest.mark.slow
-def test_a_frozen_driver_cannot_change_the_files_of_its_successor(cluster, script):
-    script("file_buckets.py", "freeze", cluster().bootstrap, timeout=300)
 
 
 @pytest.mark.slow

@@ -1,4 +1,5 @@
 """GraphFrames, through graphframes-py."""
+import collections
 import functools
 import json
 import runpy
@@ -13,7 +14,7 @@ from spark.test_jobs import pool  # noqa: F401
 from spark.test_starting import environment  # noqa: F401
 
 HERE = Path(__file__).parent
-CHECKS = HERE / "graph_checks.py"
+HOST, RESULTS = HERE / "hosted_tests.py", HERE / "test_graph_results.py"
 
 CLASSIC = """
 import os
@@ -40,13 +41,14 @@ print(importlib.util.find_spec("graphframes") is not None)
 from graphframes import *
 """
 
-RANKS = """
-import collections, json, sys
-import networkx
-routes = collections.Counter(pair for origin, dest in json.load(sys.stdin) for pair in [(origin, dest), (dest, origin)])
-graph = networkx.DiGraph((*pair, {"weight": count}) for pair, count in routes.items())
-json.dump({name: rank * len(graph) for name, rank in networkx.pagerank(graph, tol=1e-12, max_iter=1000).items()}, sys.stdout)
-"""
+
+def ranks_of(flights):
+    import networkx  # the other tests save the time to import it
+
+    pairs = [(flight["origin"], flight["dest"]) for flight in flights]
+    routes = collections.Counter(route for pair in pairs for route in (pair, pair[::-1]))
+    graph = networkx.DiGraph((*pair, {"weight": count}) for pair, count in routes.items())
+    return {name: rank * len(graph) for name, rank in networkx.pagerank(graph, tol=1e-12, max_iter=1000).items()}
 
 
 @pytest.fixture
@@ -63,11 +65,6 @@ def submit(run, millrace, directory, flags):
 
 
 @pytest.mark.core
-def test_results_equal_networkx_and_graphx(submit, directory):
-    assert submit(CHECKS, ROOT, directory, 1, 2).stdout == "ok\n"
-
-
-@pytest.mark.core
 def test_a_missing_or_old_package_names_graphframes_py(submit, directory):
     (directory / "app.py").write_text(WITHOUT_PACKAGE)
     old = directory / "old/graphframes"
@@ -81,10 +78,11 @@ def test_a_missing_or_old_package_names_graphframes_py(submit, directory):
 
 @pytest.mark.slow
 def test_more_random_graphs_in_three_processes(millrace, cluster, directory):
-    with BareJob(millrace, cluster().bootstrap, directory, CHECKS, 3,
+    with BareJob(millrace, cluster().bootstrap, directory, HOST, 3,
                  ["--conf", "spark.millrace.splitBytes=64b", "--conf", "spark.millrace.lanes=3"]) as job:
-        driver = job.start_driver(ROOT, directory, *map(str, range(3, 9)), stdout=subprocess.PIPE, text=True)
-        assert driver.communicate(timeout=600)[0] == "ok\n", job.log()
+        driver = job.start_driver(RESULTS, *map(str, range(3, 9)), stdout=subprocess.PIPE, text=True)
+        output, _ = driver.communicate(timeout=600)
+        assert driver.returncode == 0 and " passed" in output, output + job.log()
 
 
 @pytest.mark.slow
@@ -93,7 +91,7 @@ def test_the_stock_client_gets_the_same_results(millrace, run, directory, flags)
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
         try:
             remote = dict([server.stdout.readline().strip().split("=", 1)])
-            assert run(PYTHON, CHECKS, ROOT, directory, 9, 10, env=remote, cwd=directory, timeout=300).stdout == "ok\n"
+            assert " passed" in run(PYTHON, HOST, RESULTS, 9, 10, env=remote, cwd=directory, timeout=300).stdout
         finally:
             server.terminate()
 
@@ -125,8 +123,7 @@ def test_the_example_ranks_airports_on_a_dashboard(pool):  # noqa: F811
     for start, end in [(0, 1000), (1000, len(flights))]:
         rows = [*flights[start:end], demo["END_OF_YEAR"]]
         pool.admin("produce", "flights", text="".join(json.dumps(row) + "\n" for row in rows))
-        expected = json.loads(subprocess.check_output([ROOT / ".venv/test/bin/python", "-c", RANKS], text=True,
-                                                      input=json.dumps([list(row.values()) for row in flights[:end]])))
+        expected = ranks_of(flights[:end])
         leaders = dict(sorted(expected.items(), key=lambda pair: -pair[1])[:10])
         wanted = [pytest.approx(ranks, rel=0.01, abs=0.002) for ranks in (leaders, expected)]
         pool.wait("airports", f"the ranks of {end} flights", panels, lambda found, wanted=wanted: len(found) == 2 and wanted == [

@@ -12,22 +12,12 @@ import pytest
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, OffsetSpec
 from harness import ROOT
-from harness.marks import slow
 from harness.spark_server import server_of
 from harness.waiting import wait_until
 
 HERE = Path(__file__).parent
 PYTHON = ROOT / ".venv/spark/bin/python"
 REBUILD = "rebuilding local state"
-
-
-@pytest.mark.core
-@pytest.mark.parametrize("extent", ["quick", slow("all")])
-def test_lanes_and_spills_do_not_change_results(millrace, cluster, run, directory, extent):
-    result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON, HERE / "lane_checks.py", extent,
-                 *os.environ.get("CASES", "").split(), cwd=directory, timeout=600)
-    if result.stdout != "done\n":
-        pytest.fail(result.stdout, pytrace=False)
 
 
 class Counts:

@@ -91,7 +91,8 @@ def test_neither_process_outlives_the_other(millrace, no_broker, directory, vict
 
 def test_a_missing_interpreter_or_client_is_named(millrace, no_broker, directory, run):
     (directory / "app.py").touch()
-    for python, text in [(directory / "python", "cannot start"), (sys.executable, "has no PySpark client")]:
+    run(sys.executable, "-m", "venv", "--without-pip", directory / "bare")
+    for python, text in [(directory / "python", "cannot start"), (directory / "bare/bin/python", "has no PySpark client")]:
         error = run(millrace, "spark", "submit", "-b", no_broker, "--python", python, directory / "app.py", status=1).stderr
         assert text in error and "pip install pyspark-client" in error and "Traceback" not in error
 

@@ -9,9 +9,6 @@ from spark.full_package import FULL
 HERE = Path(__file__).parent
 # A wrong size in a damaged model must not take the machine's memory.
 LIMITED = ["prlimit", f"--data={4 << 30}"]
-QUICK = ["spark[34]/Pipeline", "spark3/.*-(random|euclidean|several)$", "spark[34]-topic/Pipeline-forest",
-         r"\w+-default$", "LogisticRegression-(lasso|multinomial-raw)", "NaiveBayes-smoothing", "KMeans-blobs", "Imputer-median",
-         "DecisionTreeClassifier-unordered", "RandomForestRegressor-unsampled", r"\w+Evaluator", "libsvm"]
 
 
 @pytest.fixture
@@ -24,11 +21,6 @@ def assert_no_difference(result):
     assert re.search(r"(?m)^0 of [1-9]\d* cases differ$", result.stdout), result.stdout
 
 
-@pytest.mark.core
-def test_errors_damaged_models_and_a_sample_of_the_cases(submit, run, directory):
-    assert_no_difference(run(*LIMITED, *submit, HERE / "ml_checks.py", *QUICK, cwd=directory, timeout=300))
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["(?!spark)", "spark3", "spark4"], ids=["fits", "spark3", "spark4"])
 def test_results_equal_those_of_spark(submit, run, directory, pattern):
@@ -36,6 +28,7 @@ def test_results_equal_those_of_spark(submit, run, directory, pattern):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("pyspark")
 def test_spark_loads_the_models_and_gets_the_same_results(submit, run, directory):
     run(*submit, HERE / "ml_cases.py", "save", "models", cwd=directory, timeout=300)
     assert_no_difference(run(FULL / "bin/python", HERE / "ml_cases.py", "load", "models", cwd=directory, timeout=900))

@@ -85,6 +85,7 @@ def test_doctests(submit, run, directory):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("pyspark")
 def test_kmeans_example(submit, run, directory):
     """The results were recorded on Spark 4.3."""
     (directory / "data").symlink_to(installed("data"))
@@ -94,6 +95,7 @@ def test_kmeans_example(submit, run, directory):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("pyspark")
 def test_linear_regression_example(submit, directory):
     """It prints no results. Only its training gives the deprecation warning, and then the error."""
     def add(name, text):

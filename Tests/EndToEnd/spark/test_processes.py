@@ -11,10 +11,10 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
-from harness import ROOT
 from harness.background import repeating
 from harness.bare_job import PYTHON as INTERPRETER
 from harness.bare_job import BareJob
+from harness.postgres_server import PostgresServer
 from harness.waiting import wait_for_value
 from spark.test_jobs import PYTHON, TIMEOUT, pool  # noqa: F401
 
@@ -27,27 +27,6 @@ rows = spark.readStream.format("kafka").options(subscribe="in", startingOffsets=
 counts = rows.groupBy("value").count().selectExpr("value AS key", "CAST(count AS STRING) AS value")
 counts.writeStream.outputMode("update").format("kafka").option("topic", "out").start().awaitTermination()
 """
-
-DATABASE = """import json, sys
-from harness.postgres_server import PostgresServer
-with PostgresServer() as server:
-    print(f"jdbc:postgresql://127.0.0.1:{server.port}/postgres?user={server.USER}", flush=True)
-    for statement in sys.stdin:
-        print(json.dumps(server.execute(statement)), flush=True)
-"""
-
-
-class Database(subprocess.Popen):
-    """A PostgreSQL server, through an environment that has its client."""
-
-    def __init__(self):
-        super().__init__([ROOT / ".venv/test/bin/python", "-c", DATABASE], cwd=HERE.parent, text=True,
-                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.url = self.stdout.readline().strip()
-
-    def execute(self, statement):
-        print(statement, file=self.stdin, flush=True)
-        return json.loads(self.stdout.readline())
 
 
 def records(node, topic, partition=0):
@@ -129,7 +108,7 @@ class Numbers:
         pool.grant("app", "--input=numbers", "--output=copies", "--output=counts")
         self.files.mkdir()
         self.files.chmod(0o777)  # Under root, the job runs as another user.
-        url = database.url if database else "-"
+        url = f"jdbc:postgresql://127.0.0.1:{database.port}/postgres?user={database.USER}" if database else "-"
         pool.job("submit", HERE / "spread_program.py", "--name=app", *PYTHON, f"--processes={processes}", *options,
                  "--", self.files, url)
 
@@ -211,7 +190,7 @@ def test_state_of_several_processes_survives_a_savepoint_an_upgrade_and_a_rescal
 @pytest.mark.slow
 @pytest.mark.parametrize("standbys", [0, 1])
 def test_output_stays_exact_through_kills_and_freezes(pool, standbys):  # noqa: F811
-    with Database() as database:
+    with PostgresServer() as database:
         job = Numbers(pool, 3, 4, 4, database, [f"--conf=spark.millrace.standbys={standbys}"])
         job.queries(4)
         job.send(50 * KEYS)

@@ -16,7 +16,7 @@ from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 from harness import ROOT
 from harness.bare_job import BareJob
-from harness.marks import slow
+from harness.marks import core, slow
 from spark.program_inputs import PARTITIONS, ROUNDS, records
 
 HERE = Path(__file__).parent
@@ -184,7 +184,7 @@ def check(millrace, node, directory, setup, programs, victims=()):
         assert any(status["query"].get("processes") == 4 for status in host.job.statuses()), host.job.log()
 
 
-@pytest.mark.parametrize("setup", ["one-lane", "four-lanes", "four-processes"])
+@pytest.mark.parametrize("setup", ["one-lane", core("four-lanes"), core("four-processes")])
 def test_programs_give_the_results_of_spark(millrace, cluster, directory, setup):
     only = os.environ.get("PROGRAMS")
     check(millrace, cluster(), directory, setup, only.split(",") if only else sorted(set(PROGRAMS) - ONLY_WITH_KILLS))
@@ -199,17 +199,24 @@ def test_programs_resume_after_kills(millrace, cluster, directory, setup, progra
     check(millrace, cluster(), directory, setup, names, victims=names)
 
 
-@pytest.mark.core
-@pytest.mark.parametrize("setup", ["default", slow("spilling")])
-def test_rdd_programs_give_the_results_of_spark(millrace, cluster, directory, setup):
-    only = os.environ.get("PROGRAMS")
-    programs = [name for name in RDD_PROGRAMS if setup != "default" or name not in SLOW_RDD_PROGRAMS]
-    host, differences = Host(millrace, cluster(), directory, setup), []
-    try:
-        for program in only.split(",") if only else programs:
-            expected = (HERE / f"recorded/rdd_programs/{program}.txt").read_text(encoding="utf-8")
-            differences += difference(program, expected, host.run(program, kind="rdd_programs"))
-    finally:
+@pytest.fixture(scope="module")
+def rdd_hosts(millrace, shared_node, shared_directory):
+    """Each starts with its first program."""
+    hosts = {setup: Host(millrace, shared_node, shared_directory / setup, setup) for setup in ("default", "spilling")}
+    for host in hosts.values():
+        host.directory.mkdir()
+    yield hosts
+    for host in hosts.values():
         host.kill()
-    if differences:
-        pytest.fail("\n".join(differences), pytrace=False)
+
+
+@pytest.mark.parametrize("setup, program", [*(core("default", name) for name in RDD_PROGRAMS if name not in SLOW_RDD_PROGRAMS),
+                                            *(slow("spilling", name) for name in RDD_PROGRAMS)])
+def test_rdd_program_gives_the_results_of_spark(rdd_hosts, setup, program):
+    try:
+        output = rdd_hosts[setup].run(program, kind="rdd_programs")
+    except BaseException:
+        # The next program must not wait for this one.
+        rdd_hosts[setup].kill()
+        raise
+    assert output.splitlines() == (HERE / f"recorded/rdd_programs/{program}.txt").read_text(encoding="utf-8").splitlines()

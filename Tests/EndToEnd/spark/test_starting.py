@@ -115,8 +115,8 @@ class Environment:
 
 
 @pytest.fixture(scope="module")
-def environment(millrace, tmp_path_factory):
-    return Environment(tmp_path_factory.mktemp("wheel"), millrace)
+def environment(millrace, shared_directory):
+    return Environment(shared_directory, millrace)
 
 
 @pytest.mark.core
@@ -196,6 +196,7 @@ def test_a_process_survives_its_server(environment):
 
 
 @pytest.mark.slow
+@pytest.mark.needs("pyspark")
 def test_full_pyspark_runs_on_millrace_after_an_opt_in(millrace, directory):
     environment = Environment(directory, millrace)
     environment.use_packages_of("pyspark")

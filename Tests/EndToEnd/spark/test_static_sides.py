@@ -1,21 +1,24 @@
-"""Runs under `spark submit`: checks which changes of a static DataFrame a running stream sees.
+"""Which changes of a static DataFrame a running stream sees.
 
-The arguments are a JDBC URL and its password. The expected rows are those of Spark 4.3,
-where the URL was `jdbc:derby:memory:d;create=true`.
+The expected rows are those of Spark 4.3 with the URL `jdbc:derby:memory:d;create=true`, except in the last two tests.
 """
+# ruff: noqa: F811
 import itertools
 import os
-import sys
 import time
 from pathlib import Path
 
+import pytest
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
+from spark.database_support import PASSWORD
+from spark.database_support import postgres, secrets, shared_node, spark_flags, url, without_password  # noqa: F401
 
-spark = SparkSession.builder.getOrCreate()
-URL, LOGIN = sys.argv[1], {"user": "millrace", "password": sys.argv[2]}
+LOGIN = {"user": "millrace", "password": PASSWORD}
 SCHEMA = "k int, v int"
 numbers = itertools.count()
+
+pytestmark = [pytest.mark.core, pytest.mark.usefixtures("spark")]
 
 
 def write(path, text):
@@ -24,12 +27,14 @@ def write(path, text):
     os.replace("draft", path)
 
 
-def save(table, *rows):
-    spark.createDataFrame(rows, SCHEMA).write.jdbc(URL, table, "overwrite", LOGIN)
+@pytest.fixture
+def save(spark, url):
+    return lambda table, *rows: spark.createDataFrame(rows, SCHEMA).write.jdbc(url, table, "overwrite", LOGIN)
 
 
-def table(name):
-    return spark.read.jdbc(URL, name, properties=LOGIN)
+@pytest.fixture
+def table(spark, url):
+    return lambda name: spark.read.jdbc(url, name, properties=LOGIN)
 
 
 class Stream:
@@ -38,7 +43,7 @@ class Stream:
     def __init__(self, build):
         self.directory, self.rows = f"keys-{next(numbers)}", []
         os.mkdir(self.directory)
-        frame = build(spark.readStream.schema("k int").csv(self.directory))
+        frame = build(SparkSession.active().readStream.schema("k int").csv(self.directory))
         self.query = frame.writeStream.foreachBatch(lambda batch, _: self.rows.extend(map(tuple, batch.collect()))).start()
 
     def __enter__(self):
@@ -55,10 +60,10 @@ class Stream:
 
     def expect(self, *rows, keys=(1, 2)):
         found = self.send(*keys)
-        assert found == list(rows), found
+        assert found == list(rows)
 
 
-def check_table_in_every_position():
+def test_table_in_every_position(spark, save, table):
     save("prices", (1, 10))
     prices = table("prices")
     prices.createOrReplaceTempView("prices")
@@ -83,7 +88,7 @@ def check_table_in_every_position():
         stream.expect((1, 1, 0), (1, 2, 0), (2, 2, 5), (3, 1, 1), (3, 2, 2), (5, 1, 1))
 
 
-def check_trigger_without_data():
+def test_trigger_without_data(spark, save, table):
     """The watermark closes a window in a trigger without data, whose join reads the table too."""
     save("late", (1, 10))
     late = table("late")
@@ -100,10 +105,10 @@ def check_trigger_without_data():
     query = windows.join(late, "k").select("k", "v").writeStream.foreachBatch(collect).start()
     query.processAllAvailable()
     query.stop()
-    assert rows == [(1, 11)], rows
+    assert rows == [(1, 11)]
 
 
-def check_files():
+def test_files(spark):
     write("files/a.csv", "1,10\n")
     write("files/b.csv", "2,20\n")
     files = spark.read.schema(SCHEMA).csv("files")
@@ -114,7 +119,7 @@ def check_files():
         stream.expect((1, 11), (2, 20), keys=(1, 2, 3))
 
 
-def check_cache():
+def test_cache(spark):
     write("cached/a.csv", "1,10\n")
     cached = spark.read.schema(SCHEMA).csv("cached").cache()
     with Stream(lambda keys: keys.join(cached, "k")) as stream:
@@ -127,7 +132,7 @@ def check_cache():
         stream.expect((1, 11))
 
 
-def check_memory_table():
+def test_memory_table(spark):
     write("updates/first", "1,10\n")
     updates = spark.readStream.schema(SCHEMA).csv("updates").writeStream.format("memory").queryName("updates").start()
     updates.processAllAvailable()
@@ -139,7 +144,7 @@ def check_memory_table():
     updates.stop()
 
 
-def check_current_timestamp():
+def test_current_timestamp(spark):
     clock = spark.createDataFrame([(1, 1)], SCHEMA).select("k", F.current_timestamp().alias("at"))
     with Stream(lambda keys: keys.join(clock, "k").select(F.col("at") == F.current_timestamp())) as stream:
         stream.expect((True,))
@@ -147,7 +152,7 @@ def check_current_timestamp():
         stream.expect((True,))
 
 
-def check_python_function():
+def test_python_function(spark):
     path = os.path.abspath("price")
     write(path, "10")
     prices = spark.createDataFrame([(1,)], "k int").withColumn("v", F.udf(lambda _: int(Path(path).read_text()), "int")("k"))
@@ -157,7 +162,7 @@ def check_python_function():
         stream.expect((1, 11))
 
 
-def check_unchanged_files_are_not_read():
+def test_unchanged_files_are_not_read(spark, save, table):
     """A change that keeps a file's size and time reveals another read. Spark reads the file in every trigger."""
     write("kept/a.csv", "1,10\n")
     write("kept/b.csv", "2,20\n")
@@ -173,7 +178,8 @@ def check_unchanged_files_are_not_read():
         stream.expect((1, 20), (2, 42))
 
 
-def check_pacing():
+def test_triggers_that_read_a_table_are_paced(spark, save, table):
+    save("factors", (1, 2), (2, 2))
     batches = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 1).load()
     starts = []
     query = batches.crossJoin(table("factors")).writeStream.foreachBatch(lambda *_: starts.append(time.monotonic()))
@@ -183,10 +189,3 @@ def check_pacing():
         assert not query.awaitTermination(0.05)
     query.stop()
     assert starts[3] - begin >= 0.75, starts
-
-
-checks = [check_table_in_every_position, check_trigger_without_data, check_files, check_cache, check_memory_table,
-          check_current_timestamp, check_python_function]
-for check in checks + ([] if "derby" in URL else [check_unchanged_files_are_not_read, check_pacing]):
-    check()
-print("ok")

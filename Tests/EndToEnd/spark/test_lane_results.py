@@ -1,41 +1,48 @@
 """Lanes, threads and spills do not change results.
 
-    lane_checks.py quick|all [CASE...]
-
-Each case runs on one lane in memory, and then with the other settings. `all` has more settings, and every case reads
-every source.
+Each case runs on one lane in memory, and then with other settings.
+The slow tests have more settings, and every case reads every source.
 """
 import json
 import statistics
-import sys
 from collections import Counter
 from pathlib import Path
 
-from pyspark.errors import PySparkException
+import pytest
+from harness.marks import core, slow
 from pyspark.sql import Observation, SparkSession, Window
 from pyspark.sql import functions as F
 
-EXTENT, *ONLY = sys.argv[1:]
 REFERENCE = "lanes=1 threads=1 state=memory memory=1g splitBytes=2m"
-SETUPS = ["lanes=4 threads=3 state=auto memory=1k splitBytes=2k"]
-if EXTENT == "all":
-    SETUPS += ["lanes=3 threads=2 state=auto memory=1g splitBytes=64b",
-               "lanes=7 threads=1 state=rocksdb memory=64k splitBytes=9k"]
+SPILLING = "lanes=4 threads=3 state=auto memory=1k splitBytes=2k"
+SETUPS = {"quick": [SPILLING],
+          "all": [SPILLING, "lanes=3 threads=2 state=auto memory=1g splitBytes=64b",
+                  "lanes=7 threads=1 state=rocksdb memory=64k splitBytes=9k"]}
+SOURCES = ["range", "local", "json", "csv", "parquet"]
 COUNT, FILES, WORD_STEP = 2100, 3, 41
 SCHEMA = "id LONG, k LONG, v LONG, s STRING"
 ROWS = [(n, n * 7 % 101 if n % 50 else None, n * 37 % 1000, f"s{n * 13 % 257}") for n in range(COUNT)]
 # The right side of the joins has keys that are repeated, missing on the left, and NULL.
 NAMES = [(key, f"n{key}.{copy}") for key in [None, *range(60, 130)] for copy in range(1 + (key == 70))]
 
-spark = SparkSession.builder.config("spark.sql.session.timeZone", "UTC").getOrCreate()
+
+@pytest.fixture(scope="module")
+def spark_flags():
+    return ["--conf=spark.sql.session.timeZone=UTC"]
+
+
+def named():
+    return SparkSession.active().createDataFrame(NAMES, "k LONG, name STRING")
 
 
 def configure(setup):
     for setting in setup.split():
-        spark.conf.set(*f"spark.millrace.{setting}".split("="))
+        SparkSession.active().conf.set(*f"spark.millrace.{setting}".split("="))
 
 
-def write_sources():
+@pytest.fixture(scope="module")
+def sources(spark):
+    configure(REFERENCE)
     for kind, line in [("json", lambda row: json.dumps(dict(zip(["id", "k", "v", "s"], row, strict=True)))),
                        ("csv", lambda row: ",".join("" if value is None else str(value) for value in row))]:
         Path(kind).mkdir()
@@ -114,7 +121,7 @@ def join_case(how):
     expected = {"inner": pairs, "left": pairs + left, "right": pairs + right, "full": pairs + left + right,
                 "semi": [(number,) for number in ids], "anti": [row[:1] for row in left]}[how]
     columns = ["id"] if how in ("semi", "anti") else ["id", "name"]
-    return lambda f: bag(f.join(NAMED, "k", how).select(columns)), unordered(expected)
+    return lambda f: bag(f.join(named(), "k", how).select(columns)), unordered(expected)
 
 
 def large_groups(frame):
@@ -147,9 +154,10 @@ def batch_cases():
     keys, ranked = groups(1), sorted(ROWS, key=lambda row: (-row[2], row[0]))
     return {
         "seeded": (seeded, None),
-        "seeded_join": (lambda f: seeded(f.join(NAMED, "k")), None),
+        "seeded_join": (lambda f: seeded(f.join(named(), "k")), None),
         "cached_join_follows_the_left_side": (
-            lambda f: cached(f.join(NAMED.filter("k > 70"), "k").select("id"), rows), [r[:1] for r in ROWS if (r[1] or 0) > 70]),
+            lambda f: cached(f.join(named().filter("k > 70"), "k").select("id"), rows),
+            [r[:1] for r in ROWS if (r[1] or 0) > 70]),
         "seeded_self_join": (lambda f: seeded(f.join(f.select("id", F.col("v").alias("w")), "id")), None),
         "seeded_groups": (lambda f: seeded(f.groupBy("s").count()), None),
         "seeded_distinct": (lambda f: seeded(f.dropDuplicates(["v"])), None),
@@ -173,9 +181,9 @@ def batch_cases():
         "pandas_calls": (pandas_calls, None),
         "output_files": (output_files, [1, 1, 3]),
         **{f"{how}_join": join_case(how) for how in ("inner", "left", "right", "full", "semi", "anti")},
-        "cross_join": (lambda f: rows(f.crossJoin(NAMED).agg(F.count("*"), F.sum("v"))),
+        "cross_join": (lambda f: rows(f.crossJoin(named()).agg(F.count("*"), F.sum("v"))),
                        [(COUNT * len(NAMES), sum(row[2] for row in ROWS) * len(NAMES))]),
-        "range_join": (lambda f: bag(f.join(NAMED, f.v + 120 < NAMED.k).select("id", "name")),
+        "range_join": (lambda f: bag(f.join(right := named(), f.v + 120 < right.k).select("id", "name")),
                        unordered((row[0], name) for row in ROWS for key, name in NAMES if row[2] + 120 < (key or 0))),
         "count_distinct": (lambda f: bag(f.groupBy("k").agg(F.countDistinct("s"), F.countDistinct(f.v % 7))),
                            unordered((k, len({r[3] for r in g}), len({r[2] % 7 for r in g})) for k, g in keys.items())),
@@ -194,13 +202,13 @@ def batch_cases():
         "sort_with_ties": (lambda f: rows(f.orderBy("s")), None),
         "observe": (observed, [len(keys), {"n": sum(row[1] is not None for row in ROWS), "v": sum(row[2] for row in ROWS),
                                            "s": max(row[3] for row in ROWS)}]),
-        "word_counts": (word_counts, word_results()),
+        "word_counts": (word_counts, word_results),
     }
 
 
 def events():
     """One file in each trigger. The rows are a second apart."""
-    frame = spark.readStream.schema(SCHEMA).option("maxFilesPerTrigger", 1).json("json")
+    frame = SparkSession.active().readStream.schema(SCHEMA).option("maxFilesPerTrigger", 1).json("json")
     return frame.withColumn("ts", F.timestamp_seconds(frame.id + 1000))
 
 
@@ -218,7 +226,7 @@ def streamed(frame, mode="append", read=bag):
     query, batches = triggers(frame, mode, read)
     states = [state for progress in query.recentProgress for state in progress["stateOperators"]]
     # State that is entirely on disk reports no memory.
-    if spark.conf.get("spark.millrace.memory") in ("1g", "1024m"):
+    if SparkSession.active().conf.get("spark.millrace.memory") in ("1g", "1024m"):
         assert all(state["memoryUsedBytes"] > 0 for state in states if state["numRowsTotal"]), "memoryUsedBytes is 0"
     return [*batches, [state["numRowsTotal"] for state in states]]
 
@@ -250,7 +258,7 @@ def stream_cases():
     return {
         "stream_order": (lambda: streamed(events().drop("ts"), read=rows), [*files, []]),
         "stream_seeded_batches": (lambda: streamed(events().drop("ts"), read=seeded), None),
-        "stream_static_join": (lambda: streamed(events().join(NAMED, "k").select("id", "name")),
+        "stream_static_join": (lambda: streamed(events().join(named(), "k").select("id", "name")),
                                [*(unordered((r[0], name) for r in file for key, name in NAMES if key and key == r[1])
                                   for file in files), []]),
         "stream_duplicates": (lambda: streamed(events().dropDuplicates(["v"]).drop("ts")),
@@ -262,9 +270,9 @@ def stream_cases():
         "stream_large_groups": (lambda: streamed(large_groups(events()), "update", lambda f: sorted(rows(f))),
                                 [*map(large_results, seen), [3] * FILES]),
         "stream_many_groups": (lambda: many_groups(F.count("*"), F.sum("id"), F.max("id"), F.min("id")),
-                               many_results(seen, lambda ids: (len(ids), sum(ids), max(ids), min(ids)))),
+                               lambda: many_results(seen, lambda ids: (len(ids), sum(ids), max(ids), min(ids)))),
         "stream_many_ordered_groups": (lambda: many_groups(F.count("*"), F.first("id"), F.last("id")),
-                                       many_results(seen, lambda ids: (len(ids), ids[0], ids[-1]))),
+                                       lambda: many_results(seen, lambda ids: (len(ids), ids[0], ids[-1]))),
         "stream_inner_join": (lambda: stream_join("inner"), None),
         "stream_full_join": (lambda: stream_join("full"), None),
         "stream_sessions": (lambda: streamed(events().withWatermark("ts", "10 seconds")
@@ -285,41 +293,47 @@ def difference(found, expected, path=""):
     return f"{path} {str(found)[:300]} instead of {str(expected)[:300]}"
 
 
-def compare(name, action, expected):
-    for setup in [REFERENCE, *SETUPS]:
+def compare(action, expected, extent):
+    """`expected` is the result, a function if that takes long to compute, or None for the result of one lane."""
+    expected = expected() if callable(expected) else expected
+    for setup in [REFERENCE, *SETUPS[extent]]:
         configure(setup)
-        try:
-            found = action()
-        except (PySparkException, AssertionError) as error:
-            print(f"{name} with {setup}: {str(error)[:600]}", flush=True)
-            continue
+        found = action()
         if expected is None:
-            assert found, f"{name} has no result"
+            assert found
             expected = found
         elif found != expected:
-            print(f"{name} with {setup}:{difference(found, expected)}", flush=True)
+            # The results have thousands of rows, so show only the first difference.
+            pytest.fail(f"with {setup}:{difference(found, expected)}")
 
 
-def check_lane_count():
-    """A checkpoint keeps its lanes unless the setting is given."""
-    Path("growing").mkdir()
-    total = spark.readStream.text("growing").groupBy("value").count()
+BATCH_CASES, STREAM_CASES = batch_cases(), stream_cases()
+
+
+@pytest.mark.parametrize("case, source, extent", [
+    *(core(case, SOURCES[position % len(SOURCES)], "quick") for position, case in enumerate(BATCH_CASES)),
+    *(slow(case, source, "all") for case in BATCH_CASES for source in SOURCES)])
+def test_batch(sources, case, source, extent):
+    function, expected = BATCH_CASES[case]
+    compare(lambda: function(sources[source]), expected, extent)
+
+
+@pytest.mark.usefixtures("sources")
+@pytest.mark.parametrize("extent", [core("quick"), slow("all")])
+@pytest.mark.parametrize("case", list(STREAM_CASES))
+def test_stream(case, extent):
+    compare(*STREAM_CASES[case], extent)
+
+
+@pytest.mark.parametrize("extent", [core("quick"), slow("all")])
+def test_a_checkpoint_keeps_its_lanes_unless_the_setting_is_given(spark, directory, extent):
+    configure(SETUPS[extent][-1])
+    growing = directory / "growing"
+    growing.mkdir()
+    total = spark.readStream.text(str(growing)).groupBy("value").count()
     for number, (setting, lanes) in enumerate([(3, 3), (None, 3), (2, 2)], 1):
-        Path(f"growing/{number}").write_text("a\nb\nc\n")
+        (growing / str(number)).write_text("a\nb\nc\n")
         spark.conf.set("spark.millrace.lanes", setting) if setting else spark.conf.unset("spark.millrace.lanes")
-        query, batches = triggers(total, "complete", checkpoint="counts")
-        assert batches == [[(letter, number) for letter in "abc"]], batches
+        query, batches = triggers(total, "complete", checkpoint=str(directory / "counts"))
+        assert batches == [[(letter, number) for letter in "abc"]]
         assert query.lastProgress["stateOperators"][0]["numShufflePartitions"] == lanes, query.lastProgress
-
-
-configure(REFERENCE)
-NAMED, SOURCES = spark.createDataFrame(NAMES, "k LONG, name STRING"), list(write_sources().items())
-for position, (case, (function, result)) in enumerate(batch_cases().items()):
-    for source, source_frame in SOURCES if EXTENT == "all" else [SOURCES[position % len(SOURCES)]]:
-        if case in ONLY or not ONLY:
-            compare(f"{case} of {source}", lambda function=function, frame=source_frame: function(frame), result)
-for case, (function, result) in stream_cases().items():
-    if case in ONLY or not ONLY:
-        compare(case, function, result)
-check_lane_count()
-print("done")

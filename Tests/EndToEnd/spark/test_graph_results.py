@@ -1,4 +1,4 @@
-"""GraphFrames gives the results of networkx and of GraphX. The arguments are the repository, a directory and seeds.
+"""GraphFrames gives the results of networkx and of GraphX. test_graphs.py also runs this file through hosted_tests.py.
 
 The expected columns, and the results for odd graphs, follow the source of GraphFrames' own server, which is not on PyPI.
 """
@@ -6,28 +6,45 @@ import itertools
 import json
 import math
 import random
-import sys
+import socket
 from collections import Counter
 from pathlib import Path
 
+import networkx as nx
+import pytest
 from graphframes import GraphFrame
+from harness.spark_session import serving
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
 from pyspark.storagelevel import StorageLevel
 
-ROOT, OUTPUT, SEEDS = Path(sys.argv[1]), Path(sys.argv[2], "ranks"), [int(word) for word in sys.argv[3:]]
-sys.path += map(str, (ROOT / ".venv/test").glob("lib/*/site-packages"))
-import networkx as nx  # noqa: E402
-
-spark = SparkSession.builder.getOrCreate()
-# The stock client of `spark serve` has no SparkContext.
-IS_ADAPTED = hasattr(spark, "sparkContext")
 LEVEL = StorageLevel.MEMORY_ONLY
+
+pytestmark = [pytest.mark.core, pytest.mark.usefixtures("spark")]
+
+
+def pytest_generate_tests(metafunc):
+    if "seed" in metafunc.fixturenames:
+        metafunc.parametrize("seed", getattr(metafunc.config, "seeds", [1, 2]))
+
+
+@pytest.fixture(scope="module")
+def spark_server(millrace, shared_directory):
+    """No broker is needed. The port is bound but does not listen, so it refuses connections."""
+    with socket.socket() as reserved:
+        reserved.bind(("127.0.0.1", 0))
+        with serving(millrace, shared_directory, "-b", f"127.0.0.1:{reserved.getsockname()[1]}") as server:
+            yield server
+
+
+@pytest.fixture(scope="module")
+def recorded():
+    return json.loads((Path(__file__).parent / "recorded/graphx.json").read_text())
 
 
 def graph(vertices, edges, kind="long"):
-    return GraphFrame(spark.createDataFrame([(each,) for each in vertices], f"id {kind}"),
-                      spark.createDataFrame([tuple(edge) for edge in edges], f"src {kind}, dst {kind}"))
+    return GraphFrame(SparkSession.active().createDataFrame([(each,) for each in vertices], f"id {kind}"),
+                      SparkSession.active().createDataFrame([tuple(edge) for edge in edges], f"src {kind}, dst {kind}"))
 
 
 def values(frame):
@@ -42,12 +59,8 @@ def groups(frame):
     return {frozenset(each for each in labels if labels[each] == label) for label in labels.values()}
 
 
-def same(actual, expected):
-    assert actual == expected, f"{actual} != {expected}"
-
-
 def close(actual, expected):
-    same(set(actual), set(expected))
+    assert set(actual) == set(expected)
     assert all(math.isclose(actual[each], expected[each], rel_tol=1e-9) for each in actual), (actual, expected)
 
 
@@ -60,27 +73,31 @@ def fails(action, *words):
         raise AssertionError(f"no error with {words}")
 
 
-def check_graphx():
-    recorded = json.loads((ROOT / "Tests/EndToEnd/spark/recorded/graphx.json").read_text())
+def test_page_rank_equals_graphx(spark, recorded):
     case = recorded["ranked"]
     g = graph(case["vertices"], case["edges"], "int")
     for arguments, ranks in case["calls"]:
         result = g.pageRank(**arguments)
         close(values(result.vertices), {each: ranks[str(each)] for each in case["vertices"]})
-    if IS_ADAPTED:
+
+    # The stock client of `spark serve` has no SparkContext.
+    if hasattr(spark, "sparkContext"):
         degrees = Counter(source for source, _ in case["edges"])
-        same(sorted(map(tuple, result.edges.collect())), sorted((*edge, 1 / degrees[edge[0]]) for edge in case["edges"]))
+        assert sorted(map(tuple, result.edges.collect())) == sorted((*edge, 1 / degrees[edge[0]]) for edge in case["edges"])
         vectors = values(g.parallelPersonalizedPageRank(sourceIds=[14, 4], maxIter=4).vertices)
         ranks = next(ranks for arguments, ranks in case["calls"] if arguments == {"maxIter": 4, "sourceId": 4})
         close({each: vector[1] for each, vector in vectors.items()}, {each: ranks[str(each)] for each in case["vertices"]})
-        same({each for each, vector in vectors.items() if vector[0]}, {14})
+        assert {each for each, vector in vectors.items() if vector[0]} == {14}
+
+
+def test_label_propagation_equals_graphx(recorded):
     case = recorded["labeled"]
     g = graph(case["vertices"], [edge[:2] for edge in case["edges"] for _ in range(edge[2])])
     for arguments, labels in case["calls"]:
-        same(values(g.labelPropagation(**arguments)), {int(each): label for each, label in labels.items()})
+        assert values(g.labelPropagation(**arguments)) == {int(each): label for each, label in labels.items()}
 
 
-def check_networkx(seed):
+def test_results_equal_networkx(spark, seed):
     """The ids are strings for an odd seed. The graph has parallel edges, loops and isolated vertices."""
     generator = random.Random(seed)
     ids = [f"é{number}" if seed % 2 else number for number in generator.sample(range(-500, 500), 30)]
@@ -95,15 +112,15 @@ def check_networkx(seed):
     model.add_edges_from(edges)
 
     components = list(nx.weakly_connected_components(model))
-    same(groups(g.connectedComponents()), set(map(frozenset, components)))
-    same(values(g.connectedComponents(useLabelsAsComponents=True)), {each: min(part) for part in components for each in part})
-    same(groups(g.stronglyConnectedComponents(30)), set(map(frozenset, nx.strongly_connected_components(model))))
-    same(values(g.triangleCount(LEVEL)), nx.triangles(nx.Graph(model)))
-    same(values(g.degrees), {each: degree for each, degree in model.degree if degree})
+    assert groups(g.connectedComponents()) == set(map(frozenset, components))
+    assert values(g.connectedComponents(useLabelsAsComponents=True)) == {each: min(part) for part in components for each in part}
+    assert groups(g.stronglyConnectedComponents(30)) == set(map(frozenset, nx.strongly_connected_components(model)))
+    assert values(g.triangleCount(LEVEL)) == nx.triangles(nx.Graph(model))
+    assert values(g.degrees) == {each: degree for each, degree in model.degree if degree}
     for is_directed, paths in [(True, model), (False, model.to_undirected())]:
         hops = {mark: dict(nx.shortest_path_length(paths, target=mark)) for mark in (ids[0], ids[20], ids[29])}
-        same(values(g.shortestPaths(list(hops), is_directed=is_directed)),
-             {each: {mark: hops[mark][each] for mark in hops if each in hops[mark]} for each in ids})
+        assert values(g.shortestPaths(list(hops), is_directed=is_directed)) == {
+            each: {mark: hops[mark][each] for mark in hops if each in hops[mark]} for each in ids}
     # GraphX's rule converges to the ranks of networkx, times the number of vertices.
     ranks = nx.algorithms.link_analysis.pagerank_alg._pagerank_python(model, tol=1e-15, max_iter=1000)
     close(values(g.pageRank(tol=0).vertices), {each: len(ids) * rank for each, rank in ranks.items()})
@@ -114,76 +131,83 @@ def check_networkx(seed):
     length = max(hops.values())
     ends = [each for each in ids if hops.get(each, length) == length]
     found = g.bfs("place < 2", v.id.isin(ends), F.col("n") % 7 != 0, maxPathLength=length)
-    same(sorted([row[index][-1] for index in range(len(row))] for row in found.collect()),
-         sorted([start, *itertools.chain(*((edge[2], edge[1]) for edge in path))]
-                for start in ids[:2] for path in nx.all_simple_edge_paths(kept, start, ends, cutoff=length)))
+    assert sorted([row[index][-1] for index in range(len(row))] for row in found.collect()) == (
+        sorted([start, *itertools.chain(*((edge[2], edge[1]) for edge in path))]
+               for start in ids[:2] for path in nx.all_simple_edge_paths(kept, start, ends, cutoff=length)))
 
     def motif(pattern, *columns):
         return Counter(map(tuple, g.find(pattern).select(*columns).collect()))
 
     walks = [(one, two) for one in edges for two in model.out_edges(one[1], keys=True)]
-    same(motif("(a)-[x]->(b); (b)-[y]->(c); (c)-[]->(a)", "a.id", "x.n", "y.n"),
-         Counter((one[0], one[2], two[2]) for one, two in walks for _ in range(model.number_of_edges(two[1], one[0]))))
-    same(motif("(a)-[]->(b); (b)-[]->(c); !(a)-[]->(c)", "a.id", "b.id", "c.id"),
-         Counter({(*one[:2], two[1]) for one, two in walks if not model.has_edge(one[0], two[1])}))
-    same(motif("(a)<-[]-()", "a.id"), Counter((target,) for _, target in pairs))
-    same(motif("(a)-[e]->(a)", "e.n"), Counter((number,) for *_, number in nx.selfloop_edges(model, keys=True)))
-    same(motif("!(a)-[]->()", "a.id"), Counter((each,) for each in ids if not model.out_degree(each)))
+    assert motif("(a)-[x]->(b); (b)-[y]->(c); (c)-[]->(a)", "a.id", "x.n", "y.n") == (
+        Counter((one[0], one[2], two[2]) for one, two in walks for _ in range(model.number_of_edges(two[1], one[0]))))
+    assert motif("(a)-[]->(b); (b)-[]->(c); !(a)-[]->(c)", "a.id", "b.id", "c.id") == (
+        Counter({(*one[:2], two[1]) for one, two in walks if not model.has_edge(one[0], two[1])}))
+    assert motif("(a)<-[]-()", "a.id") == Counter((target,) for _, target in pairs)
+    assert motif("(a)-[e]->(a)", "e.n") == Counter((number,) for *_, number in nx.selfloop_edges(model, keys=True))
+    assert motif("!(a)-[]->()", "a.id") == Counter((each,) for each in ids if not model.out_degree(each))
     sums = Counter()
     for source, target, number in edges:
         sums.update({source: ids.index(target)})
         sums.update({target: number})
-    same(values(g.aggregateMessages([F.sum(F.col("MSG"))], sendToSrc=[F.col("dst")["place"]], sendToDst=["edge.n"])), dict(sums))
+    assert values(g.aggregateMessages([F.sum(F.col("MSG"))], sendToSrc=[F.col("dst")["place"]], sendToDst=["edge.n"])) == (
+        dict(sums))
     part = g.filterVertices(v.place > 5).filterEdges("n % 2 = 0").dropIsolatedVertices()
     expected = nx.MultiDiGraph([edge for edge in model.subgraph(ids[6:]).edges if edge[2] % 2 == 0])
-    same((set(values(part.vertices)), {row.n for row in part.edges.collect()}),
-         (set(expected), {number for *_, number in expected.edges}))
+    assert (set(values(part.vertices)), {row.n for row in part.edges.collect()}) == (
+        set(expected), {number for *_, number in expected.edges})
 
 
-def check_columns():
+def test_columns(spark):
     v = spark.createDataFrame([("x", 1), ("y", 2), ("z", 3)], "`a.b``c` string, id int")
     g = GraphFrame(v, spark.createDataFrame([(1, 2, 0.5), (2, 3, 1.5)], "src long, dst short, `w t` double"))
     own = [("a.b`c", "string"), ("id", "int")]
     for frame, added in [(g.connectedComponents(), ("component", "bigint")), (g.labelPropagation(2), ("label", "bigint")),
                          (g.pageRank(maxIter=1).vertices, ("pagerank", "double")), (g.triangleCount(LEVEL), ("count", "bigint")),
                          (g.shortestPaths([3]), ("distances", "map<bigint,int>"))]:
-        same((frame.dtypes, frame.first()[0]), ([*own, added], "x"))
-    same([row.asDict(True) for row in g.triplets.where("src.id = 1").collect()],
-         [{"src": {"a.b`c": "x", "id": 1}, "edge": {"src": 1, "dst": 2, "w t": 0.5}, "dst": {"a.b`c": "y", "id": 2}}])
-    same(g.find(" (b) <-[e]- (a) ; (c)<-[f]->(b); !(d)-[]->(a);").columns, ["a", "e", "b", "c", "f1", "f2", "d"])
+        assert (frame.dtypes, frame.first()[0]) == ([*own, added], "x")
+    assert [row.asDict(True) for row in g.triplets.where("src.id = 1").collect()] == [
+        {"src": {"a.b`c": "x", "id": 1}, "edge": {"src": 1, "dst": 2, "w t": 0.5}, "dst": {"a.b`c": "y", "id": 2}}]
+    assert g.find(" (b) <-[e]- (a) ; (c)<-[f]->(b); !(d)-[]->(a);").columns == ["a", "e", "b", "c", "f1", "f2", "d"]
     for arguments, columns, count in [(("id = 1", "id = 3"), ["from", "e0", "v1", "e1", "to"], 1),
                                       (("id < 3", "id > 1"), ["from", "to"], 1), (("id = 3", "id = 1"), v.columns, 0),
                                       (("id = 1", "id = 3", None, 1), v.columns, 0)]:
         found = g.bfs(*arguments)
-        same((found.columns, found.count()), (columns, count))
+        assert (found.columns, found.count()) == (columns, count)
     sent = g.aggregateMessages([F.sum(F.col("MSG")["id"]), "max(MSG.half) AS half"],
                                sendToDst=[F.col("src")["id"].alias("id"), F.col("edge")["w t"].alias("half")])
-    same((sent.columns[::2], sorted(map(tuple, sent.collect()))), (["id", "half"], [(2, 1, 0.5), (3, 2, 1.5)]))
-    same(g.connectedComponents().cache().storageLevel.useMemory, True)
+    assert (sent.columns[::2], sorted(map(tuple, sent.collect()))) == (["id", "half"], [(2, 1, 0.5), (3, 2, 1.5)])
+    assert g.connectedComponents().cache().storageLevel.useMemory is True
 
 
-def check_odd_graphs():
+def test_unknown_ends_of_integer_edges():
     # An unknown end links integer vertices, as in GraphX. With other ids, and in joins, its edges are ignored.
     g = graph([2, 3, 4], [(2, 1), (3, 1), (2, 3), (4, 1)])
-    same(values(g.connectedComponents()), {2: 1, 3: 1, 4: 1})
-    same(values(g.triangleCount(LEVEL)), {2: 0, 3: 0, 4: 0})
-    same(values(g.shortestPaths([1, 1, 9])), {2: {1: 1}, 3: {1: 1}, 4: {1: 1}})
+    assert values(g.connectedComponents()) == {2: 1, 3: 1, 4: 1}
+    assert values(g.triangleCount(LEVEL)) == {2: 0, 3: 0, 4: 0}
+    assert values(g.shortestPaths([1, 1, 9])) == {2: {1: 1}, 3: {1: 1}, 4: {1: 1}}
+
+
+def test_unknown_repeated_and_null_string_ids():
     g = graph(["b", "c", "c", None], [("b", "a"), ("c", "a"), (None, "b")], "string")
     rows = g.connectedComponents(useLabelsAsComponents=True).collect()
-    same(list(map(tuple, rows)), [("b", "b"), ("c", "c"), ("c", "c")])
-    same((g.triangleCount(LEVEL).count(), g.triplets.count()), (4, 0))
+    assert list(map(tuple, rows)) == [("b", "b"), ("c", "c"), ("c", "c")]
+    assert (g.triangleCount(LEVEL).count(), g.triplets.count()) == (4, 0)
     fails(lambda: g.shortestPaths(["a"]), "no vertex with the id 'a'")
+
+
+def test_graphs_without_edges():
     g = graph([], [])
-    same([frame.count() for frame in (g.pageRank(maxIter=2).vertices, g.labelPropagation(1), g.triangleCount(LEVEL),
-                                      g.stronglyConnectedComponents(1), g.connectedComponents(), g.bfs("id = 1", "true"))],
-         [0] * 6)
-    same(values(graph([0.5, -1.0], [], "double").pageRank(tol=0.1).vertices), {0.5: 1.0, -1.0: 1.0})
+    assert [frame.count() for frame in (g.pageRank(maxIter=2).vertices, g.labelPropagation(1), g.triangleCount(LEVEL),
+                                        g.stronglyConnectedComponents(1), g.connectedComponents(), g.bfs("id = 1", "true"))] == (
+        [0] * 6)
+    assert values(graph([0.5, -1.0], [], "double").pageRank(tol=0.1).vertices) == {0.5: 1.0, -1.0: 1.0}
 
 
-def check_errors():
+def test_errors(spark):
     g = graph([1, 2], [(1, 2), (None, 1)])
     # The algorithm would find the NULL.
-    same(g.connectedComponents().schema.names, ["id", "component"])
+    assert g.connectedComponents().schema.names == ["id", "component"]
     stream = spark.readStream.format("rate").load().selectExpr("value AS src", "value AS dst")
     dates = g.vertices.select(F.current_date().alias("id"))
     for action, *words in [
@@ -208,24 +232,14 @@ def check_errors():
         fails(action, *words)
 
 
-def check_streams(directory):
+def test_streams(spark, tmp_path):
     """A graph of each batch, and a result as the static side of a join."""
     components = graph([0, 1, 2], [(2, 1)]).connectedComponents()
     numbers = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 3).load().withColumnRenamed("value", "id")
 
     def save(batch, number):
         edges = batch.selectExpr("id AS src", "component AS dst")
-        GraphFrame(batch, edges).pageRank(maxIter=1).vertices.select("id", "pagerank").write.json(f"{directory}/{number}")
+        GraphFrame(batch, edges).pageRank(maxIter=1).vertices.select("id", "pagerank").write.json(f"{tmp_path}/{number}")
 
     numbers.join(components, "id").writeStream.foreachBatch(save).trigger(once=True).start().awaitTermination()
-    close(values(spark.read.json(f"{directory}/0")), {0: 1.0, 1: 1.85, 2: 0.15})
-
-
-check_graphx()
-for each in SEEDS:
-    check_networkx(each)
-check_columns()
-check_odd_graphs()
-check_errors()
-check_streams(OUTPUT)
-print("ok")
+    close(values(spark.read.json(f"{tmp_path}/0")), {0: 1.0, 1: 1.85, 2: 0.15})

@@ -1,5 +1,4 @@
-"""Runs PySpark programs against moto's S3: file_checks.py, file_copy.py with a kill, or file_takeover.py with a freeze."""
-import argparse
+"""A PySpark file sink in moto's S3 stays exact through a kill and a freeze."""
 import json
 import os
 import signal
@@ -8,29 +7,23 @@ import threading
 import time
 from pathlib import Path
 
-from harness import ROOT
-from harness.moto_server import CREDENTIALS, Moto
+import pytest
+from harness.moto_server import Moto
+from harness.spark_session import PYTHON
 
 TIMEOUT = 240
-parser = argparse.ArgumentParser()
-parser.add_argument("--millrace", required=True)
-parser.add_argument("--dir", type=Path, required=True)
-parser.add_argument("scenario", choices=["checks", "kill", "freeze"])
-parser.add_argument("bootstrap")
-arguments = parser.parse_args()
-directory = arguments.dir / "work"
 
 
-def submit(program, moto):
-    return [arguments.millrace, "spark", "submit", "-b", arguments.bootstrap, "--python", ROOT / ".venv/spark/bin/python",
-            "--secrets-dir", moto.write_secrets(directory / "secrets"), "--conf", f"spark.hadoop.fs.s3a.endpoint={moto.endpoint}",
-            "--conf", "spark.hadoop.fs.s3a.access.key=${secret:aws-access-key-id}", Path(__file__).with_name(program)]
+def bucket_flags(moto, directory):
+    return ["--secrets-dir", moto.write_secrets(directory / "secrets"), "--conf", f"spark.hadoop.fs.s3a.endpoint={moto.endpoint}",
+            "--conf", "spark.hadoop.fs.s3a.access.key=${secret:aws-access-key-id}"]
 
 
-def run(command):
-    result = subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=TIMEOUT, check=False)
-    assert result.returncode == 0, result.stderr
-    return result
+@pytest.fixture
+def submit(millrace, cluster, directory):
+    """The command that runs a program."""
+    start = [millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON]
+    return lambda program, moto: [*start, *bucket_flags(moto, directory), Path(__file__).with_name(program)]
 
 
 def wait_until(condition, program):
@@ -50,41 +43,14 @@ def visible(files):
     return {path: data for path, data in files.items() if "/." not in path}
 
 
-def add_input(number, modified):
+def add_input(directory, number, modified):
     path = directory / f"in/{number}.json"
     path.write_text("".join(json.dumps({"n": number * 10 + offset}) + "\n" for offset in range(10)))
     os.utime(path, (modified, modified))
 
 
-def check_features():
-    replaced = threading.Event()
-
-    def replace_on_request(application):
-        def serve(environ, start_response):
-            if "replace-in2" in environ["PATH_INFO"] + environ["QUERY_STRING"] and not replaced.is_set():
-                replaced.set()
-                moto.put_object("spark-files", "in2/c.csv", b"3,new\n")
-            return application(environ, start_response)
-
-        return serve
-
-    with Moto(replace_on_request) as moto:
-        moto.client("s3").create_bucket(Bucket="spark-files")
-        for key, content in {"in/": b"", "in/day=1/a b+c.csv": b"1,x\n", "in/day=2/b.csv": b"2,y\n", "in/_SUCCESS": b"9,z\n",
-                             "in2/c.csv": b"3,z\n", "out/old": b"old"}.items():
-            moto.put_object("spark-files", key, content)
-        result = run(submit("file_checks.py", moto))
-        written = {key.partition("part-")[0]: data for key, data in objects(moto, "spark-files").items()
-                   if key.startswith("out/")}
-    assert result.stdout == "ok\n"
-    assert written == {"out/_SUCCESS": b"", "out/day=1/": b'{"n":1,"s":"x"}\n', "out/day=2/": b'{"n":2,"s":"y"}\n'}, written
-    for advice in ["set the option sep", "values are read by position", "set the option encoding", "'colour' is ignored",
-                   "remove the option multiLine", "joined does not fit the schema"]:
-        assert advice in result.stderr, result.stderr
-    assert not any(secret in result.stderr for secret in CREDENTIALS.values())
-
-
-def check_kill():
+@pytest.mark.core
+def test_a_file_sink_is_exact_after_a_kill_between_two_files_of_a_trigger(submit, run, directory):
     reached, killed = threading.Event(), threading.Event()
 
     def hold_upload(application):
@@ -100,7 +66,7 @@ def check_kill():
 
     (directory / "in").mkdir()
     for number in range(5):
-        add_input(number, 1000 + number)
+        add_input(directory, number, 1000 + number)
     with Moto(hold_upload) as moto:
         moto.client("s3").create_bucket(Bucket="spark-kill")
         command = submit("file_copy.py", moto)
@@ -113,8 +79,8 @@ def check_kill():
         left = objects(moto, "spark-kill")
         assert (len(visible(left)), len(left)) == (5, 6), left
         # This file is now first in line, but the interrupted trigger must keep its own.
-        add_input(5, 1)
-        result = run(command)
+        add_input(directory, 5, 1)
+        result = run(*command, cwd=directory, timeout=TIMEOUT)
         written = objects(moto, "spark-kill")
     batches = {(key.split("/")[1], int(key.split("-")[1])): [*map(int, data.split())] for key, data in written.items()}
     assert len(written) == 12 and batches == {(f"odd={odd}", batch): [*range(number * 10 + odd, number * 10 + 10, 2)]
@@ -122,7 +88,8 @@ def check_kill():
     assert json.loads(result.stdout) == [*range(60)]
 
 
-def check_freeze():
+@pytest.mark.slow
+def test_a_frozen_driver_cannot_change_the_files_of_its_successor(submit, run, directory):
     """One query is frozen before its sink call, one in that call, and one after its commit."""
     held, frozen, resumed = set(), threading.Event(), threading.Event()
     points = {"writing": "/writing/", "publishing": "/publishing/part-"}
@@ -143,7 +110,7 @@ def check_freeze():
 
     (directory / "in").mkdir()
     for number in range(2):
-        add_input(number, 1000 + number)
+        add_input(directory, number, 1000 + number)
     with Moto(hold_uploads) as moto:
         moto.client("s3").create_bucket(Bucket="spark-freeze")
         command = submit("file_takeover.py", moto)
@@ -154,8 +121,8 @@ def check_freeze():
                 os.killpg(first.pid, signal.SIGSTOP)
                 frozen.set()
                 # This file is now first in line, but the interrupted triggers must keep their own.
-                add_input(2, 1)
-                assert run([*command, "second", "5"]).stdout.split() == ["ok"] * 3
+                add_input(directory, 2, 1)
+                assert run(*command, "second", "5", cwd=directory, timeout=TIMEOUT).stdout.split() == ["ok"] * 3
                 expected = visible(output())
                 (directory / "resumed").touch()
                 resumed.set()
@@ -169,13 +136,8 @@ def check_freeze():
         assert endings.split() == ["fenced"] * 3, endings
         # The next start removes the hidden files of the replaced run.
         assert output() != expected
-        run([*command, "third", "5"])
+        run(*command, "third", "5", cwd=directory, timeout=TIMEOUT)
         assert output() == expected
     for name, committer in [("computing", "second"), ("writing", "second"), ("publishing", "first")]:
         rows = [row for path, data in sorted(expected.items()) if path.startswith(name) for row in data.decode().split()]
-        assert rows == [f"{n},{committer if n < 10 else 'second'}" for n in [*range(10), *range(20, 30), *range(10, 20)]], rows
-
-
-directory.mkdir(parents=True)
-{"checks": check_features, "kill": check_kill, "freeze": check_freeze}[arguments.scenario]()
-print("files: ok")
+        assert rows == [f"{n},{committer if n < 10 else 'second'}" for n in [*range(10), *range(20, 30), *range(10, 20)]]

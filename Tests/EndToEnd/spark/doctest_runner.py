@@ -1,31 +1,24 @@
-"""Run the doctests of the installed PySpark package, and print the outcome of each docstring as JSON.
+"""Runs the doctests of the installed PySpark package, for test_doctests.py.
 
 A docstring has passed if all its examples have. It is refused if one raises an exception, and wrong if one prints another
 output. It is equivalent if it is in TOLERATED and its outputs differ only in the way that is listed there. It is skipped
 if PySpark marks every example that has an output with +SKIP, as it does for most random and time-dependent results.
 
-    millrace spark submit doctest_checks.py functions|Column|DataFrame|ml|RDD|SparkContext|Broadcast [NAME...]
-
-The client lacks the last three classes. Their docstrings come from the directory `pyspark/core` of the full package, which
-PYSPARK_CORE names. Their refusals must name the feature; any other exception is wrong.
+The client lacks RDD, SparkContext and Broadcast. Their docstrings come from the directory `pyspark/core` of the full package.
+Their refusals must name the feature; any other exception is wrong.
 The group `ml` has the supported classes of pyspark.ml. A difference or exception there is wrong unless ml_doctests.py lists it.
 """
 import ast
 import doctest
 import inspect
-import json
 import math
 import os
 import re
 import sys
-import time
-import warnings
-from pathlib import Path
 
-import ml_doctests
-import numpy
 import pyspark.sql
 from pyspark.sql.functions import builtin
+from spark.full_package import installed
 
 FLAGS = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE | doctest.IGNORE_EXCEPTION_DETAIL
 CORE_FILES = {"RDD": "rdd.py", "SparkContext": "context.py", "Broadcast": "broadcast.py"}
@@ -125,22 +118,6 @@ class Runner(doctest.DocTestRunner):
         self.found.setdefault(self.classify_exception(str(exc_info[1])), f"{exc_info[0].__name__}: {str(exc_info[1])[:200]}")
 
 
-class MLRunner(Runner):
-    def report_failure(self, out, test, example, got):
-        # Many of these tables end with a line of dots, which matches only the blank line that FLAGS would remove.
-        if doctest.OutputChecker().check_output(example.want, got, doctest.ELLIPSIS):
-            return
-        kind = "equivalent" if ml_doctests.can_differ(test.name, example.source) else "wrong"
-        self.found[kind] = f"{self.found.get(kind, '')}{example.source}expected:\n{example.want}got:\n{got}"
-
-    def report_unexpected_exception(self, out, test, example, exc_info):
-        text = f"{exc_info[0].__name__}: {exc_info[1]}\n"
-        if ml_doctests.is_refused(test.name, text):
-            self.found.setdefault("equivalent", text)
-        else:
-            self.found["wrong"] = f"{self.found.get('wrong', '')}{example.source}{text}"
-
-
 def is_skipped(test):
     skipped = [example for example in test.examples if example.options.get(doctest.SKIP)]
     return bool(skipped) and not any(example.want for example in test.examples if example not in skipped)
@@ -154,7 +131,7 @@ def docstrings(owner):
 
 
 def core_docstrings(group):
-    module = ast.parse(Path(os.environ["PYSPARK_CORE"], CORE_FILES[group]).read_text(encoding="utf-8"))
+    module = ast.parse(installed(f"core/{CORE_FILES[group]}").read_text(encoding="utf-8"))
     owner = next(node for node in module.body if isinstance(node, ast.ClassDef) and node.name == group)
     for member in owner, *owner.body:
         if isinstance(member, ast.ClassDef | ast.FunctionDef) and ">>>" in (text := ast.get_docstring(member) or ""):
@@ -166,41 +143,16 @@ def core_variables(spark):
     return {"__name__": "__main__", "sc": spark.sparkContext, "os": os, "sys": sys, "SparkContext": pyspark.SparkContext}
 
 
-def main(group, *names):
-    os.environ["TZ"] = "UTC"
-    time.tzset()
-    warnings.simplefilter("ignore")
-    if group in CORE_FILES:
-        spark = pyspark.sql.SparkSession.builder.master("local[4]").getOrCreate()
-        # Spark runs these examples with the same settings.
-        spark.sparkContext.setCheckpointDir("checkpoints")
-        numpy.set_printoptions(legacy="1.25")
-        texts = ((*each, core_variables(spark)) for each in core_docstrings(group))
-    elif group == "ml":
-        spark = pyspark.sql.SparkSession.builder.master("local[2]").getOrCreate()
-        texts = ml_doctests.docstrings(spark)
-    else:
-        spark = pyspark.sql.SparkSession.builder.getOrCreate()
-        owner = builtin if group == "functions" else getattr(pyspark.sql, group)
-        texts = ((*each, vars(inspect.getmodule(owner))) for each in docstrings(owner))
-    outcomes = {"passed": {}, "equivalent": {}, "skipped": {}, "refused": {}, "wrong": {}}
-    for name, text, variables in texts:
-        if names and name not in names or f"{group}.{name}" in NOT_APPLICABLE:
-            continue
-        scope = {**variables, "spark": spark, "Row": pyspark.sql.Row}
-        runner = (MLRunner if group == "ml" else Runner)(f"{group}.{name}")
-        test = doctest.DocTestParser().get_doctest(text, scope, name, None, 0)
-        runner.run(test)
-        kind = next((kind for kind in ("wrong", "refused", "equivalent") if kind in runner.found),
-                    "skipped" if is_skipped(test) else "passed")
-        outcomes[kind][name] = runner.found.get(kind)
-        if "conf.set" in text:
-            spark.conf.set("spark.sql.session.timeZone", "UTC")
-            spark.conf.unset("spark.sql.ansi.enabled")
-    # The exceptions of a server that has crashed are not refusals.
-    assert spark.range(3).count() == 3
-    print(json.dumps(outcomes))
+def outcome(spark, group, name, text, variables, runner_class=Runner):
+    """Run a docstring. Return passed, equivalent, skipped, refused or wrong, and the details."""
+    runner = runner_class(f"{group}.{name}")
+    test = doctest.DocTestParser().get_doctest(text, {**variables, "spark": spark, "Row": pyspark.sql.Row}, name, None, 0)
+    runner.run(test)
+    if "conf.set" in text:
+        spark.conf.set("spark.sql.session.timeZone", "UTC")
+        spark.conf.unset("spark.sql.ansi.enabled")
 
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])
+    for kind in ("wrong", "refused", "equivalent"):
+        if kind in runner.found:
+            return kind, runner.found[kind]
+    return "skipped" if is_skipped(test) else "passed", ""

@@ -3,7 +3,7 @@
 The file is this program's output on Apache Spark. To add a statement, append it and run this with Java and the full
 `pyspark` package:
 
-    TZ=UTC python dialect_checks.py > new.txt && mv new.txt dialect_cases.txt
+    TZ=UTC python dialect_cases.py > new.txt && mv new.txt dialect_cases.txt
 """
 import logging
 import re
@@ -12,6 +12,7 @@ from pathlib import Path
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession
 
+CASES = Path(__file__).with_suffix(".txt")
 PARAMETERS = {"named": {"low": 1, "name": "Bob", "n": 2}, "positional": [2, "it's"]}
 
 
@@ -31,10 +32,15 @@ def outcome(spark, statement):
     return [header, " ".join(rows if is_ordered(statement) else sorted(rows)) or "no rows"] if header else []
 
 
-logging.disable()
-spark = (SparkSession.builder.master("local[1]").config("spark.ui.enabled", "false")
-         .config("spark.driver.bindAddress", "127.0.0.1").config("spark.sql.shuffle.partitions", "1")
-         .config("spark.sql.session.timeZone", "UTC").getOrCreate())
-for line in Path(__file__).with_name("dialect_cases.txt").read_text().splitlines():
-    if not line.startswith(" "):
-        print(line, *outcome(spark, line), sep="\n    ")
+def main():
+    logging.disable()
+    spark = (SparkSession.builder.master("local[1]").config("spark.ui.enabled", "false")
+             .config("spark.driver.bindAddress", "127.0.0.1").config("spark.sql.shuffle.partitions", "1")
+             .config("spark.sql.session.timeZone", "UTC").getOrCreate())
+    for line in CASES.read_text("utf-8").splitlines():
+        if not line.startswith(" "):
+            print(line, *outcome(spark, line), sep="\n    ")
+
+
+if __name__ == "__main__":
+    main()
