@@ -52,7 +52,7 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         Yes("swift/state.md", f"{STREAMS}/ProcessTests.swift")),
     "Row patterns (`MATCH_RECOGNIZE`)": (NO, NO, Yes("sql/patterns.md", f"{SQL_CASES}/patterns.test"), NO),
     "Python functions": (
-        Yes("pyspark/python-functions.md", f"{SPARK}/test_udfs.py::test_python_functions_match_spark"),
+        Yes("pyspark/python-functions.md", f"{SPARK}/test_udfs.py"),
         Yes("pyspark/rdds.md", f"{SPARK}/rdd_programs/transformations.py"),
         Yes("sql/python.md", f"{SQL}/test_sql.py::test_python_functions_return_values_and_report_failures"),
         NO),
@@ -64,7 +64,7 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         Yes("jobs/learning.md", f"{SQL_CASES}/learning.test"),
         Yes("swift/learning.md", f"{JOBS}/test_analytics.py::test_models_and_predictions_equal_numpy")),
     "Graph algorithms": (
-        Yes("pyspark/graphs.md", f"{SPARK}/test_graphs.py::test_results_equal_networkx_and_graphx"),
+        Yes("pyspark/graphs.md", f"{SPARK}/test_graph_results.py::test_results_equal_networkx"),
         NO,
         Yes("jobs/graphs.md", f"{SQL_CASES}/graphs.test"),
         Yes("swift/graphs.md", f"{JOBS}/test_analytics.py::test_graph_algorithms_equal_networkx")),
@@ -72,13 +72,13 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         Yes("pyspark/streaming.md", f"{SPARK}/test_jobs.py::test_program_stays_exact_through_kills_an_upgrade_and_a_rescale"),
         Yes("pyspark/dstreams.md", f"{SPARK}/test_dstreams.py::test_job_stays_exact_when_the_worker_of_its_driver_is_killed",
             "State, but not outputs"),
-        Yes("jobs/guarantees.md", f"{SQL}/test_sql.py::test_job_is_exactly_once_through_a_kill_and_an_upgrade"),
+        Yes("jobs/guarantees.md", f"{SQL}/test_job.py::test_job_is_exactly_once_through_a_kill_and_an_upgrade"),
         Yes("jobs/guarantees.md", f"{JOBS}/test_jobs.py::test_examples_are_exact_through_kills_rescale_and_upgrade")),
     "One job on several workers": (
         Yes("jobs/scaling.md", f"{SPARK}/test_processes.py::test_job_stays_exact_when_it_is_scaled_and_a_worker_is_killed"),
         Yes("pyspark/rdds.md", f"{SPARK}/test_dstreams.py::test_job_stays_exact_through_kills_of_workers_and_a_broker",
             "Through the driver"),
-        Yes("jobs/scaling.md", f"{SQL}/sql_analytics.py"),
+        Yes("jobs/scaling.md", f"{SQL}/test_models_and_graphs.py"),
         Yes("jobs/scaling.md", f"{JOBS}/test_workers.py::test_words_are_counted_once_through_process_faults")),
     "Upgrades and savepoints": (
         Yes("jobs/upgrades.md", f"{SPARK}/test_processes.py::"
@@ -89,10 +89,10 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
     "Dashboards": (
         Yes("connectors/dashboard.md", f"{SPARK}/dashboard_program.py"),
         NO,
-        Yes("jobs/dashboards.md", f"{SQL}/sql_connectors.py::dashboard_panels"),
+        Yes("jobs/dashboards.md", f"{SQL}/test_connectors.py::test_dashboard_panels"),
         Yes("swift/dashboards.md", f"{STREAMS}/DashboardTests.swift")),
     "Avro and Protobuf": (
-        Yes("connectors/schemas.md", "EndToEnd/schemas/test_schemas.py::test_pyspark_reads_and_writes_avro_and_protobuf"),
+        Yes("connectors/schemas.md", "EndToEnd/schemas/test_spark_functions.py"),
         NO,
         Yes("connectors/schemas.md", "EndToEnd/schemas/schema_formats.py"),
         Yes("swift/connectors.md", "EndToEnd/schemas/schema_jobs.py")),
@@ -102,35 +102,36 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         Yes("connectors/schemas.md", "EndToEnd/schemas/schema_formats.py::json_schema"),
         Yes("swift/connectors.md", "EndToEnd/schemas/schema_jobs.py")),
     "Text, JSON and CSV files": (
-        Yes("connectors/files.md", f"{SPARK}/test_files.py::test_reads_and_writes_match_spark"),
+        Yes("connectors/files.md", f"{SPARK}/test_file_formats.py::test_reads_and_writes_match_spark"),
         Yes("pyspark/rdds.md", f"{SPARK}/rdd_programs/text_files.py", "Text"),
-        Yes("connectors/files.md", f"{SQL}/sql_connectors.py::csv_files_in_many_dialects"),
-        Yes("swift/file-connectors.md", f"{CONNECTORS}/test_files.py")),
+        Yes("connectors/files.md", f"{SQL}/test_connectors.py::test_csv_files_in_many_dialects"),
+        Yes("swift/file-connectors.md", f"{CONNECTORS}/test_file_formats.py")),
     "Parquet files": (
-        Yes("connectors/files.md", f"{SPARK}/file_checks.py"),
+        Yes("connectors/files.md", f"{SPARK}/test_file_sources.py"),
         NO,
         Yes("connectors/files.md", f"{SQL}/test_sql_parquet.py"),
         Yes("swift/file-connectors.md", "MillraceConnectorsTests/ParquetSinkTests.swift", "Writes")),
     "Files in S3": (
-        Yes("connectors/s3.md", f"{SPARK}/test_files.py::test_streams_buckets_and_refusals"),
+        Yes("connectors/s3.md", f"{SPARK}/test_file_sources.py"),
         "Not tested",
-        Yes("connectors/s3.md", f"{SQL}/sql_connectors.py::kinesis_and_s3_round_trips"),
+        Yes("connectors/s3.md", f"{SQL}/test_connectors.py::test_kinesis_and_s3_round_trips"),
         Yes("swift/connectors.md", f"{CONNECTORS}/aws_jobs.py")),
     "PostgreSQL": (
-        Yes("connectors/postgresql.md", f"{SPARK}/connector_checks.py::check_modes"),
+        Yes("connectors/postgresql.md", f"{SPARK}/test_formats.py::test_save_modes"),
         NO,
-        Yes("connectors/postgresql.md", f"{CONNECTORS}/test_databases.py::test_sql_writes_and_looks_up_the_right_postgres_values",
+        Yes("connectors/postgresql.md", f"{CONNECTORS}/test_postgres_values.py",
             "Lookups, writes"),
-        Yes("swift/connectors.md", f"{CONNECTORS}/test_databases.py::test_postgres_sink", "Writes")),
+        Yes("swift/connectors.md", f"{CONNECTORS}/test_postgres_sink.py", "Writes")),
     "PostgreSQL's changes": (
         Yes("connectors/postgresql-cdc.md", f"{SPARK}/source_program.py", "Reads"),
         NO,
-        Yes("connectors/postgresql-cdc.md", f"{CONNECTORS}/postgres_changes.py::check_values", "Reads"),
-        Yes("swift/connectors.md", f"{CONNECTORS}/postgres_changes.py::check_job", "Reads")),
+        Yes("connectors/postgresql-cdc.md", f"{CONNECTORS}/test_postgres_changes.py::test_snapshot_and_stream_give_equal_values",
+            "Reads"),
+        Yes("swift/connectors.md", f"{CONNECTORS}/test_postgres_changes.py", "Reads")),
     "SQLite": (
-        Yes("connectors/sqlite.md", f"{SPARK}/sink_checks.py::check_reads"),
+        Yes("connectors/sqlite.md", f"{SPARK}/test_sinks.py::test_sqlite_reads_loosely_typed_columns"),
         NO,
-        Yes("connectors/sqlite.md", f"{SQL}/sql_connectors.py::sqlite_appends_upserts_and_lookups", "Lookups, writes"),
+        Yes("connectors/sqlite.md", f"{SQL}/test_connectors.py::test_sqlite_appends_upserts_and_lookups", "Lookups, writes"),
         Yes("swift/connectors.md", "MillraceConnectorsTests/SQLiteSinkTests.swift", "Writes")),
     "MySQL and MariaDB": (
         Yes("connectors/mysql.md", f"{STORES}/test_mysql.py::test_mysql_reads_and_writes"),
@@ -149,7 +150,7 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         Yes("connectors/elasticsearch.md", f"{STORES}/test_sql_stores.py::test_a_job_upserts_and_deletes_documents", "Writes"),
         NO),
     "Delta Lake": (
-        Yes("connectors/delta.md", f"{STORES}/test_delta.py::test_delta_writes_merges_and_streams"),
+        Yes("connectors/delta.md", f"{STORES}/test_delta.py::test_merges"),
         NO,
         Yes("connectors/delta.md", f"{STORES}/test_sql_stores.py::test_a_script_appends_to_delta_and_refuses_passwords",
             "Writes"),
@@ -162,13 +163,13 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
     "Kinesis": (
         Yes("connectors/kinesis.md", f"{SPARK}/test_connectors.py"),
         Yes("pyspark/dstreams.md", f"{CONNECTORS}/test_aws.py::test_dstream_reads_each_record_once_and_hides_the_key", "Reads"),
-        Yes("connectors/kinesis.md", f"{SQL}/sql_connectors.py::kinesis_and_s3_round_trips"),
-        Yes("swift/connectors.md", f"{CONNECTORS}/test_aws.py::test_job_copies_a_stream_of_moto")),
+        Yes("connectors/kinesis.md", f"{SQL}/test_connectors.py::test_kinesis_and_s3_round_trips"),
+        Yes("swift/connectors.md", f"{CONNECTORS}/test_kinesis.py::test_job_copies_a_stream_of_moto")),
     "TCP sockets": (
-        Yes("connectors/socket.md", f"{SPARK}/connector_checks.py::check_socket", "Reads"),
-        Yes("pyspark/dstreams.md", f"{SPARK}/dstream_checks.py::sockets_and_files", "Reads"),
-        Yes("connectors/socket.md", f"{SQL}/sql_connectors.py::socket_to_print", "Reads"),
-        Yes("swift/connectors.md", f"{CONNECTORS}/network_word_count.py", "Reads")),
+        Yes("connectors/socket.md", f"{SPARK}/test_formats.py::test_socket_lines_join_a_table", "Reads"),
+        Yes("pyspark/dstreams.md", f"{SPARK}/test_dstream_sources.py::test_sockets_and_files", "Reads"),
+        Yes("connectors/socket.md", f"{SQL}/test_connectors.py::test_socket_to_print", "Reads"),
+        Yes("swift/connectors.md", f"{CONNECTORS}/test_socket.py", "Reads")),
     "Your own connector": (
         Yes("pyspark/data-sources.md", f"{STORES}/test_data_sources.py::test_readers_and_writers_behave_as_in_spark"),
         NO,

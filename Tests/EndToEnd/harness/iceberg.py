@@ -1,4 +1,4 @@
-"""Reads Iceberg tables with pyiceberg and DuckDB. It requires the environment `lake`."""
+"""Reads Iceberg tables with pyiceberg and DuckDB."""
 import sysconfig
 from pathlib import Path
 from uuid import UUID
