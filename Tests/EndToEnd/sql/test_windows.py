@@ -254,8 +254,8 @@ class Follower:
             self.producer.produce(self.topic, json.dumps({"k": key}))
         assert self.producer.flush(30) == 0
 
-    def next(self):
-        change = json.loads(self.lines.get(timeout=60))
+    def next(self, timeout=60):
+        change = json.loads(self.lines.get(timeout=timeout))
         return (change["op"], *change["row"].values())
 
 
@@ -284,6 +284,11 @@ def test_processing_time_advances_without_input(sql):
             GROUP BY window_start, window_end""") as query:
         query.send(1)
         assert query.next() == ("+", 1)
+
+        # The clock closes each window, long before the partition counts as idle.
+        for _ in range(3):
+            query.send(1)
+            assert query.next(timeout=25) == ("+", 1)
 
     with Follower(sql, "running", "SELECT k, SUM(k) OVER (ORDER BY p) FROM running") as query:
         query.send(3, 1, 2)

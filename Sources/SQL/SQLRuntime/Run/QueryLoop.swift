@@ -136,10 +136,12 @@ final class QueryLoop {
         var (hasRead, sizes) = (false, Array(repeating: 0, count: lanes.count))
         while !scheduler.hasEnded || !unread.isEmpty {
             try beginStep(tick)
+            // Advancing the clocks moves their next tick into the future, so this comes first.
+            let needsRound = !isBounded && !hasRead && lanes.needsRound
             if !hasRead { lanes.advanceClocks() }
             let items = replay == nil ? scheduler.nextForLanes() : nextToReplay()
             guard !items.isEmpty else {
-                if !isBounded, hasRead || lanes.needsRound { return }
+                if !isBounded, hasRead || needsRound || lanes.needsRound { return }
                 if scheduler.updateIdlePartitions() { return }
                 queues.wait()
                 continue
