@@ -19,6 +19,7 @@ class Area:
 
 @dataclass(frozen=True)
 class SwiftRules:
+    core: list[str] = field(default_factory=list)
     area: list[str] = field(default_factory=list)
     large: list[str] = field(default_factory=list)
     tools: list[str] = field(default_factory=list)

@@ -91,7 +91,8 @@ Group = PytestGroup | SwiftGroup
 def swift_tier(test: str) -> str | None:
     """None for a test that another test starts in a new process."""
     rules = SWIFT_TARGETS[owner_of(test)]
-    patterns = {None: ["[./]childWith"], "soak": ["[./]soak"], "large": rules.large, "slow": ["[./]slowCase"], "area": rules.area}
+    patterns = {None: ["[./]childWith"], "soak": ["[./]soak"], "large": rules.large, "slow": ["[./]slowCase"],
+                "core": rules.core, "area": rules.area}
     return next((tier for tier, each in patterns.items() if any(re.search(pattern, test) for pattern in each)), "core")
 
 

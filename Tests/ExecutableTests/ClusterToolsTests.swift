@@ -7,6 +7,7 @@ struct ClusterToolsTests {
     private struct Cluster {
         var folder: URL
         var flags: [String] = []
+        var usesPromtool = false
 
         func local(_ verb: String, _ more: String...) async throws -> ProgramResult {
             try await Program.run(
@@ -65,7 +66,16 @@ struct ClusterToolsTests {
     }
 
     @Test func aDeadNodeIsNamedAndNoToolWaitsForIt() async throws {
+        try await inspectCluster(usesPromtool: false)
+    }
+
+    @Test func promtoolAcceptsTheMetricsWhileANodeIsDead() async throws {
+        try await inspectCluster(usesPromtool: true)
+    }
+
+    private func inspectCluster(usesPromtool: Bool) async throws {
         var cluster = Cluster(folder: try Program.temporaryFolder("tools"))
+        cluster.usesPromtool = usesPromtool
         // A new controller restores preferred leaders after 5 s, which can be before the test does.
         let up = try await cluster.local(
             "up", "--nodes", "3", "--tls", "--config", "auto.leader.rebalance.enable=false", "-o",
@@ -137,7 +147,7 @@ struct ClusterToolsTests {
         var (active, lacking, led, elected, lagging) = (0, 0, 0, 0, 0)
         for node in 2...3 {
             let metrics = try await cluster.page("/metrics", of: node)
-            #expect(try await Promtool.refusal(of: metrics) == nil)
+            if cluster.usesPromtool { #expect(try await Promtool.refusal(of: metrics) == nil) }
             func value(_ name: String) throws -> Int {
                 let line = metrics.split(separator: "\n").first { $0.hasPrefix("\(name) ") }
                 let number = try #require(line, "\(name)").dropFirst(name.count + 1)

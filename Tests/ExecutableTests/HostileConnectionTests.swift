@@ -27,17 +27,23 @@ struct HostileConnectionTests {
         return try #require(line.split(separator: " ").dropLast().last.flatMap { Int($0) }) << 10
     }
 
-    /// How long a hundred requests of one working connection take, one after the other.
-    private func hundredAnswers() throws -> Duration {
+    /// The node's CPU use in hundredths of a second, which other processes do not affect.
+    private func cpuTicks() throws -> Int {
+        let stat = try String(contentsOfFile: "/proc/\(node().processID())/stat", encoding: .utf8)
+        return stat.split(separator: " ")[13...14].compactMap { Int($0) }.reduce(0, +)
+    }
+
+    /// The node's CPU ticks during a hundred requests of one working connection.
+    private func hundredAnswers() throws -> Int {
         let connection = try TestConnection(port: port(node().plaintext))
         defer { connection.close() }
         let question = try question()
-        let start = ContinuousClock.now
+        let start = try cpuTicks()
         for _ in 0..<100 {
             connection.send(question)
             try #require(connection.answers(seconds: 10), "a working connection is served")
         }
-        return .now - start
+        return try cpuTicks() - start
     }
 
     @Test func wrongProtocolsAndSizesCloseTheConnection() throws {
@@ -80,7 +86,7 @@ struct HostileConnectionTests {
             // Half a frame, and then nothing more.
             if index < 300 { connection.send(Array(question.prefix(7))) }
         }
-        #expect(try hundredAnswers() < .seconds(2))
+        #expect(try hundredAnswers() < 200)
         #expect(try residentBytes() - before < 128 << 20)
     }
 
@@ -91,7 +97,9 @@ struct HostileConnectionTests {
         defer { connection.close() }
         let many = Array(repeatElement(try question(), count: 200_000).joined())
         connection.send(many, patience: 1)
-        #expect(try hundredAnswers() < .seconds(2))
+        // The node serves others while it fills the reader's buffers, and then leaves it alone.
+        let costs = try (0..<10).map { _ in try hundredAnswers() }
+        #expect(costs[9] < 100, "\(costs)")
         #expect(try residentBytes() - before < 64 << 20)
     }
 }

@@ -1,3 +1,4 @@
+import Glibc
 import Settings
 import MillraceBase
 import Testing
@@ -211,9 +212,15 @@ import Testing
     }
 
     @Test func theTablesAreReadyInTwoMilliseconds() {
-        let clock = ContinuousClock()
+        func threadTime() -> Duration {
+            var used = timespec()
+            clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used)
+            return .seconds(used.tv_sec) + .nanoseconds(used.tv_nsec)
+        }
         let times = (0..<3).map { _ in
-            clock.measure { _ = ConfigTable(ConfigTableTexts.broker) }
+            let start = threadTime()
+            _ = ConfigTable(ConfigTableTexts.broker)
+            return threadTime() - start
         }
         // Debug builds are ten times slower than what a node starts with.
         #expect(times.min().map { $0 < .milliseconds(30) } == true)

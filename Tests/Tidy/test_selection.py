@@ -81,10 +81,10 @@ def test_moved_and_untracked_files_select_their_areas(tmp_path, monkeypatch):
         subprocess.run(["bash", "-ec", script], cwd=tmp_path, check=True)
 
     monkeypatch.setattr(history, "ROOT", tmp_path)
-    shell("git init -q; mkdir -p Sources/Registry docs Tests/SQLTests; echo text >Sources/Registry/a; git add .")
+    shell("git init -q; mkdir -p Sources/Registry Tests/SQLTests; echo text >Sources/Registry/a; git add .")
     shell("git -c user.name=test -c user.email=test@example.com commit -qm test")
     assert history.changed_areas("HEAD") == set()
 
-    shell("git mv Sources/Registry/a docs/a; touch 'Tests/SQLTests/é b'")
+    shell("git mv Sources/Registry/a README.md; touch 'Tests/SQLTests/é b'")
     assert history.changed_areas("HEAD") == {"registry", "manual", "sql"}
     assert history.changed_areas("1" * 40) == set(areas.AREAS)

@@ -1,7 +1,7 @@
 internal import SparkWire
 
 /// The messages of the protobuf package `org.graphframes.connect.proto`, which graphframes-py sends
-/// as the extension of a relation. `proto_declarations.py` checks them against its descriptors.
+/// as the extension of a relation. `test_protocol.py` checks them against its descriptors.
 enum GraphProto {
     static func isCall(_ message: ProtoMessage<Google.AnyMessage>) -> Bool {
         message.string(.typeURL)?.split(separator: "/").last
