@@ -106,6 +106,7 @@ import Testing
             var settings = ProducerSettings()
             settings.bufferBytes = 4096
             let producer = try await Producer.open(try plaintext(), settings)
+            let (deliveries, delivered) = AsyncStream<Void>.makeStream()
             all += try await withThrowingTaskGroup(of: Int.self) { group in
                 for sender in 0..<8 {
                     let batch = records("closing-\(sender)", 20)
@@ -117,6 +118,7 @@ import Testing
                                     _ = try result.get()
                                     taken += 1
                                 }
+                                delivered.finish()
                             }
                         } catch {
                             #expect(error == .closed)
@@ -124,6 +126,7 @@ import Testing
                         return taken
                     }
                 }
+                for await _ in deliveries {}
                 try await Task.sleep(for: .milliseconds(30))
                 await producer.close()
                 return try await group.reduce(0, +)

@@ -16,7 +16,7 @@ FAILING = {"spark/syntax.py": "def main(arguments):\n    return 1 / len(argument
 
 
 def test_the_launcher_and_the_entry_point_have_the_same_roles():
-    swift = (PACKAGE.parents[1] / "PythonLauncher.swift").read_text()
+    swift = (PACKAGE.parents[1] / "SQL/SQLPython/PythonLauncher.swift").read_text()
     assert set(re.search(r"enum Role: String \{\s+case (.*)", swift)[1].split(", ")) == set(ROLES)
 
 
