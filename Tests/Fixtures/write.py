@@ -14,15 +14,16 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from harness.tiered import store_settings
 from harness.waiting import wait_until
-from upgrade_cluster import FILES, mount_files
+from broker.upgrade_cluster import ENVIRONMENTS, FILES, mount_files
 
 import write_features
 import write_services
 from write_features import FIRST_TIMESTAMP
 
 PARTS = write_features.PARTS | write_services.PARTS
-# Each has a module write_NAME.py, which requires root and the environment `lake`.
-MOUNTED_PARTS = ["spark", "jobs"]
+# Each has a module write_NAME.py, which requires root.
+MOUNTED_PARTS = ["spark", "jobs", "dstreams", "processes", "journals", "warehouse", "models", "lakes"]
+WORKERS = {"jobs": 1, "processes": 2}
 
 # Nothing may expire, however old the fixture gets. The other settings keep the archive small and force a metadata snapshot.
 NODE_SETTINGS = [
@@ -60,9 +61,9 @@ class Writer:
             producer.produce(topic, value, key, partition=partition, on_delivery=lambda error, _: errors.append(error))
         assert producer.flush(60) == 0 and not any(errors), errors
 
-    def read(self, topic):
+    def read(self, topic, partition=0):
         consumer = Consumer({**self.client, "group.id": "unused", "enable.auto.commit": False, "enable.partition.eof": True})
-        consumer.assign([TopicPartition(topic, 0, 0)])
+        consumer.assign([TopicPartition(topic, partition, 0)])
         messages = []
         while (message := consumer.poll(60)) is not None and not message.error():
             messages.append(message)
@@ -169,7 +170,8 @@ def main():
             mount_files(files)
         arguments = [word for setting in node_settings for word in ("--config", setting)]
         arguments += ["--nodes", str(options.nodes)] if options.nodes > 1 else []
-        arguments += ["--workers", "1"] if "jobs" in options.parts else []
+        if workers := max((WORKERS.get(part, 0) for part in options.parts), default=0):
+            arguments += ["--workers", str(workers)]
         try:
             started = subprocess.check_output([options.millrace, "local", "up", "--dir", root, "-o", "json", *arguments])
             writer = Writer(options.millrace, root, json.loads(started)["bootstrap"]["plaintext"], options.nodes)
@@ -185,7 +187,8 @@ def main():
         finally:
             subprocess.run([options.millrace, "local", "down", "--dir", root], check=True)
         if files.exists():
-            (FILES / "spark").unlink()
+            for name in ENVIRONMENTS:
+                (FILES / name).unlink()
         for directory in filter(pathlib.Path.exists, (files, store)):
             directory.rename(root / directory.name)
         for settings in root.glob("*/*.properties"):

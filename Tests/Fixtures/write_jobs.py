@@ -3,10 +3,10 @@ import json
 import shutil
 from pathlib import Path
 
-import upgrade_jobs
+from broker import upgrade_jobs
 from harness.postgres_server import PostgresServer
-from upgrade_cluster import FILES, SPARK_PYTHON, eventually
-from upgrade_jobs import SERVER_SETTINGS, halt, wal_position
+from broker.upgrade_cluster import FILES, SPARK_PYTHON, eventually, halt
+from broker.upgrade_jobs import SERVER_SETTINGS, wal_position
 
 SCHEMA = "CREATE TABLE stock (id bigint PRIMARY KEY, shop int, units int, note text)"
 PUBLICATION = "CREATE PUBLICATION millrace_public_stock FOR TABLE ONLY stock WITH (publish_via_partition_root = true)"

@@ -5,7 +5,7 @@ from confluent_kafka import AcknowledgeType, Producer, ShareConsumer, TopicParti
 from harness.registry import document
 from harness.tiered import TIERED
 from harness.waiting import wait_until
-from upgrade_features import call_registry
+from broker.upgrade_features import call_registry
 
 from write_features import FIRST_TIMESTAMP
 

@@ -4,10 +4,9 @@ import subprocess
 from pathlib import Path
 
 import spark_model
-import upgrade_spark
+from broker import upgrade_spark
 from harness.postgres_server import program
-from upgrade_cluster import FILES
-from upgrade_spark import normalized
+from broker.upgrade_cluster import FILES, normalized
 
 # Their checkpoints have only positions. A query that loses them repeats its output.
 STATELESS = {"file-source", "json", "parquet", "csv", "text", "jdbc-append", "iceberg-append"}

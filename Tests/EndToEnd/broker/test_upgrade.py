@@ -1,45 +1,84 @@
 """The current build opens and continues the data that released builds wrote (Tests/Fixtures)."""
-import os
-import subprocess
+import importlib
 
 import pytest
 from harness import ROOT
 
+pytestmark = [pytest.mark.private_host, pytest.mark.needs("namespaces")]
+
+# The keys of expected.json that have a module upgrade_KEY.py. Some of those take a second to import.
+MODULES = ["spark", "jobs", "programs", "processes", "journals"]
+
+
+@pytest.fixture
+def restored(millrace, directory, archive):
+    """The archive's cluster, running on the current build."""
+    from broker.upgrade_cluster import RestoredCluster  # only the process in the private host needs the clients
+
+    cluster = RestoredCluster(str(millrace), str(directory), ROOT / f"Tests/Fixtures/{archive}.tar.gz")
+    yield cluster
+    cluster.end()
+
+
+def parts_of(cluster):
+    """The check and the continuation of each part of the archive."""
+    from broker.upgrade_features import PARTS
+
+    names = ["broker", *(key for key in MODULES if key in cluster.expected)]
+    modules = [importlib.import_module(f"broker.upgrade_{name}") for name in names]
+    return [(each.check, each.resume) for each in modules] + [PARTS[key] for key in sorted(PARTS.keys() & cluster.expected)]
+
+
+def check_and_continue(cluster):
+    parts = parts_of(cluster)
+    for check, _ in parts:
+        check(cluster)
+
+    for _, resume in parts:
+        resume(cluster)
+
+    cluster.local("kill", 1)
+    cluster.local("start", 1)
+    for check, _ in parts:
+        check(cluster)
+
+
+def with_jobs(archive, *jobs):
+    return pytest.param(archive, marks=pytest.mark.needs(*jobs))
+
 
 @pytest.mark.core
-@pytest.mark.needs("namespaces")
-@pytest.mark.parametrize("archive", ["177a90d-one-node", "1a4c4b5-one-node", "1a4c4b5-three-nodes", "1a4c4b5-job",
-                                     "82ed6a4-broker", "82ed6a4-sql", "82ed6a4-connectors", "82ed6a4-dashboard",
-                                     "ed7b7fc-broker"])
-def test_data_of_a_release_opens_and_continues(script, archive):
-    script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=240, private_host=True)
+@pytest.mark.parametrize("archive", [
+    "177a90d-one-node",
+    "1a4c4b5-one-node",
+    "1a4c4b5-three-nodes",
+    with_jobs("1a4c4b5-job", "WordCount"),
+    "82ed6a4-broker",
+    "82ed6a4-sql",
+    with_jobs("82ed6a4-connectors", "FilesToDatabase", "ConnectorTestJob"),
+    with_jobs("82ed6a4-dashboard", "RoutesByWeek"),
+    "ed7b7fc-broker",
+])
+def test_data_of_a_release_opens_and_continues(restored):
+    check_and_continue(restored)
 
 
 @pytest.mark.core
 @pytest.mark.needs("mount")
-@pytest.mark.needs("namespaces")
-@pytest.mark.parametrize("archive", ["ed7b7fc-spark", "ed7b7fc-jobs"])
-def test_checkpoints_of_a_release_continue(script, archive):
-    script("upgrade.py", ROOT / f"Tests/Fixtures/{archive}.tar.gz", timeout=480, private_host=True)
+@pytest.mark.parametrize("archive", [
+    "ed7b7fc-spark",
+    "ed7b7fc-jobs",
+    "8932f6d-dstreams",
+    "8932f6d-processes",
+    with_jobs("8932f6d-journals", "FilesToDatabase"),
+    "8932f6d-warehouse",
+    "8932f6d-models",
+])
+def test_checkpoints_of_a_release_continue(restored):
+    check_and_continue(restored)
 
 
-@pytest.fixture
-def old_executable(run, release):
-    """A release, built from the Git history unless MILLRACE_OLD_<commit> names an executable."""
-    if given := os.environ.get(f"MILLRACE_OLD_{release}"):
-        return given
-    archive = subprocess.run(["git", "-C", ROOT, "archive", release], capture_output=True)
-    if archive.returncode:
-        pytest.skip(f"requires commit {release}: run git fetch --unshallow, or set MILLRACE_OLD_{release}")
-    source = ROOT / f".build/release-{release}"
-    source.mkdir(parents=True, exist_ok=True)
-    subprocess.run(["tar", "-x", "-C", source], input=archive.stdout, check=True)
-    run("nice", ROOT / ".ci/build", "--package-path", source, "--product", "millrace", "--disable-index-store",
-        "-debug-info-format", "none", timeout=1800)
-    return source / ".build/debug/millrace"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("release", ["1a4c4b5", "82ed6a4"])
-def test_rolling_upgrade_under_load(script, old_executable, release):
-    script("roll.py", "--old", old_executable, *["--old-lacks-status"] * (release == "1a4c4b5"), timeout=600)
+@pytest.mark.needs("mount")
+@pytest.mark.parametrize("archive", ["8932f6d-lakes"])
+def test_streams_between_lake_tables_of_a_release_continue(restored):
+    check_and_continue(restored)

@@ -1,4 +1,5 @@
 """The unpacked cluster of a fixture, and the assertions of the upgrade test."""
+import collections
 import ctypes
 import json
 import os
@@ -17,7 +18,10 @@ TIMEOUT = 60
 SASL_ADDRESS = "127.0.0.1:9094"
 # Iceberg tables, file sources and bundles store absolute paths. An archive's directory `files` is therefore mounted here.
 FILES = pathlib.Path("/var/opt")
+ENVIRONMENTS = ["spark", "test"]
 SPARK_PYTHON = FILES / "spark/bin/python"
+# It also has the libraries for Delta Lake and Iceberg.
+TEST_PYTHON = FILES / "test/bin/python"
 CLONE_NEWNS = 0x20000
 
 
@@ -28,7 +32,8 @@ def mount_files(directory):
     subprocess.run(["chmod", "-R", "a+rwX", directory], check=True)
     subprocess.run(["mount", "--make-rprivate", "/"], check=True)
     subprocess.run(["mount", "--bind", directory, FILES], check=True)
-    (FILES / "spark").symlink_to(ROOT / ".venv/spark")
+    for name in ENVIRONMENTS:
+        (FILES / name).symlink_to(ROOT / ".venv" / name)
 
 
 class RestoredCluster(Cluster):
@@ -100,3 +105,32 @@ def same(subject, found, expected):
 def eventually(subject, read, expected, interval=0.1):
     """For results that follow an asynchronous step: a transaction marker or a job's checkpoint."""
     wait_for_value(f"{subject} to be {expected}", read, lambda found: found == expected, TIMEOUT, interval=interval)
+
+
+def normalized(rows):
+    """Sort the rows, and round their numbers, because the order of additions is not defined."""
+    def number(text):
+        return round(float(text), 7) + 0.0
+
+    return sorted(json.loads(json.dumps(rows), parse_float=number, parse_int=number), key=str)
+
+
+def same_rows(subject, found, expected):
+    """Compare lists of rows by their names. The order of rows is ignored."""
+    differences = []
+    for name in sorted(found.keys() | expected.keys()):
+        have, want = (collections.Counter(map(str, normalized(rows.get(name, [])))) for rows in (found, expected))
+        if have != want:
+            differences.append(f"{name}: unexpected {list(have - want)[:4]}, missing {list(want - have)[:4]}")
+    same(f"differences in {subject}", "\n".join(differences), "")
+
+
+def job(cluster, *words, check=True):
+    return subprocess.run([cluster.program, "job", *words, "-b", cluster.bootstrap], stdout=subprocess.PIPE, text=True,
+                          timeout=2 * TIMEOUT, check=check).stdout
+
+
+def halt(cluster, name):
+    job(cluster, "scale", name, "0")
+    eventually(f"the state of {name}", lambda: json.loads(job(cluster, "describe", name, "-o", "json", check=False))["state"],
+               "halted")

@@ -1,6 +1,6 @@
 """Check and continue the optional parts of a fixture, which Tests/Fixtures/write_features.py writes.
 
-Each function takes the `RestoredCluster` of upgrade.py. A `check_` function changes nothing.
+Each function takes the `RestoredCluster` of upgrade_cluster.py. A `check_` function changes nothing.
 """
 import collections
 import contextlib
@@ -16,7 +16,7 @@ from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
 from harness.registry import Registry
 from harness.waiting import wait_until
 
-from upgrade_cluster import SASL_ADDRESS, TIMEOUT, eventually, same
+from broker.upgrade_cluster import SASL_ADDRESS, TIMEOUT, eventually, same
 
 
 @contextlib.contextmanager

@@ -7,23 +7,12 @@ import subprocess
 from harness.iceberg import Lake
 from harness.postgres_server import PostgresServer
 
-from upgrade_cluster import FILES, TIMEOUT, eventually, same
+from broker.upgrade_cluster import FILES, TIMEOUT, eventually, halt, job, same
 
 SERVER_SETTINGS = {"wal_level": "logical", "fsync": "off", "wal_init_zero": "off"}
 COPIES = {"mirror": "SELECT * FROM stock ORDER BY id",
           "shops": "SELECT shop, count(*), sum(units) FROM stock GROUP BY shop ORDER BY shop"}
 lake = functools.cache(Lake)
-
-
-def job(cluster, *words, check=True):
-    return subprocess.run([cluster.program, "job", *words, "-b", cluster.bootstrap], stdout=subprocess.PIPE, text=True,
-                          timeout=2 * TIMEOUT, check=check).stdout
-
-
-def halt(cluster, name):
-    job(cluster, "scale", name, "0")
-    eventually(f"the state of {name}", lambda: json.loads(job(cluster, "describe", name, "-o", "json", check=False))["state"],
-               "halted")
 
 
 def spark_output(cluster):

@@ -9,7 +9,7 @@ import pyarrow.dataset
 from harness.iceberg import Lake
 from harness.postgres_server import PostgresServer, program
 
-from upgrade_cluster import FILES, SPARK_PYTHON, same
+from broker.upgrade_cluster import FILES, SPARK_PYTHON, same_rows
 
 
 @functools.cache
@@ -75,23 +75,10 @@ def table_rows():
             | {f"jdbc-{mode}": database().execute(f"SELECT * FROM {tables[mode]}") for mode in ("append", "complete")})
 
 
-def normalized(rows):
-    """Sort the rows, and round their numbers, because the order of additions is not defined."""
-    def number(text):
-        return round(float(text), 7) + 0.0
-
-    return sorted(json.loads(json.dumps(rows), parse_float=number, parse_int=number), key=str)
-
-
 def check(cluster):
     expected = cluster.expected["spark"]["stopped"]
     found = {**kafka_rows(cluster), **panel_rows(cluster), **file_rows(), **table_rows()}
-    differences = []
-    for name in sorted(found.keys() | expected.keys()):
-        have, want = (collections.Counter(map(str, normalized(rows.get(name, [])))) for rows in (found, expected))
-        if have != want:
-            differences.append(f"{name}: unexpected {list(have - want)[:4]}, missing {list(want - have)[:4]}")
-    same("differences in the results of the queries", "\n".join(differences), "")
+    same_rows("the results of the queries", found, expected)
 
 
 def resume(cluster):

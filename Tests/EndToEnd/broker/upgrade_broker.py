@@ -1,11 +1,6 @@
-"""Start the current build on an archive of Tests/Fixtures, check its contents, and continue to use it.
-
-    unshare --net upgrade.py --millrace PATH --dir DIR ARCHIVE
-"""
-import argparse
+"""Check and continue what every archive of Tests/Fixtures can have: topics, a group, transactions and WordCount."""
 import collections
 import contextlib
-import importlib
 import pathlib
 import struct
 import subprocess
@@ -13,15 +8,8 @@ import subprocess
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import ConfigResource, NewTopic
 
-from login_wire import Wire
-from upgrade_cluster import TIMEOUT, RestoredCluster, eventually, same
-from upgrade_features import PARTS
-
-
-def optional_parts(cluster):
-    """The check and the continuation of each part of the archive. `spark` and `jobs` require the environment `lake`."""
-    modules = [importlib.import_module(f"upgrade_{key}") for key in ("spark", "jobs") if key in cluster.expected]
-    return [PARTS[key] for key in sorted(PARTS.keys() & cluster.expected)] + [(each.check, each.resume) for each in modules]
+from broker.login_wire import Wire
+from broker.upgrade_cluster import TIMEOUT, eventually, same
 
 
 def check_topics(cluster):
@@ -74,8 +62,6 @@ def check(cluster):
         check_transactions(cluster)
     if "table" in cluster.expected:
         check_table(cluster)
-    for check_part, _ in optional_parts(cluster):
-        check_part(cluster)
 
 
 def continue_records(cluster):
@@ -148,31 +134,10 @@ def check_features(cluster):
     same("advertised features", names, [b"transaction.version"])
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--millrace", required=True)
-    parser.add_argument("--dir", required=True)
-    parser.add_argument("archive")
-    options = parser.parse_args()
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
-    cluster = RestoredCluster(options.millrace, options.dir, options.archive)
-    try:
-        check(cluster)
-        check_features(cluster)
-        continue_records(cluster)
-        continue_group(cluster)
-        for key, step in (("transactions", continue_transactions), ("table", continue_table), ("lines", continue_job)):
-            if key in cluster.expected:
-                step(cluster)
-        for _, continue_part in optional_parts(cluster):
-            continue_part(cluster)
-        cluster.local("kill", 1)
-        cluster.local("start", 1)
-        check(cluster)
-    finally:
-        cluster.end()
-    print("upgrade: ok")
-
-
-if __name__ == "__main__":
-    main()
+def resume(cluster):
+    check_features(cluster)
+    continue_records(cluster)
+    continue_group(cluster)
+    for key, step in (("transactions", continue_transactions), ("table", continue_table), ("lines", continue_job)):
+        if key in cluster.expected:
+            step(cluster)
