@@ -4,7 +4,7 @@ internal import Synchronization
 /// Where the lines of a process go, with the level of each module. One a process, shared by all
 /// its threads; a line is written with one `write`, so that lines of two threads never mix.
 ///
-/// Bounded: a line that the reader of a pipe does not take at once is dropped and counted, it never
+/// Bounded: a line that the reader of a pipe does not take at once is dropped, so it never
 /// stops a loop; `codesMax` codes are limited each by itself, those beyond share one allowance.
 /// What is said about one subject, such as a peer that comes again and again, is said once a
 /// minute.
@@ -92,7 +92,6 @@ package final class LogSink: Sendable {
     private let descriptor: Int32
     private let capture: (@Sendable ([UInt8]) -> Void)?
     private let node = Atomic<Int32>(-1)
-    private let dropped = Atomic<Int64>(0)
     private let state: Mutex<State>
 
     /// A sink that writes to `descriptor` (standard error).
@@ -124,9 +123,6 @@ package final class LogSink: Sendable {
 
     /// From now on lines bear this node id.
     package func setNode(_ id: NodeID) { node.store(id.rawValue, ordering: .relaxed) }
-
-    /// Lines lost because the descriptor did not take them.
-    package var linesDropped: Int64 { dropped.load(ordering: .relaxed) }
 
     private func moduleLevel(_ module: String) -> ModuleLevel {
         state.withLock { state in
@@ -185,10 +181,7 @@ package final class LogSink: Sendable {
                 Glibc.write(descriptor, $0.baseAddress, $0.count)
             }
             if count < 0, errno == EINTR { continue }
-            if count <= 0 {
-                dropped.wrappingAdd(1, ordering: .relaxed)
-                return
-            }
+            if count <= 0 { return }
             written += count
         }
     }

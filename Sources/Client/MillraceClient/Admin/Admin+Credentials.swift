@@ -93,16 +93,6 @@ extension Admin {
             expiresAt: response.expiryTimestampMs, maxExpiry: response.maxTimestampMs)
     }
 
-    /// Extends a token by the broker's renewal period, and returns its new expiry.
-    package func renewToken(hmac: [UInt8]) async throws(ClientError) -> Int64 {
-        var request = RenewDelegationTokenRequest()
-        (request.hmac, request.renewPeriodMs) = (hmac, -1)
-        let response = try await ask(
-            request, .renewDelegationToken, as: RenewDelegationTokenResponse.self)
-        try Self.check(response.errorCode, nil)
-        return response.expiryTimestampMs
-    }
-
     /// Revokes the tokens of an owner that the caller can see.
     /// - Returns: their number; 0 also if the cluster or this connection cannot use tokens.
     package func expireTokens(ownedBy owner: Principal) async throws(ClientError) -> Int {

@@ -26,11 +26,6 @@ package final class ScriptSession {
         catalog.functions.values.sorted { $0.name < $1.name }
     }
 
-    /// The declarations of the topics that were used without one, by topic.
-    package var inferredDeclarations: [String: String] {
-        catalog.entries.filter(\.value.isInferred).mapValues(\.declaration)
-    }
-
     /// Returns the warnings of the statements since the last call. A plan has its own.
     package func takeWarnings() -> [ScriptError] {
         defer { catalog.warnings = [] }
