@@ -43,12 +43,12 @@ class History:
         PATH.write_text(json.dumps(asdict(self), indent=2) + "\n")
 
     def areas_for_ci(self, changed: set[str], costs: dict[str, Cost]) -> list[str]:
-        """The changed areas that fit into CI's time. `make check` runs all of them."""
+        """The changed areas whose recorded costs fit into CI's time. `make check` runs all of them."""
         chosen, left = [], float(CI_SECONDS)
         for area in [*sorted(changed - set(self.run_in_ci)), *(area for area in self.run_in_ci if area in changed)]:
             cpu = sum(cost.cpu for name, cost in costs.items()
                       if cost.tier == "area" and area_of(name) == area and name not in ALWAYS)
-            if cpu <= left:
+            if 0 < cpu <= left:
                 chosen.append(area)
                 left -= cpu
         return chosen

@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LOGS = ROOT / ".build/test-logs"
 TIMES = ROOT / "Tests/times.tsv"
 # The most CPU seconds that the tests of `make test` may have in TIMES.
-CPU_BUDGET = 2600
+CPU_BUDGET = 1800
 
 
 class Lane(Enum):

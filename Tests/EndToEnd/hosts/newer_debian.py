@@ -10,7 +10,7 @@ millrace local up --dir cluster --tls --registry --timeout 180s >&2
 eval "$(millrace local env --dir cluster)"
 echo '{"origin": "JFK"}' | millrace produce flights
 millrace sql --bounded "SELECT LOWER(origin) AS code FROM flights WHERE REGEXP(origin, '^J')"
-millrace simulate --seed=1 --seconds=1
+millrace simulate --seed=1 --nodes=1
 ldd /usr/bin/millrace
 millrace local down --dir cluster >&2
 """

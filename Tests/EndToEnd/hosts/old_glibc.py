@@ -98,7 +98,7 @@ def check_services(host, program, name, path, meanwhile=lambda: None):
     check_count(3)
     check_registry(host, cluster)
     assert millrace("spark", "submit", "app.py") == f"JFK 9 5.0 {ENVIRONMENT}\n"
-    assert "passed" in millrace("simulate", "--seed=1", "--seconds=1")
+    assert "passed" in millrace("simulate", "--seed=1", "--nodes=1")
     millrace("local", "down", "--dir", name)
 
 

@@ -54,7 +54,7 @@ def main():
     assert {path.name for path in plain.iterdir()} == {*SYMLINKS, "usr", "etc", name}
     version = subprocess.check_output([plain / name / "usr/bin/millrace", "--version"], text=True)
     assert name.startswith(f"millrace-{version.split()[1]}-linux-"), (name, version)
-    simulation = subprocess.check_output([plain / name / "usr/bin/millrace", "simulate", "--seed=1", "--seconds=1"], text=True)
+    simulation = subprocess.check_output([plain / name / "usr/bin/millrace", "simulate", "--seed=1", "--nodes=1"], text=True)
     assert "passed" in simulation, simulation
     for page in (ROOT / "docs").rglob("*.md"):
         assert (plain / name / "usr/share/doc/millrace" / page.relative_to(ROOT)).is_file(), f"{page} is not in the archive"

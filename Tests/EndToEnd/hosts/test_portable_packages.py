@@ -119,7 +119,7 @@ def test_pip_installs_the_repository_with_an_extra(pip_install, millrace, direct
     pip_install("millrace[spark] @ git+file://localhost{}", MILLRACE_WHEEL_EXECUTABLES=str(millrace.parent))
     prefix = directory / "venv"
     assert run(prefix / "bin/millrace", "--version").stdout == run(millrace, "--version").stdout
-    assert "passed" in run(prefix / "bin/millrace", "simulate", "--seed=1", "--seconds=1").stdout
+    assert "passed" in run(prefix / "bin/millrace", "simulate", "--seed=1", "--nodes=1").stdout
     (directory / "app.py").write_text("from pyspark.sql import SparkSession\n"
                                       "print(SparkSession.builder.getOrCreate().range(5).count())\n")
     assert run(prefix / "bin/spark-submit", directory / "app.py").stdout == "5\n"

@@ -75,7 +75,7 @@ def install(options):
     installation, quick_start = (code for _, code in code_blocks(section))
     user.shell(installation)
     assert re.search(r"JFK\W+1", user.shell(quick_start))
-    assert "passed" in user.shell(f"{MILLRACE} simulate --seed=1 --seconds=1")
+    assert "passed" in user.shell(f"{MILLRACE} simulate --seed=1 --nodes=1")
     for name, path in re.findall(r"(\S+) => (\S+)", user.shell("ldd venv/bin/millrace venv/bin/millrace-*")):
         assert path.startswith(f"{HOME}/venv/") or re.match(HOST_LIBRARIES, name), f"{name} is loaded from {path}"
     return user
