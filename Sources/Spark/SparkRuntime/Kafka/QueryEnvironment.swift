@@ -25,7 +25,9 @@ package final class QueryEnvironment: Sendable {
         programSettings: ProgramSettings? = nil, python: String = "python3"
     ) {
         dataSources = DataSourcePool(PythonRuntime(spark: python))
-        (self.cluster, self.rows, self.sources) = (cluster, rows, sources)
+        self.cluster = cluster
+        self.rows = rows
+        self.sources = sources
         clusters = ClusterChoice(command: cluster, programSettings: programSettings)
     }
 

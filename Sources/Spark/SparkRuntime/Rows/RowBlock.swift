@@ -5,6 +5,7 @@ internal import SQLRuntime
 
 /// Encoded rows that never change, on the heap or in a mapping of a temporary file.
 package final class RowBlock: Sendable {
+    /// Any thread may read these: only the initializer writes them, and only `deinit` frees them.
     package nonisolated(unsafe) let bytes: Bytes
     package let rowCount: Int
     let isMapped: Bool

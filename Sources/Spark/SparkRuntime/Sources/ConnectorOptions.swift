@@ -14,7 +14,8 @@ package struct ConnectorOptions {
     package let all: [String: String]
 
     package init(_ format: String, _ options: [String: String]) {
-        (self.format, all) = (format, options)
+        self.format = format
+        all = options
     }
 
     package init(_ format: String, of table: TableDefinition) {

@@ -23,7 +23,9 @@ extension ScanContext {
         settings: QuerySettings, environment: QueryEnvironment,
         isCancelled: @escaping @Sendable () -> Bool
     ) {
-        (self.settings, self.environment, self.isCancelled) = (settings, environment, isCancelled)
+        self.settings = settings
+        self.environment = environment
+        self.isCancelled = isCancelled
     }
 }
 

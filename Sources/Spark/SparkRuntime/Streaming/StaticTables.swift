@@ -126,7 +126,8 @@ final class StaticTables {
 
     private func files(in tables: [TableDefinition], of side: Side) throws -> [any StaticFileSource]
     {
-        var (byTable, all) = ([TableDefinition: any StaticFileSource](), [any StaticFileSource]())
+        var byTable: [TableDefinition: any StaticFileSource] = [:]
+        var all: [any StaticFileSource] = []
         for table in tables where SparkConnector(table) == .files && byTable[table] == nil {
             let files =
                 try side.files[table] ?? context.environment.sources.staticFiles(table, context)
