@@ -30,6 +30,10 @@ class Row:
 def print_table(rows: Sequence[Row]) -> None:
     table = [["Line", "Workload", "Result", "Baseline", "Target", "Status"]]
     table += [row.cells() for row in sorted(rows, key=lambda row: row.line)]
+    print_columns(table)
+
+
+def print_columns(table: Sequence[Sequence[str]]) -> None:
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     for cells in table:
         print("  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip(), flush=True)
