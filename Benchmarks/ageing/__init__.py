@@ -1,0 +1,1 @@
+"""The ageing suite. Its entry point is __main__.py."""
