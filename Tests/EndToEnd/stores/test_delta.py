@@ -378,3 +378,20 @@ def test_table_in_a_bucket(spark, configure, s3_endpoint):
     for name in ("a%20table", "copy"):
         same(stored(f"s3://lake/{name}", storage), [(3, "é a%/b"), (2, "b")])
     assert DeltaTable.forPath(spark, path).history().count() == 2
+
+
+@pytest.mark.slow
+def test_streams_and_foreach_batch_compact_their_tables(spark):
+    rows = [(number, "a") for number in range(52)]
+    save(spark, rows, "singles", partition_by=["id"])
+
+    def singles(path):
+        return spark.readStream.format("delta").options(maxFilesPerTrigger=1, startingVersion=0).load(path).writeStream
+
+    drain(singles("singles").format("delta").option("path", "compacted"), "compacted-checkpoint")
+    drain(singles("compacted").foreachBatch(lambda batch, _: save(spark, batch, "downstream")), "downstream-checkpoint")
+
+    for path, files, compactions in (("compacted", 7, 5), ("downstream", 2, 1)):
+        same(stored(path), rows)
+        assert len(deltalake.DeltaTable(path).file_uris()) == files
+        assert DeltaTable.forPath(spark, path).history().where("operation = 'OPTIMIZE'").count() == compactions

@@ -10,9 +10,8 @@ from pyspark.sql import types
 from pyspark.sql.connect import proto
 
 from _millrace.stores.delta import schemas
-from _millrace.stores.delta.log import EPOCH, MILLISECOND, Log, parse_time, reported
+from _millrace.stores.delta.log import EPOCH, MILLISECOND, OPERATION, Log, parse_time, reported
 from _millrace.stores.delta.source import SETTINGS, is_set
-from _millrace.stores.delta.writer import OPERATION
 from _millrace.stores.errors import StoreError
 
 TEXT, LONG, TIME = pyarrow.string(), pyarrow.int64(), pyarrow.timestamp("us", "UTC")

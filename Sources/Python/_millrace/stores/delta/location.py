@@ -23,6 +23,10 @@ def library(module: str = "") -> Any:
     return require(f"deltalake.{module}".rstrip("."), "delta")
 
 
+def commit_path(version: int) -> str:
+    return f"_delta_log/{version:020}.json"
+
+
 def s3_options(bucket: str, settings: Mapping[str, str]) -> dict[str, str]:
     """Credentials and a region are always given, so that the library does not search for any."""
     def value(name: str) -> str | None:
@@ -85,6 +89,11 @@ class Location:
     @property
     def options(self) -> dict[str, str] | None:
         return dict(self.storage) or None
+
+    @staticmethod
+    def contains(path: str) -> bool:
+        """Whether a path of the log is inside its table. A shallow clone has the paths of another table."""
+        return not path.startswith("/") and ":/" not in path and ".." not in path.split("/")
 
     def child(self, name: str) -> Location:
         return Location(f"{self.path}/{name}", self.storage)

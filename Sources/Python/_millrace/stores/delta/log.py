@@ -14,16 +14,19 @@ from typing import Any
 import pyarrow
 import pyarrow.fs
 
-from _millrace.stores.delta import schemas
-from _millrace.stores.delta.location import Location, library
+from _millrace.stores.base import warn
+from _millrace.stores.delta import checkpoints, schemas
+from _millrace.stores.delta.location import Location, commit_path, library
 from _millrace.stores.errors import StoreError
 
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 MILLISECOND = datetime.timedelta(milliseconds=1)
 READER_FEATURES = {"columnMapping", "deletionVectors", "timestampNtz", "v2Checkpoint", "vacuumProtocolCheck", "typeWidening",
                    "variantType", "variantType-preview"}
-# As in Spark. The library's default is 100.
-CHECKPOINT_INTERVAL = 10
+# The library calls every commit of files WRITE. This key of a commit has Spark's name for it.
+OPERATION = "millraceOperation"
+# An estimate for a file without statistics.
+ROW_BYTES = 100
 CLEANUP_INTERVAL = 100
 CACHED_TABLES = 8
 # The library leaves these characters of a path as they are.
@@ -44,6 +47,16 @@ class DataFile:
     kept: Any = None
     # The path as the log has it.
     encoded: str = ""
+    rows: int | None = None
+
+    @property
+    def estimated_rows(self) -> int:
+        return self.size // ROW_BYTES if self.rows is None else self.rows
+
+    @property
+    def is_removable(self) -> bool:
+        """The library re-encodes the path of a removal. If another writer has encoded it differently, the file would stay."""
+        return urllib.parse.quote(self.path, safe=UNENCODED) == self.encoded
 
 
 @contextlib.contextmanager
@@ -64,8 +77,16 @@ def reported(location: Location) -> Iterator[None]:
         raise StoreError(f"the operation on the Delta table {location} failed: {text}") from None
 
 
-def commit_path(version: int) -> str:
-    return f"_delta_log/{version:020}.json"
+@contextlib.contextmanager
+def tolerated(task: str, location: Location) -> Iterator[None]:
+    """Log the failure of a task that a write does not depend on."""
+    try:
+        yield
+    except (KeyboardInterrupt, SystemExit):
+        raise
+    # The library reports a panic as a BaseException.
+    except BaseException as error:
+        warn(f"the {task} of the Delta table {location} failed and will be retried; writing continues: {error}")
 
 
 def parse_time(text: str, time_zone: str) -> datetime.datetime:
@@ -141,7 +162,7 @@ class Log:
                 if 0 <= version < latest.version:
                     return cls(location, library().DeltaTable(location.uri, version, location.options))
             except library("exceptions").DeltaError:
-                if version >= min(latest.times()) + CHECKPOINT_INTERVAL * 10:
+                if version >= min(latest.times()) + CLEANUP_INTERVAL:
                     raise
             raise StoreError(f"[DELTA_VERSION_NOT_FOUND] Cannot time travel the Delta table {location} to version {version}. "
                              f"Available versions: [{min(latest.times())}, {latest.version}].", "analysis")
@@ -151,33 +172,41 @@ class Log:
         if len(cache) > CACHED_TABLES:
             del cache[next(iter(cache))]
 
-    def hooks(self) -> Any:
-        """The library would list the whole log after each commit, to delete expired entries."""
-        return library().PostCommitHookProperties(cleanup_expired_logs=False if self.version % CLEANUP_INTERVAL else None)
+    def hooks(self, cleans_log: bool = True) -> Any:
+        """The library would list the whole log after each commit, to delete expired entries. Streams have expiry.py."""
+        is_due = cleans_log and self.version % CLEANUP_INTERVAL == 0
+        return library().PostCommitHookProperties(create_checkpoint=False, cleanup_expired_logs=None if is_due else False)
 
     def committed(self) -> None:
-        """After a commit: write a checkpoint if one is due. The library follows the table's own interval."""
-        # The commit has succeeded, and a later one writes the next checkpoint.
-        with contextlib.suppress(library("exceptions").DeltaError, OSError):
+        """Call this after a commit by the library."""
+        with tolerated("checkpoint", self.location):
             if self.table.version() == self.version:
                 self.table.update_incremental()
-            is_due = self.table.version() // CHECKPOINT_INTERVAL > self.version // CHECKPOINT_INTERVAL
-            if is_due and "delta.checkpointInterval" not in self.properties:
-                self.table.create_checkpoint()
-            self.remember()
 
-    def is_enabled(self, name: str) -> bool:
-        return str(self.properties.get(name, "")).lower() == "true"
+            self.remember()
+            self.checkpoint_if_due(self.table.version())
+
+    def checkpoint_if_due(self, committed: int) -> None:
+        with tolerated("checkpoint", self.location):
+            if checkpoints.is_due(self.location, self.properties, self.version, committed):
+                Log.open(self.location).table.create_checkpoint()
+
+    def transaction_version(self, application: str) -> int | None:
+        version: int | None = self.table.transaction_version(application)
+        return version
+
+    def is_enabled(self, name: str, default: bool = False) -> bool:
+        return str(self.properties.get(name, default)).lower() == "true"
 
     def files(self) -> list[DataFile]:
         """In an order that is the same in every run."""
         with reported(self.location):
             actions, masks = pyarrow.table(self.table.get_add_actions(False)), self.masks()
-        rows = actions.select([name for name in ("path", "size_bytes", "modification_time", "partition")
+        rows = actions.select([name for name in ("path", "size_bytes", "modification_time", "partition", "num_records")
                                if name in actions.column_names]).to_pylist()
         files = [DataFile(urllib.parse.unquote(row["path"]), row["size_bytes"],
                           {name: None if value == "" else value for name, value in (row.get("partition") or {}).items()},
-                          row["modification_time"], encoded=row["path"]) for row in rows]
+                          row["modification_time"], encoded=row["path"], rows=row.get("num_records")) for row in rows]
         for file in files if masks else []:
             tail = "/" + file.path.rpartition(":")[2].lstrip("/")
             file.kept = next((mask for uri, mask in masks.get(os.path.basename(file.path), []) if uri.endswith(tail)), None)
@@ -187,9 +216,8 @@ class Log:
         return sorted(files, key=lambda file: (file.modified, file.path))
 
     def check_removable(self, files: list[DataFile] | None = None) -> None:
-        """The library re-encodes the path of a removal. If another writer has encoded it differently, the file would stay."""
         for file in self.files() if files is None else files:
-            if urllib.parse.quote(file.path, safe=UNENCODED) != file.encoded:
+            if not file.is_removable:
                 raise StoreError.unsupported(f"replacing the file {file.path} of the Delta table {self.location}, whose writer "
                                              "has encoded its path in another way", "copy the rows to a new table")
 
@@ -228,7 +256,8 @@ class Log:
         fields = map(schemas.to_arrow(self.schema).field, self.partition_by) if self.partition_by else []
         return DataFile(urllib.parse.unquote(action["path"]), action.get("size") or 0,
                         {field.name: partition_value((values or {}).get(schemas.physical_name(field)), field.type)
-                         for field in fields})
+                         for field in fields},
+                        encoded=action["path"], rows=json.loads(action.get("stats") or "{}").get("numRecords"))
 
     def times(self) -> dict[int, datetime.datetime]:
         """As in Spark, the time of a commit is that of its file, and later than that of the commit before it."""

@@ -165,10 +165,15 @@ class DeltaStore(Store):
                       self.reads_changes(), self.first_version)
         return StreamReader(log, self.checked_columns(log, schema), rules)
 
+    def compacts(self) -> bool | None:
+        """As in Spark, the session's setting overrides the table's property."""
+        text = self.options.text("autoCompact", default=self.context.settings.get(SETTINGS + "autoCompact.enabled"))
+        return None if text is None else text.strip().lower() != "false"
+
     def choices(self, overwrites: bool) -> Choices:
         options, settings = self.options, self.context.settings
         self.location.check_durable(self.context.is_job)
-        options.accept("optimizeWrite", "maxRecordsPerFile", "autoCompact")
+        options.accept("optimizeWrite", "maxRecordsPerFile")
         for name in ("replaceOn", "replaceUsing"):
             options.refuse(name, "use DeltaTable.merge")
         known = {str(name).lower(): str(name) for name in library("table").TableProperty}
@@ -176,6 +181,7 @@ class DeltaStore(Store):
         return Choices(
             overwrites, options.flag("mergeSchema", is_set(settings, "schema.autoMerge.enabled")),
             options.flag("overwriteSchema") and overwrites,
+            compacts=self.compacts(),
             compression=COMPRESSIONS[options.choice("compression", COMPRESSIONS, "snappy")],
             user_metadata=options.text("userMetadata", default=settings.get(SETTINGS + "commitInfo.userMetadata")),
             properties={**default_properties(settings), **properties})
@@ -216,6 +222,10 @@ class DeltaStore(Store):
             raise StoreError("[DELTA_UNSUPPORTED_OUTPUT_MODE] The format 'delta' does not support the output mode update. Use "
                              "append or complete, or call DeltaTable.merge in foreachBatch.", "analysis")
         self.options.refuse("replaceWhere", "write each batch with foreachBatch")
-        writer = DeltaWriter(self.location, schema, self.context, self.choices(overwrite))
+
+        choices = self.choices(overwrite)
+        choices.is_stream = True
+
+        writer = DeltaWriter(self.location, schema, self.context, choices)
         writer.layout(Log.find(self.location))
         return writer

@@ -19,7 +19,13 @@ from _millrace.stores.delta.log import DataFile, Log
 from _millrace.stores.errors import StoreError
 
 CONSTRAINT = "delta.constraints."
+# The properties that affect how the library writes files.
+FILE_PROPERTIES = (CONSTRAINT, "delta.dataSkipping")
 ATTEMPTS = 100
+
+
+class ConflictError(StoreError):
+    """Another writer's commit has prevented this one."""
 
 
 def create_table(location: Location, schema: Any, partition_by: list[str], properties: dict[str, str], **more: Any) -> Any:
@@ -32,8 +38,8 @@ def create_table(location: Location, schema: Any, partition_by: list[str], prope
 
 
 def conflict(log: Log, condition: str, change: str) -> StoreError:
-    return StoreError(f"[{condition}] Another writer has {change} the Delta table {log.location} after this operation has read "
-                      "it. Nothing was written; try the operation again.")
+    return ConflictError(f"[{condition}] Another writer has {change} the Delta table {log.location} after this operation has "
+                         "read it. Nothing was written; try the operation again.")
 
 
 def check_conflicts(log: Log, versions: range, removed: set[str], has_read: bool) -> None:
@@ -68,7 +74,7 @@ def stage(log: Log, schema: Any, write: Callable[[Any], None]) -> list[Any]:
     location = log.location.child(name)
     try:
         table = create_table(location, schema, log.partition_by,
-                             {key: text for key, text in log.properties.items() if key.startswith(CONSTRAINT)})
+                             {key: text for key, text in log.properties.items() if key.startswith(FILE_PROPERTIES)})
         write(table)
         added = Log(location, table).actions(table.version()).get("add", [])
         for action in added:
@@ -95,6 +101,20 @@ class Replacement:
     changes_data: bool = True
     # The last version that has no conflict with this commit.
     checked: int = 0
+    cleans_log: bool = True
+
+    def check_same_rows(self) -> None:
+        """Refuse to rearrange rows if their number would change. Files without statistics cannot be checked."""
+        added = list(map(self.log.file_of, self.added))
+        if not self.removed or any(file.rows is None or file.kept is not None for file in added + self.removed):
+            return
+
+        before = sum(file.estimated_rows for file in self.removed)
+        after = sum(file.estimated_rows for file in added)
+        if before != after:
+            raise StoreError(f"[DELTA_CONCURRENT_WRITE] A write with dataChange=false would replace {before} rows of the Delta "
+                             f"table {self.log.location} with {after}. Another writer has changed the table, or the query "
+                             "changes rows. Nothing was written; use OPTIMIZE to compact a table.")
 
     def actions(self) -> list[Any]:
         self.log.check_removable(self.removed)
@@ -137,7 +157,8 @@ class Replacement:
             self.checked = latest.version
             try:
                 latest.table.create_write_transaction(actions, mode, schemas.to_delta(self.schema), latest.partition_by, nothing,
-                                                      commit_properties=properties, post_commithook_properties=latest.hooks())
+                                                      commit_properties=properties,
+                                                      post_commithook_properties=latest.hooks(self.cleans_log))
             except library("exceptions").CommitFailedError:
                 if attempt == ATTEMPTS - 1 or Log.open(latest.location).version == self.checked:
                     raise

@@ -11,8 +11,10 @@ from pyspark.sql import types
 
 from _millrace.stores.base import Context, Step, StoreWriter
 from _millrace.stores.delta import conditions, schemas, staging
+from _millrace.stores.delta.head import Action, Head
 from _millrace.stores.delta.location import Location, library
-from _millrace.stores.delta.log import DataFile, Log, reported
+from _millrace.stores.delta.log import OPERATION, DataFile, Log, reported
+from _millrace.stores.delta.maintenance import STREAM_WRITES, Maintenance
 from _millrace.stores.errors import StoreError
 
 # The library holds a row group in memory for each open file.
@@ -20,8 +22,6 @@ ROW_GROUP_ROWS = 65_536
 # A larger dictionary would never overflow in such a row group, and so would also hold columns of distinct values.
 DICTIONARY_BYTES = 128 << 10
 FILE_BYTES = 32 << 20
-# The library calls every commit of files WRITE. This key of a commit has Spark's name for it.
-OPERATION = "millraceOperation"
 DERIVED = {"delta.generationExpression": "generated", "delta.identity.start": "identity", "CURRENT_DEFAULT": "default"}
 
 
@@ -34,6 +34,9 @@ class Choices:
     overwrites_schema: bool = False
     is_dynamic: bool = False
     changes_data: bool = True
+    is_stream: bool = False
+    # Overrides the table's delta.autoOptimize.autoCompact.
+    compacts: bool | None = None
     replace_where: str | None = None
     compression: str = "SNAPPY"
     user_metadata: str | None = None
@@ -61,6 +64,8 @@ class DeltaWriter(StoreWriter):
     def __init__(self, location: Location, given: Any, context: Context, choices: Choices) -> None:
         self.location, self.given, self.context, self.choices = location, given, context, choices
         self.step = Step(None, 0, 0)
+        self.maintenance = Maintenance.of(location)
+        self.is_maintained = choices.is_stream or bool(choices.compacts) or self.maintenance.writes >= STREAM_WRITES
 
     def layout(self, log: Log | None) -> tuple[Any, list[str]]:
         """The schema and the partition columns that the table has after the write."""
@@ -87,10 +92,10 @@ class DeltaWriter(StoreWriter):
     def position(self, stream: str) -> int | None:
         with reported(self.location):
             log = Log.find(self.location)
-            return log.table.transaction_version(stream) if log else None
+            return log.transaction_version(stream) if log else None
 
-    def is_stored(self, log: Log) -> bool:
-        if not (transaction := self.transaction()) or (stored := log.table.transaction_version(transaction[0])) is None:
+    def is_stored(self, log: Log | Head) -> bool:
+        if not (transaction := self.transaction()) or (stored := log.transaction_version(transaction[0])) is None:
             return False
         if self.step.stream and stored > self.step.start and stored != self.step.end:
             raise StoreError(f"[DELTA_CONCURRENT_TRANSACTION] Another run of this query has written to the Delta table "
@@ -100,12 +105,16 @@ class DeltaWriter(StoreWriter):
     def transaction(self) -> tuple[str, int] | None:
         return (self.step.stream, self.step.end) if self.step.stream else self.choices.transaction
 
-    def commit_properties(self) -> Any:
-        metadata: dict[str, Any] = {"userMetadata": self.choices.user_metadata} if self.choices.user_metadata else {}
+    def commit_metadata(self) -> dict[str, object]:
+        metadata: dict[str, object] = {"userMetadata": self.choices.user_metadata} if self.choices.user_metadata else {}
         if rewrite := self.choices.rewrite:
             metadata.update({OPERATION: rewrite["operation"], "isBlindAppend": False, "operationMetrics": rewrite["metrics"]})
-        elif self.step.stream:
+        elif self.choices.is_stream:
             metadata[OPERATION] = "STREAMING UPDATE"
+        return metadata
+
+    def commit_properties(self) -> Any:
+        metadata = self.commit_metadata()
         transaction = self.transaction()
         return library().CommitProperties(metadata or None, 100, [library().Transaction(*transaction)] if transaction else None)
 
@@ -132,34 +141,64 @@ class DeltaWriter(StoreWriter):
                 raise failures[0] from None
             raise
 
-    def write(self, batches: Iterator[Any], step: Step) -> None:
-        self.step, choices = step, self.choices
+    def stage(self, log: Log, batches: Iterator[pyarrow.RecordBatch]) -> list[Action]:
+        return staging.stage(log, log.schema,
+                             lambda table: self.send(table, batches, log.schema, log.partition_by, mode="append"))
+
+    def write(self, batches: Iterator[pyarrow.RecordBatch], step: Step) -> None:
+        self.step = step
+        choices = self.choices
+        appends = choices.changes_data and not choices.overwrites and not choices.rewrite
+        head = self.maintenance.current_head() if self.is_maintained and appends and self.location.is_local else None
+
         with reported(self.location):
-            log = Log.open(self.location, choices.rewrite["version"]) if choices.rewrite else Log.find(self.location)
-            if log and self.is_stored(log):
+            if head and head.can_commit and self.is_stored(head):
                 for _ in batches:
                     pass
-                return
-            schema, partition_by = self.layout(log)
-            where = None if choices.replace_where is None else conditions.Translator(
-                choices.replace_where, schema, self.context.time_zone).translate()
-            if not log:
-                self.send(self.location.uri, batches, schema, partition_by, mode="error",
-                          configuration=choices.properties or None, commit_properties=self.commit_properties())
-                return
-            if where and schema != log.schema:
-                staging.Replacement(log, schema, [], []).commit(library().CommitProperties(), lambda _: False)
-                log = Log.open(self.location)
-            if choices.rewrite or not choices.changes_data or (choices.is_dynamic and partition_by) or (
-                    schema != log.schema and not choices.overwrites_schema):
-                self.replace(log, batches, schema)
-                return
-            if choices.overwrites:
-                log.check_removable()
-            self.send(log.table, batches, schema, partition_by, mode="overwrite" if choices.overwrites else "append",
-                      schema_mode="overwrite" if choices.overwrites_schema else None, predicate=where,
-                      commit_properties=self.commit_properties(), post_commithook_properties=log.hooks())
-            log.committed()
+            elif head and head.can_commit and self.layout(head.log)[0] == head.log.schema:
+                self.append(head, batches)
+            else:
+                self.write_with_library(batches)
+
+        self.maintenance.writes += 1
+        if self.is_maintained:
+            self.maintenance.run(self.stage, choices.compacts)
+
+    def append(self, head: Head, batches: Iterator[pyarrow.RecordBatch]) -> None:
+        added = self.stage(head.log, batches)
+        rows = sum(head.log.file_of(dict(add)).estimated_rows for add in added)
+        info = {"operation": "WRITE", "operationParameters": {"mode": "Append"},
+                "operationMetrics": {"numFiles": str(len(added)), "numOutputRows": str(rows)}, **self.commit_metadata()}
+
+        head.commit(added, [], info, self.transaction(), self.is_stored)
+
+    def write_with_library(self, batches: Iterator[pyarrow.RecordBatch]) -> None:
+        choices = self.choices
+        log = Log.open(self.location, choices.rewrite["version"]) if choices.rewrite else Log.find(self.location)
+        if log and self.is_stored(log):
+            for _ in batches:
+                pass
+            return
+        schema, partition_by = self.layout(log)
+        where = None if choices.replace_where is None else conditions.Translator(
+            choices.replace_where, schema, self.context.time_zone).translate()
+        if not log:
+            self.send(self.location.uri, batches, schema, partition_by, mode="error",
+                      configuration=choices.properties or None, commit_properties=self.commit_properties())
+            return
+        if where and schema != log.schema:
+            staging.Replacement(log, schema, [], []).commit(library().CommitProperties(), lambda _: False)
+            log = Log.open(self.location)
+        if choices.rewrite or not choices.changes_data or (choices.is_dynamic and partition_by) or (
+                schema != log.schema and not choices.overwrites_schema):
+            self.replace(log, batches, schema)
+            return
+        if choices.overwrites:
+            log.check_removable()
+        self.send(log.table, batches, schema, partition_by, mode="overwrite" if choices.overwrites else "append",
+                  schema_mode="overwrite" if choices.overwrites_schema else None, predicate=where,
+                  commit_properties=self.commit_properties(), post_commithook_properties=log.hooks(not self.is_maintained))
+        log.committed()
 
     def replace(self, log: Log, batches: Iterator[Any], schema: Any) -> None:
         choices, rewrite = self.choices, self.choices.rewrite
@@ -176,8 +215,13 @@ class DeltaWriter(StoreWriter):
         elif choices.is_dynamic and log.partition_by:
             written = {tuple(map(log.file_of(add).constants.get, log.partition_by)) for add in added}
             files = [file for file in files if tuple(map(file.constants.get, log.partition_by)) in written]
-        staging.Replacement(log, schema, added, files, bool(rewrite) or choices.overwrites, choices.changes_data).commit(
-            self.commit_properties(), self.is_stored)
+
+        replacement = staging.Replacement(log, schema, added, files, bool(rewrite) or choices.overwrites, choices.changes_data,
+                                          cleans_log=not self.is_maintained)
+        if not choices.changes_data:
+            replacement.check_same_rows()
+
+        replacement.commit(self.commit_properties(), self.is_stored)
 
     def apply(self, upserts: Any, deletions: Any, step: Step) -> None:
         self.step = step
@@ -212,5 +256,5 @@ class DeltaWriter(StoreWriter):
         values = {conditions.identifier(name): f"s.c{names.index(name)}"
                   for name in schemas.column_names(log.schema, self.given.names)}
         merger = log.table.merge(source, condition, "s", "t", streamed_exec=False, commit_properties=self.commit_properties(),
-                                 post_commithook_properties=log.hooks())
+                                 post_commithook_properties=log.hooks(not self.is_maintained))
         merger.when_matched_delete("s.d").when_matched_update(values).when_not_matched_insert(values, "NOT s.d").execute()
