@@ -34,6 +34,16 @@ struct CommitTrackerTests {
         #expect(tracker.highWatermark == Offset(11))
     }
 
+    @Test(arguments: [([3], false), ([2, 3], true), ([1, 3], true), ([], true)])
+    func fullFollowerJoinsOnlyIfItIsNeeded(full: [Int], joins: Bool) {
+        var tracker = tracker(end: 10, mark: 10, isr: [b])
+        tracker.fullBrokers = Set(full.map { NodeID(Int32($0)) })
+
+        var effects: [CommitTracker.Effect] = []
+        tracker.step(.fetched(by: c, brokerEpoch: 12, end: Offset(10)), at: now, into: &effects)
+        #expect(effects.count == (joins ? 1 : 0))
+    }
+
     @Test func refusalByAKafkaControllerReleasesTheMark() throws {
         var tracker = tracker(end: 10, mark: 10, isr: [b])
         var effects: [CommitTracker.Effect] = []

@@ -157,7 +157,7 @@ import Testing
         try await Soak.rounds("storage faults in virtual time", from: 1_000) { seed in
             let summary = try Simulation(
                 seed: UInt64(seed), hasTransactions: seed % 4 >= 2,
-                storageFaults: StorageFaults.allCases[seed % 2]
+                storageFaults: StorageFaults.allCases[seed % StorageFaults.allCases.count]
             ).run(seconds: 60)
             #expect(summary.violation == nil, "\(summary)")
         }

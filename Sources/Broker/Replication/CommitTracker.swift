@@ -102,6 +102,8 @@ package struct CommitTracker {
     private var inSyncMin: Int
     private var followers: [Follower]
     private var question: Question?
+    /// Brokers whose disk is full. They join the ISR only while its other members are too few.
+    package var fullBrokers: Set<NodeID> = []
 
     /// - Parameters:
     ///   - termStart: where this term's epoch begins: beyond `end` while appends of an earlier term
@@ -266,9 +268,15 @@ package struct CommitTracker {
         guard follower.end >= termStart || limits.mutations.contains(.joinBelowEpochStart) else {
             return false
         }
+        if fullBrokers.contains(follower.node), hasEnoughWithSpace { return false }
         return follower.eligibleEpoch == follower.brokerEpoch
             || limits.mutations.contains(.ignoreBrokerEpochs)
             || limits.mutations.contains(.admitFenced)
+    }
+
+    private var hasEnoughWithSpace: Bool {
+        let others = followers.count { $0.isInSync && !fullBrokers.contains($0.node) }
+        return others + (fullBrokers.contains(own.node) ? 0 : 1) >= inSyncMin
     }
 
     /// Who has everything does not fetch again before there is more: it is not late then, and joins

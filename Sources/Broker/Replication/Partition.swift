@@ -48,6 +48,7 @@ package final class Partition {
     private var settledAt = Instant.zero
     /// Which life of each broker may be in an ISR.
     private(set) var lives: [(node: NodeID, epoch: Int64?)] = []
+    private var fullBrokers: Set<NodeID> = []
     /// Where the followers' logs begin, as their fetches of this term said.
     var followerStarts: [NodeID: Offset] = [:]
 
@@ -231,7 +232,13 @@ package final class Partition {
         tracker?.note(node, brokerEpoch: brokerEpoch)
     }
 
+    func fullBrokersChanged(_ new: Set<NodeID>) {
+        fullBrokers = new
+        tracker?.fullBrokers = new
+    }
+
     private func tellLives() {
+        tracker?.fullBrokers = fullBrokers
         for (node, epoch) in lives { tracker?.note(node, brokerEpoch: epoch) }
     }
 

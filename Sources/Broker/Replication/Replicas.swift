@@ -56,6 +56,7 @@ package final class Replicas {
     package var brokerEpoch: Int64 = -1
     /// The life of each other broker that may be in an ISR.
     private var lives: [NodeID: Int64] = [:]
+    private var fullBrokers: Set<NodeID> = []
 
     package init(
         of nodeID: NodeID, in directory: LogDirectory, files: OpenFileCache, log: Log,
@@ -146,6 +147,7 @@ package final class Replicas {
             id: id, name: name, log: log, nodeID: nodeID,
             savedHighWatermark: directory.highWatermark(of: name) ?? .zero, limits: limits)
         for (node, epoch) in lives { partition.brokerChanged(node, brokerEpoch: epoch) }
+        partition.fullBrokersChanged(fullBrokers)
         if removedNames.contains(name) { hasReopened = true }
         unopened.remove(name)
         return put(partition)
@@ -190,6 +192,13 @@ package final class Replicas {
         for case let partition? in partitions {
             for node in changed { partition.brokerChanged(node, brokerEpoch: new[node]) }
         }
+    }
+
+    /// - Parameter new: The brokers whose disk is full, which can include this one.
+    package func fullBrokersChanged(_ new: Set<NodeID>) {
+        guard new != fullBrokers else { return }
+        fullBrokers = new
+        for case let partition? in partitions { partition.fullBrokersChanged(new) }
     }
 
     private func open(

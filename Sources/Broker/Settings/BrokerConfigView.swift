@@ -50,6 +50,12 @@ package struct BrokerConfigView: Sendable {
         return bytes
     }
 
+    /// `millrace.disk.drill.end.ms`
+    package var diskDrillEndMs: Int64 {
+        guard case .integer(let time)? = value("millrace.disk.drill.end.ms") else { return 0 }
+        return time
+    }
+
     /// The same for one listener, whose own settings (`listener.name.<name>.…`) come first.
     package func value(_ name: String, listener: String) -> ConfigValue? {
         let own = "listener.name.\(listener.lowercased()).\(name)"

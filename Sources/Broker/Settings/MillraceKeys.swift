@@ -80,10 +80,13 @@ enum MillraceKeys {
         millrace.batch.inflated.max.bytes|int|67108864|read-only|[1048576,...,268435456]|low
           Maximum decompressed size of a produced batch. A larger batch is rejected with
           MESSAGE_TOO_LARGE.
+        millrace.disk.drill.end.ms|long|0|per-broker|[0,...]|low
+          Time, in milliseconds since 1970, until which the broker reserves its whole disk and so
+          behaves as if the disk were full. millrace cluster drill sets it.
         millrace.disk.min.free.bytes|long|-1|cluster-wide|[-1,...]|medium
           Free disk space below which a broker takes no new replicas. Below a tenth of it, the
-          broker rejects Produce requests. -1 selects the smaller of 1 GiB and 5% of the disk, and 0
-          disables both limits.
+          broker rejects Produce requests, hands over leadership and leaves the ISR. -1 selects the
+          smaller of 1 GiB and 5% of the disk, and 0 disables both limits.
         millrace.disk.threads|int|4|read-only|[1,...,64]|medium
           Number of threads for small syncs and for loading fetched records that are not in the
           page cache. As many threads sync full segments, and as many again handle segment rolls

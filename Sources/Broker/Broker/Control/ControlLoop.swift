@@ -316,6 +316,7 @@ package final class ControlLoop {
                     let isLow = store.directory.reserve.isLow
                     request.cordonedLogDirs = isLow ? identity.directoryIDs : []
                 }
+                request.isDiskFull = store.directory.reserve.isFull
                 ask(.heartbeat, request)
             case .shortenedInterval(let interval, let session):
                 let own = identity.settings.config.int("broker.heartbeat.interval.ms")

@@ -188,7 +188,7 @@ final class ProduceRequests {
         // An oversized batch gets its own error below, and must not mark the disk as full.
         guard
             header.byteCount > partition.log.config.batchBytesMax
-                || shard.disk.admitsProduced(header.byteCount)
+                || shard.disk.admitsProduced(header.byteCount, to: partition, in: shard.topics)
         else {
             partition.noteRejectedAppend(at: shard.now.instant)
             return .refused(.kafkaStorageError, "the broker's disk is almost full")

@@ -11,12 +11,17 @@ struct DiskAdmission {
     private var uncounted = 0
 
     private static let uncountedMax = 16 << 10
+    /// The topics that may use the reserve, so that jobs can be cancelled on a full cluster.
+    private static let poolTopics = ["__millrace_jobs", "__millrace_status"]
 
     init(_ reserve: DiskReserve) { self.reserve = reserve }
 
     /// Whether a producer's batch may be written.
-    mutating func admitsProduced(_ bytes: Int) -> Bool {
-        guard reserve.admitsProduced(bytes) else { return false }
+    mutating func admitsProduced(
+        _ bytes: Int, to partition: Partition, in topics: TopicTable
+    ) -> Bool {
+        guard reserve.admitsProduced(bytes) || admitsReserved(bytes, to: partition, in: topics)
+        else { return false }
         count(bytes)
         return true
     }
@@ -28,9 +33,19 @@ struct DiskAdmission {
         guard bytes > 0 else { return true }
         if reserve.isLow, partition.awaitsFirstSync { return false }
         let isInternal = topics.index(id: partition.id.topic).map(topics.isInternal) ?? false
-        guard isInternal || reserve.admitsReplicated(bytes) else { return false }
+        guard
+            isInternal || reserve.admitsReplicated(bytes)
+                || admitsReserved(bytes, to: partition, in: topics)
+        else { return false }
         count(bytes)
         return true
+    }
+
+    private func admitsReserved(_ bytes: Int, to partition: Partition, in topics: TopicTable)
+        -> Bool
+    {
+        let name = topics.index(id: partition.id.topic).flatMap { topics[$0]?.name }
+        return Self.poolTopics.contains(name ?? "") && reserve.admitsReserved(bytes)
     }
 
     private mutating func count(_ bytes: Int) {

@@ -92,6 +92,7 @@ extension Shard {
             }
         }
         replicas.brokersChanged(lives)
+        replicas.fullBrokersChanged(view.image.fullBrokers)
         if !lives.isEmpty { upkeep.watchReplicas(now: now.instant) }
     }
 
@@ -224,6 +225,7 @@ extension Shard {
         if identity.index == 0 {
             configureNetwork(view)
             identity.directory.reserve.configure(minFreeBytes: view.config.diskMinFreeBytes)
+            identity.directory.reserve.takeAllSpace(untilMs: view.config.diskDrillEndMs)
             effects.append(.configureCleaner(CleanerSettings(view.config)))
         }
         for name in topics.names {

@@ -120,8 +120,18 @@ extension ActiveController {
                 lives.modify(id) { $0.shutDownFrom = end }
             }
             if broker.isFenced, !changed.isFenced { reviewSoon(at: now) }
+            if broker.isDiskFull != changed.isDiskFull {
+                relieveFullBrokers(at: now, into: &effects)
+                reviewSoon(at: now)
+            }
         }
         return decision.reply
+    }
+
+    mutating func relieveFullBrokers(at now: Moment, into effects: inout [ControllerEffect]) {
+        var election = LeaderElection(controller: controller, image: staged)
+        election.relieveFullBrokers()
+        if !election.records.isEmpty { append(Decision(election), at: now, into: &effects) }
     }
 
     private func isShutdownKnown(of id: NodeID) -> Bool {

@@ -257,7 +257,8 @@ package struct ActiveController: Sendable {
         switch request {
         case .alterPartition, .reassign, .alterConfigs, .incrementalAlterConfigs:
             reviewSoon(at: now)
-        default: break
+        // A new partition can have a replica on a full broker.
+        default: if !staged.fullBrokers.isEmpty { reviewSoon(at: now) }
         }
     }
 
@@ -382,6 +383,7 @@ package struct ActiveController: Sendable {
         fenceSilent(at: now, into: &effects)
         if now.instant >= reviewAt {
             reviewAt = now.instant + settings.reviewInterval
+            relieveFullBrokers(at: now, into: &effects)
             var election = LeaderElection(controller: controller, image: staged)
             election.fill(restoresPreferred: settings.restoresPreferred)
             append(

@@ -136,6 +136,10 @@ extension Controller {
         {
             records.append(Self.registrationChange(broker) { $0.cordonedLogDirs = lowDirectories })
         }
+        if request.isDiskFull != broker.isDiskFull {
+            let change: Int8 = request.isDiskFull ? 1 : -1
+            records.append(Self.registrationChange(broker) { $0.diskFull = change })
+        }
         return Decision(election, after: records, reply: .heartbeat(response))
     }
 

@@ -10,6 +10,7 @@ struct LeaderElection {
     /// Brokers that may lead. One that is about to come or go in the same decision is put right
     /// here: the image does not know yet.
     var active: Set<NodeID>
+    private let full: Set<NodeID>
     private(set) var records: [MetadataRecord] = []
     /// Partitions whose new leader may lack something that was committed.
     private(set) var unclean: [String] = []
@@ -24,6 +25,7 @@ struct LeaderElection {
     ) {
         (settings, self.image, self.logEnds) = (controller.settings, image, logEnds)
         active = Set(image.brokers.keys.filter(image.isActive))
+        full = image.fullBrokers
     }
 
     /// Brokers leave every ISR, and lead nothing.
@@ -43,6 +45,28 @@ struct LeaderElection {
             return ISRChange(
                 isr: partition.isr.filter { !gone.contains($0) }, lost: lost, isEmptied: isEmptied,
                 endsTerm: isLeader)
+        }
+    }
+
+    /// Brokers with a full disk hand over leadership to an in-sync replica that has space. They
+    /// leave an ISR only if it keeps `min.insync.replicas`, so that a cluster whose disks are all
+    /// full still commits offsets and transactions.
+    mutating func relieveFullBrokers() {
+        guard !full.isEmpty else { return }
+
+        for (_, topic) in image.topics {
+            for (index, partition) in topic.partitions.enumerated()
+            where partition.isr.contains(where: full.contains) {
+                var relieved = partition
+                relieved.isr.removeAll(where: full.contains)
+                guard relieved.isr.contains(where: active.contains) else { continue }
+
+                let minimum = configuredMinInSync(own: ownMinInSync(of: topic))
+                let isEnough = relieved.hasEnoughInSync(minInSync: minimum)
+                var next = ISRChange(isr: isEnough ? relieved.isr : partition.isr)
+                next.replacesFullLeader = true
+                change(Int32(index), of: topic, partition, to: next)
+            }
         }
     }
 
@@ -93,7 +117,7 @@ struct LeaderElection {
     ) -> PartitionImage {
         let id = TopicPartition(topic: topic.id, index: index)
         var election = PartitionElection(
-            partition, active: active, rules: rules ?? self.rules(of: topic),
+            partition, active: active, full: full, rules: rules ?? self.rules(of: topic),
             logEnds: logEnds[id], mutations: settings.mutations)
         let record = election.change(change)
         if election.isContested { contested.append(id) }
@@ -204,7 +228,10 @@ struct LeaderElection {
     func minInSync(own: Int?) -> Int {
         // Without eligible leader replicas leaders commit by their own settings, down to one in
         // sync, as in Kafka: then only the last of the ISR has everything.
-        guard hasEligibleLeaders else { return 1 }
+        hasEligibleLeaders ? configuredMinInSync(own: own) : 1
+    }
+
+    private func configuredMinInSync(own: Int?) -> Int {
         let all = image.configs[ConfigResource(.broker, "")]?[Controller.minInSync]
         return own ?? all.flatMap { Int($0.trimmed) } ?? settings.minInSync
     }

@@ -17,6 +17,8 @@ struct ISRChange {
     var replicas: ReplicaSet?
     /// The leader reports that it has recovered from an unclean election by a Kafka controller.
     var isRecovered = false
+    /// A leader whose disk is full gives way to a replica that has space.
+    var replacesFullLeader = false
 }
 
 /// The rules by which a partition changes: who is in sync, who is eligible, who leads (KIP-966).
@@ -42,6 +44,8 @@ struct PartitionElection {
     private let logEnds: [NodeID: LogEnd]?
     /// Brokers that may lead: neither fenced nor shutting down.
     private let active: Set<NodeID>
+    /// Brokers whose disk is full, which are elected last.
+    private let full: Set<NodeID>
     private let minInSync: Int
     private let takesAny: Bool
     private let takesEmpty: Bool
@@ -49,10 +53,11 @@ struct PartitionElection {
     private let mutations: ControllerMutations
 
     init(
-        _ partition: PartitionImage, active: Set<NodeID>, rules: Rules,
+        _ partition: PartitionImage, active: Set<NodeID>, full: Set<NodeID>, rules: Rules,
         logEnds: [NodeID: LogEnd]?, mutations: ControllerMutations
     ) {
         (self.partition, self.active, self.mutations) = (partition, active, mutations)
+        self.full = full
         (self.logEnds, takesEmpty) = (logEnds, rules.takesEmpty)
         (minInSync, keepsLastInSync) = (rules.minInSync, rules.keepsLastInSync)
         takesAny = rules.allowsUnclean || mutations.contains(.electAnybody)
@@ -129,7 +134,7 @@ struct PartitionElection {
         let isGone =
             candidates.contains(emptied) && isr.isEmpty && partition.eligibleLeaders.isEmpty
         partition.lastKnownEligibleLeaders = isGone ? [] : known
-        let next = elect(prefersFirst: change.prefersFirst)
+        let next = elect(after: change)
         if hasEnoughInSync || isUnclean {
             partition.lastKnownEligibleLeaders = []
         } else if next != .none {
@@ -178,10 +183,17 @@ struct PartitionElection {
         return isCandidate && active.contains(node)
     }
 
-    private mutating func elect(prefersFirst: Bool) -> NodeID {
-        if prefersFirst, let first = partition.replicas.first, mayLead(first) { return take(first) }
-        if partition.leader != .none, mayLead(partition.leader) { return take(partition.leader) }
-        if let next = partition.replicas.first(where: mayLead) { return take(next) }
+    private mutating func elect(after change: ISRChange) -> NodeID {
+        let best =
+            partition.replicas.first { mayLead($0) && !full.contains($0) }
+            ?? partition.replicas.first(where: mayLead)
+        if change.prefersFirst, let best, best == partition.replicas.first { return take(best) }
+
+        let leader = partition.leader
+        let isReplaced = change.replacesFullLeader && full.contains(leader)
+        if leader != .none, mayLead(leader), !isReplaced { return take(leader) }
+        if let best { return take(best) }
+
         // Who is in sync or eligible has everything, and is waited for.
         let isLost = partition.isr.isEmpty && partition.eligibleLeaders.isEmpty
         guard isLost || takesAny else { return .none }

@@ -20,6 +20,8 @@ package struct BrokerImage: Equatable, Sendable {
     package var isShuttingDown: Bool { registration.inControlledShutdown }
     /// Whether its heartbeats report free space below `millrace.disk.min.free.bytes`.
     package var isLowOnDisk: Bool { registration.cordonedLogDirs?.isEmpty == false }
+    /// Whether its heartbeats report that it rejects Produce requests for lack of space.
+    package var isDiskFull: Bool { registration.isDiskFull }
     package var endpoints: [Endpoint] { registration.endPoints }
     package var directories: [Uuid] { registration.logDirs }
 
@@ -43,6 +45,7 @@ package struct BrokerImage: Equatable, Sendable {
         if change.inControlledShutdown != 0 {
             registration.inControlledShutdown = change.inControlledShutdown > 0
         }
+        if change.diskFull != 0 { registration.isDiskFull = change.diskFull > 0 }
         if !change.logDirs.isEmpty { registration.logDirs = change.logDirs }
         if let cordoned = change.cordonedLogDirs { registration.cordonedLogDirs = cordoned }
     }

@@ -10,6 +10,9 @@ extension ClusterImage {
         configs[ConfigResource(.broker, "\(broker.rawValue)")]?[Self.cordonSetting]?.trimmed == "*"
     }
 
+    /// The brokers that lead, and are in an ISR, only where the other replicas are not enough.
+    package var fullBrokers: Set<NodeID> { Set(brokers.filter(\.value.isDiskFull).map(\.key)) }
+
     /// Whether automatic placement and self-repair may put a new replica on the broker.
     package func acceptsNewReplicas(_ broker: NodeID) -> Bool {
         !isCordoned(broker) && brokers[broker]?.isLowOnDisk != true

@@ -60,9 +60,29 @@ package enum ServerCommand {
                     deadline = nil
                 }
                 if let number = signals.poll(timeout: .milliseconds(50), log: log) { return number }
+                if deadline == nil, node.canReturnFromFullDisk { restart(node, log) }
             }
             systemd.send("READY=1\nSTATUS=Serving")
         }
-        return signals.awaitStop(log: log)
+
+        while true {
+            if let number = signals.poll(timeout: .seconds(5), log: log) { return number }
+            if node.canReturnFromFullDisk { restart(node, log) }
+        }
+    }
+
+    /// Runs this program again under the same process id. A failed write can have left part of a
+    /// batch behind, so the logs need the recovery of a start.
+    private static func restart(_ node: NodeProcess, _ log: Log) -> Never {
+        log.info("the disk has space again, so the node restarts")
+        _ = node.stop()
+
+        // The resolved path keeps the process's name. It is gone if the package was upgraded.
+        let link = "/proc/self/exe"
+        if let path = realpath(link, nil) { execv(path, CommandLine.unsafeArgv) }
+        execv(link, CommandLine.unsafeArgv)
+
+        log.error("cannot restart: start the node again", ["errno": LogValue(errno)])
+        exit(1)
     }
 }

@@ -18,7 +18,9 @@ final class DiskSpaceMonitor: Sendable {
             switch self {
             case .normal: nil
             case .low: "disk space is low, so this node takes no new replicas"
-            case .full: "the disk is almost full, so this node rejects Produce requests"
+            case .full:
+                "the disk is almost full, so this node rejects Produce requests and hands over "
+                    + "its partitions"
             }
         }
     }
@@ -61,7 +63,7 @@ final class DiskSpaceMonitor: Sendable {
         let reserve = directory.reserve
         // A failing disk is reported by the writes to it. The last sample stays in force.
         guard let space = try? directory.fileSystem.space(directory.path) else { return former }
-        reserve.sampled(space)
+        reserve.sampled(space, atMs: Int64(time(nil)) * 1000)
         let state = State(reserve)
         guard state != former else { return state }
         let (free, minimum) = (LogValue(space.usable), LogValue(reserve.minFreeBytes))

@@ -129,6 +129,14 @@ package final class NodeProcess: Sendable {
     /// Whether the node serves clients.
     package var isServing: Bool { health.isReady }
 
+    /// Whether a write has failed on a full disk, and the disk accepts writes again.
+    var canReturnFromFullDisk: Bool {
+        guard directory.offlineCause?.isDiskFull == true, !directory.reserve.isFull else {
+            return false
+        }
+        return DiskProbe.failure(in: directory.path, bytes: 4 << 20) == nil
+    }
+
     /// Stops: others take over what this node leads; then no new connections, logs closed and
     /// flushed, the mark of a clean stop.
     /// - Returns: whether the stop was clean.

@@ -30,6 +30,11 @@ final class SimulatedProcess {
             shards: node.world.plan.shards, log: world.record.log(of: node.id, "storage"))
     }
 
+    /// Reports the disk's free space, as the thread that samples it does in a real node.
+    func sampleSpace(usable: Int64) {
+        directory.reserve.sampled(DiskSpace(total: .max, usable: usable))
+    }
+
     func start(bootID: String) throws {
         let (settings, world) = (node.settings, world)
         let listeners = NodeListeners(settings, ports: [:]) { _ in "" }

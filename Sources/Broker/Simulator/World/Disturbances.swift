@@ -54,6 +54,7 @@ final class Disturbances {
         for from in world.nodes {
             for to in world.nodes { world.network.cut(from: from.host, to: to.host, until: 0) }
             from.process?.resume()
+            from.process?.sampleSpace(usable: .max)
             mend(from)
             from.boot()
         }

@@ -10,6 +10,8 @@ package enum StorageFaults: String, CaseIterable, Sendable {
     case lostWrites = "lost-writes"
     /// Every record is synced before it is acknowledged, and all hosts lose power together.
     case powerCuts = "power-cuts"
+    /// The free space of one node, or of several, falls into the reserve for a while.
+    case fullDisks = "full-disks"
 }
 
 extension Disturbances {
@@ -21,6 +23,8 @@ extension Disturbances {
             let node = world.random.pick(world.nodes)
             if faults == .powerCuts {
                 cutAllPower()
+            } else if faults == .fullDisks {
+                takeSpace(of: node)
             } else if world.plan.workload == .transactions, Bool.random(using: &world.random) {
                 leaveHole(on: node, attempts: 2_000)
             } else {
@@ -35,6 +39,14 @@ extension Disturbances {
             [weak self] in
             if self?.isOver == false { body() }
         }
+    }
+
+    /// Half of the time, the node keeps enough space to copy records as a follower.
+    private func takeSpace(of node: SimulatedNode) {
+        world.record.note("take the disk space of \(node.id)")
+        node.process?.sampleSpace(usable: world.random.pick([1 << 20, 80 << 20]))
+
+        after(ms: 100...8_000) { node.process?.sampleSpace(usable: .max) }
     }
 
     private func cutAllPower() {

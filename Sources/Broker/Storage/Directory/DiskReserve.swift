@@ -13,6 +13,10 @@ package final class DiskReserve: Sendable {
     /// The size of the append that made the disk full; 0 while it is not full.
     private let rejectedBytes = Atomic<Int64>(0)
     private let low = Atomic<Bool>(false)
+    private let drillEndMs = Atomic<Int64>(0)
+
+    /// The threshold during a drill, which is above the size of any disk.
+    private static let drillThreshold: Int64 = 1 << 60
 
     package init() {}
 
@@ -28,11 +32,16 @@ package final class DiskReserve: Sendable {
     /// Sets `millrace.disk.min.free.bytes`, which takes effect with the next sample.
     package func configure(minFreeBytes: Int64) { setting.store(minFreeBytes, ordering: .relaxed) }
 
+    /// Raises the threshold above the disk's size until a time, in milliseconds since 1970.
+    package func takeAllSpace(untilMs: Int64) { drillEndMs.store(untilMs, ordering: .relaxed) }
+
     /// Takes a new measurement. A state ends only with a margin, so that it does not flap. The
     /// margin never exceeds the threshold, however large the rejected append was.
-    package func sampled(_ space: DiskSpace) {
+    package func sampled(_ space: DiskSpace, atMs now: Int64 = 0) {
         let setting = setting.load(ordering: .relaxed)
-        let threshold = setting >= 0 ? setting : min(1 << 30, space.total / 20)
+        let configured = setting >= 0 ? setting : min(1 << 30, space.total / 20)
+        let threshold = now < drillEndMs.load(ordering: .relaxed) ? Self.drillThreshold : configured
+
         free.store(space.usable, ordering: .relaxed)
         minimum.store(threshold, ordering: .relaxed)
         let margin = low.load(ordering: .relaxed) ? threshold / 10 : 0
@@ -58,6 +67,11 @@ package final class DiskReserve: Sendable {
         if freeBytes - Int64(bytes) >= threshold / 10 { return true }
         rejectedBytes.store(max(1, Int64(bytes)), ordering: .relaxed)
         return false
+    }
+
+    /// Whether an append that may use the reserve leaves room for the metadata log.
+    package func admitsReserved(_ bytes: Int) -> Bool {
+        freeBytes - Int64(bytes) >= min(minFreeBytes / 40, 32 << 20)
     }
 
     /// Whether a follower's append leaves a twentieth of the threshold free. This is less than a

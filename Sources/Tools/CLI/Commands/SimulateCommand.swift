@@ -25,9 +25,10 @@ enum SimulateCommand {
             Flag("tiered", "Use tiered topics and a faulty remote store"),
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
-                "storage-faults", .choice(["lost-writes", "power-cuts"]),
-                "Add storage faults: lost-writes (a volume loses unsynced writes) or power-cuts "
-                    + "(all hosts lose power, with log.flush.interval.messages=1)"),
+                "storage-faults", .choice(["lost-writes", "power-cuts", "full-disks"]),
+                "Add storage faults: lost-writes (a volume loses unsynced writes), power-cuts "
+                    + "(all hosts lose power, with log.flush.interval.messages=1) or "
+                    + "full-disks (nodes run out of space for a while)"),
             Flag(
                 "controller-restore",
                 "Restore the controllers from a backup while brokers keep their newer metadata"),
