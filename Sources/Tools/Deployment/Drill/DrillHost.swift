@@ -1,6 +1,6 @@
 package import Server
 
-/// A failure that `cluster drill` causes.
+/// A failure of a process that `cluster drill` causes.
 package enum DrillFault: String, CaseIterable, Sendable {
     /// SIGKILL. The connections close at once.
     case kill

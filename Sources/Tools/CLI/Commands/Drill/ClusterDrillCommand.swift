@@ -13,6 +13,9 @@ struct ClusterDrillCommand {
             and waits until it has caught up. It reports each pause, and the records that were lost
             or duplicated. The exit code is 2 after a loss, a duplicate or a failure to recover.
 
+            With --fault disk, each broker instead behaves as if its disk were full. The drill
+            raises the broker's reserve, and does not fill the disk.
+
             The faults are real, and also pause your own clients and jobs. The drill refuses a
             cluster that is unhealthy or cannot lose a node. A failed host restores itself even if
             the drill is killed or loses its connection.
@@ -24,7 +27,9 @@ struct ClusterDrillCommand {
             Flag(
                 "only", .text("NAME"), repeated: true,
                 "Fail only the node or worker with this name, or the node with this ID"),
-            Flag("fault", .choice(["kill", "freeze"]), "Cause only this fault (default: both)"),
+            Flag(
+                "fault", .choice(["kill", "freeze", "disk"]),
+                "Cause only this fault (default: kill and freeze)"),
             Flag(
                 "fault-timeout", .duration,
                 "Restore a host and fail if there is no failover in this time (default: 30s)"),
@@ -38,7 +43,7 @@ struct ClusterDrillCommand {
 
     private let invocation: Invocation
     private let target: DrillTarget
-    private let plan: [DrillStep]
+    private let hosts: [any DrillHost]
     private let cluster: ClusterOperations
 
     private init(_ invocation: Invocation) throws(CLIError) {
@@ -52,11 +57,7 @@ struct ClusterDrillCommand {
                 "--only \(unknown) is not a node or worker; choose from "
                     + names.joined(separator: ", "))
         }
-        let faults = invocation.text("fault").flatMap(DrillFault.init).map { [$0] }
-        plan = zip(target.hosts, names).filter { only.isEmpty || only.contains($0.1) }
-            .flatMap { host, _ in
-                (faults ?? DrillFault.allCases).map { DrillStep(host: host, fault: $0) }
-            }
+        hosts = zip(target.hosts, names).filter { only.isEmpty || only.contains($0.1) }.map(\.0)
         try target.checkHosts()
         (self.invocation, self.target) = (invocation, target)
         cluster = try target.administrator.operations()
@@ -66,6 +67,7 @@ struct ClusterDrillCommand {
         QuickBuild.warn()
 
         let (cluster, layout) = (cluster, try inspect())
+        let plan = try plan(layout)
         let isInUse = try perform { () async throws(OperationError) in
             try await cluster.isInUse(try await cluster.drillResources())
         }
@@ -75,7 +77,7 @@ struct ClusterDrillCommand {
         for (index, step) in plan.enumerated() {
             Terminal.note("\(index + 1). \(step.title) on \(step.host.address)")
         }
-        let notes = notes(layout)
+        let notes = notes(layout, plan)
         for note in notes { Terminal.note(note) }
         let members: [(String, JSONValue)] = [
             ("dry_run", .boolean(invocation.has("dry-run"))), ("tls", .boolean(target.hasTLS)),
@@ -108,6 +110,23 @@ struct ClusterDrillCommand {
             "passed: \(counted(plan.count, "fault")), \(counted(report.ledger.count, "record")), "
                 + "none lost or duplicated")
         return isClean ? .done : .failed
+    }
+
+    private func plan(_ layout: DrillLayout) throws(CLIError) -> [DrillStep] {
+        let name = invocation.text("fault")
+        guard name == "disk" else {
+            let faults = DrillFault.allCases.filter { $0.rawValue == name ?? $0.rawValue }
+            return hosts.flatMap { host in
+                faults.map { DrillStep(host: host, fault: .process($0)) }
+            }
+        }
+
+        let steps = hosts.compactMap { host -> DrillStep? in
+            guard let id = host.nodeID, layout.brokers.contains(id) else { return nil }
+            return DrillStep(host: host, fault: .disk(broker: id))
+        }
+        if steps.isEmpty { throw .usage("--fault disk applies to brokers: name one with --only") }
+        return steps
     }
 
     /// Throws unless the cluster has the directory's hosts and can lose any of them.
@@ -149,7 +168,7 @@ struct ClusterDrillCommand {
         }
     }
 
-    private func notes(_ layout: DrillLayout) -> [String] {
+    private func notes(_ layout: DrillLayout, _ plan: [DrillStep]) -> [String] {
         var notes: [String] = []
         if !target.hasTLS { notes.append("The cluster has no TLS, so the load uses plaintext.") }
         if layout.workerCount == 0 { notes.append("The cluster has no workers, so no job runs.") }

@@ -4,19 +4,32 @@ internal import Operations
 
 /// One fault of a drill.
 struct DrillStep {
+    enum Fault {
+        case process(DrillFault)
+        /// The broker reserves its whole disk.
+        case disk(broker: Int32)
+
+        var name: String {
+            switch self {
+            case .process(let fault): fault.rawValue
+            case .disk: "disk"
+            }
+        }
+    }
+
     let host: any DrillHost
-    let fault: DrillFault
+    let fault: Fault
     /// The records that were sent from just before the fault until the next step.
     var records = 0..<0
     /// From the restoration until the cluster had caught up.
     var recovery: Duration?
     var failure: String?
 
-    var title: String { "\(fault.rawValue) \(host.name)" }
+    var title: String { "\(fault.name) \(host.name)" }
 
     var members: [(String, JSONValue)] {
         [
-            ("fault", .text(fault.rawValue)), ("node", JSONValue(host.nodeID)),
+            ("fault", .text(fault.name)), ("node", JSONValue(host.nodeID)),
             ("worker", JSONValue(host.workerName)), ("address", .text(host.address)),
         ]
     }

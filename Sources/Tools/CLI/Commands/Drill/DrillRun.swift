@@ -104,14 +104,14 @@ struct DrillRun {
         do throws(CLIError) {
             step.failure = try hold(step)
         } catch {
-            try restore(step.host)
+            try restore(planned)
             throw error
         }
         let restored = ContinuousClock.now
         let deadline = restored + recoveryTimeout
         var last = first
         let problem = try failure { () throws(CLIError) in
-            try restore(step.host)
+            try restore(planned)
             try awaitCluster(until: deadline)
             let recovery = ContinuousClock.now - restored
             last = try awaitFlow(layout.stages, until: deadline)
@@ -131,14 +131,15 @@ struct DrillRun {
         let seconds = Int(faultTimeout / .seconds(1)) + Self.restoreMarginSeconds
         let armed = ContinuousClock.now
         try requireNoInterrupt()
-        try LocalCommand.command { () throws(CommandError) in
-            try step.host.inject(step.fault, restoringAfter: seconds)
-        }
+        try inject(step, restoringAfter: seconds)
         // What happens after the host has restored itself is not a failover.
         let deadline = min(.now + faultTimeout, armed + .seconds(seconds))
         let hasStandby = worker == nil || layout.workerCount > 1
         return try failure { () throws(CLIError) in
-            try wait(until: deadline) { () async throws(OperationError) in
+            try wait(until: deadline) { [fault = step.fault] () async throws(OperationError) in
+                if case .disk(let broker) = fault {
+                    return try await cluster.requireHandover(from: broker)
+                }
                 if let node { return try await cluster.requireFailover(from: node) }
                 if try await cluster.workerNames().contains(worker ?? "") {
                     throw OperationError("the worker is still in the pool")
@@ -146,6 +147,30 @@ struct DrillRun {
             }
             try awaitFlow(layout.stages.filter { hasStandby || $0 != .job }, until: deadline)
         }.map { "no failover within \(faultTimeout.milliseconds) ms: \($0)" }
+    }
+
+    private func inject(_ step: DrillStep, restoringAfter seconds: Int) throws(CLIError) {
+        switch step.fault {
+        case .process(let fault):
+            try LocalCommand.command { () throws(CommandError) in
+                try step.host.inject(fault, restoringAfter: seconds)
+            }
+        case .disk(let broker):
+            try reserveDisk(of: broker, untilMs: Int64(time(nil) + seconds) * 1000)
+        }
+    }
+
+    private func restore(_ step: DrillStep) throws(CLIError) {
+        switch step.fault {
+        case .process: try restore(step.host)
+        case .disk(let broker): try reserveDisk(of: broker, untilMs: nil)
+        }
+    }
+
+    private func reserveDisk(of broker: Int32, untilMs: Int64?) throws(CLIError) {
+        try perform { [cluster] () async throws(OperationError) in
+            try await cluster.reserveDisk(of: broker, untilMs: untilMs)
+        }
     }
 
     /// Ctrl-C also ends the SSH client, so a restoration is tried more than once.
