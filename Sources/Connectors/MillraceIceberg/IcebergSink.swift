@@ -13,7 +13,7 @@ extension Sink where Element: Codable & SendableMetatype {
     public static func iceberg(
         _ catalog: IcebergCatalog, database: String = "default", table: String,
         mode: DatabaseWriteMode = .append, partitionBy: [IcebergPartition] = [],
-        commitInterval: Duration = .seconds(60), properties: [String: String] = [:],
+        commitInterval: Duration = SinkInterval.iceberg, properties: [String: String] = [:],
         name: String? = nil
     ) -> Sink {
         let connector = IcebergSink(

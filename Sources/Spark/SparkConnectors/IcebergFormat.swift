@@ -12,6 +12,7 @@ package import SparkWire
 package struct IcebergFormat: SinkFormat {
     let description: String
     var writesEmptyBatches: Bool { replacesRows }
+    var interval: Duration? { SinkInterval.iceberg }
     private let replacesRows: Bool
     private let table: IcebergSink
     private let context: ConnectorContext

@@ -95,6 +95,11 @@ final class ServerContext: Sendable {
         state.withLock { $0.sessions[id] = nil }
     }
 
+    /// Whether a query has rows to write before it stops.
+    var isHolding: Bool {
+        state.withLock { $0.sessions.values.contains(where: \.streams.isHolding) }
+    }
+
     func closeSessions() {
         let sessions = state.withLock { state in
             state.isClosed = true

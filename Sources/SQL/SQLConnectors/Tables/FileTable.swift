@@ -60,7 +60,7 @@ struct FileTable {
         pattern = values[Declared.pattern]
         encoding = try Self.encoding(in: options)
         pollInterval = try options.duration(Declared.pollInterval.sql[0]) ?? .seconds(1)
-        roll = try options.duration(Declared.roll.sql[0]) ?? .seconds(60)
+        roll = try options.duration(Declared.roll.sql[0]) ?? SinkInterval.files
         rollBytes = try options.byteCount(Declared.rollBytes.sql[0]) ?? 64 << 20
         try options.refuse("source.path.regex-pattern", "use 'source.path.glob-pattern' = '*.csv'")
         try options.finish()

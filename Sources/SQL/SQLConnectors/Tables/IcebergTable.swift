@@ -31,7 +31,7 @@ struct IcebergTable {
                 + (try options.list(options.key(of: Options.partitioning)) ?? []).map(
                     IcebergPartition.init(parsing:)),
             commitInterval: try options.duration(options.key(of: Options.commitInterval))
-                ?? .seconds(60),
+                ?? SinkInterval.iceberg,
             properties: properties)
         isStateless = try options.value(Options.isStateless) == "true"
         // Partition columns are stored in the files too.

@@ -1,3 +1,4 @@
+internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
@@ -35,7 +36,7 @@ struct StoreTable {
             }
         let values = try options.read(declared)
         if store == .delta {
-            commitInterval = try options.duration("sink.commit-interval") ?? .seconds(10)
+            commitInterval = try options.duration("sink.commit-interval") ?? SinkInterval.delta
         }
         try options.finish()
         (call["STORE"], call["FORMAT"]) = (store?.rawValue, format)

@@ -16,6 +16,8 @@ final class FileStream: StreamSource {
     private static let cheapListingSeconds = 0.005
     /// A local file is read once it has not changed for this long.
     private static let settleMilliseconds: Int64 = 50
+    /// Files of this total size do not wait for the interval of a sink.
+    private static let backlogBytes: Int64 = 64 << 20
 
     private let table: FileTable
     private let cleaner: SourceCleaner?
@@ -133,6 +135,11 @@ final class FileStream: StreamSource {
     }
 
     var hasBacklog: Bool { !waiting.isEmpty }
+
+    func isDue(after waited: Duration) -> Bool {
+        nextFiles(isLimited: true).count < waiting.count
+            || waiting.reduce(0) { $0 + $1.entry.size } >= Self.backlogBytes
+    }
 
     func takeEntries() -> [String: String?] {
         defer { seen.changes = [:] }

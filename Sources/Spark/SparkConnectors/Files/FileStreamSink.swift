@@ -37,6 +37,7 @@ package final class FileStreamSink: BatchSink {
 
     package var requiresCheckpoint: Bool { true }
     package var needsRepeatedBatches: Bool { false }
+    package var interval: Duration? { SinkInterval.files }
     package var description: String { "FileSink[\(target.address)]" }
 
     package func open(_ context: SinkContext) throws {

@@ -124,6 +124,10 @@ final class ConnectorFeed: Sendable {
         }
     }
 
+    /// The size of the batches that are not committed.
+    var byteCount: Int { state.read(\.byteCount) }
+    var isReplayable: Bool { input.connector.isReplayable }
+
     /// Whether all rows were taken, and no more follow.
     var isExhausted: Bool { state.read { $0.hasEnded && $0.failure == nil && !$0.hasRows } }
 

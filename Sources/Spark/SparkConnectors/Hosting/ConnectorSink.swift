@@ -15,6 +15,8 @@ protocol SinkFormat: Sendable {
     var writesEmptyBatches: Bool { get }
     /// Whether a writer holds a connection that can break between batches.
     var holdsConnection: Bool { get }
+    /// As in `BatchSink`.
+    var interval: Duration? { get }
 
     func connector(for run: SinkContext) -> any SinkConnector
     func context(for run: SinkContext) -> ConnectorContext
@@ -28,6 +30,7 @@ protocol SinkFormat: Sendable {
 extension SinkFormat {
     var writesEmptyBatches: Bool { false }
     var holdsConnection: Bool { false }
+    var interval: Duration? { nil }
 
     func failure(_ error: any Error, in context: ConnectorContext) -> SparkError {
         SparkError(.runtime, context.redacted("\(description): \(error)"))
@@ -52,6 +55,7 @@ package final class ConnectorSink: BatchSink {
     init(_ format: any SinkFormat) { self.format = format }
 
     package var description: String { format.description }
+    package var interval: Duration? { format.interval }
 
     package func open(_ context: SinkContext) throws {
         let run = SinkRun(format, context)

@@ -19,6 +19,8 @@ final class ConnectorStream: StreamSource {
 
     /// Leaves the feed room to read during a trigger.
     private static let triggerBytesMax = ConnectorFeed.bufferedBytesMax / 2
+    /// A crash loses the rows of a socket that no trigger has stored.
+    private static let unreplayableWaitMax = Duration.seconds(5)
     private static let readerPrefix = "reader/"
     private static let notesKey = "notes"
 
@@ -76,6 +78,12 @@ final class ConnectorStream: StreamSource {
     }
 
     func refresh() {}
+
+    func isDue(after waited: Duration) -> Bool {
+        guard let feed else { return false }
+        return feed.byteCount >= Self.triggerBytesMax
+            || !feed.isReplayable && waited >= Self.unreplayableWaitMax
+    }
 
     func end(after start: String, isLimited: Bool) throws -> String {
         guard let feed else { return start }

@@ -1,3 +1,4 @@
+internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
 package import SQLPython
@@ -11,6 +12,7 @@ package struct PythonFormat: SinkFormat {
     /// As in Spark. The first batch of a store creates its table.
     let writesEmptyBatches = true
     let holdsConnection: Bool
+    let interval: Duration?
     private var target: DataSourceSink
 
     package init(
@@ -21,6 +23,7 @@ package struct PythonFormat: SinkFormat {
         (target.isStream, target.present) = (isStream, { SparkError($0) })
         description = "PythonSink[\(call.summary)]"
         holdsConnection = target.guarantee == .transactional
+        interval = call.store == .delta ? SinkInterval.delta : nil
     }
 
     /// The sink of `writeStream`.

@@ -59,6 +59,8 @@ package protocol StreamSource: AnyObject {
     func end(after start: String, isLimited: Bool) throws -> String
     /// Whether a limit has kept known rows out of the last trigger.
     var hasBacklog: Bool { get }
+    /// Whether the rows that have waited this long for a sink's interval should not wait longer.
+    func isDue(after waited: Duration) -> Bool
     /// Reads the rows between two different positions. They must be the same after a restart.
     func reader(from start: String, to end: String, columns: [[Int]]) throws -> any RowReader
     /// The rows up to the position are not requested again.
@@ -75,6 +77,7 @@ extension StreamSource {
     package var pollInterval: Double { 1 }
     package var waitsForData: Bool { false }
     package var hasBacklog: Bool { false }
+    package func isDue(after waited: Duration) -> Bool { false }
     package func commit(_ position: String) {}
     package func takeEntries() -> [String: String?] { [:] }
     package func isDrained(request: Int) -> Bool { true }
@@ -104,6 +107,8 @@ package protocol BatchSink: AnyObject, Sendable {
     /// Whether a restart must repeat an unfinished write with the same id and rows. That costs a
     /// second transaction for each trigger.
     var needsRepeatedBatches: Bool { get }
+    /// How long a query without a trigger collects rows between two writes; nil if it does not.
+    var interval: Duration? { get }
     func open(_ context: SinkContext) throws
     /// Is called for every trigger, also an empty one.
     func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws
@@ -118,6 +123,7 @@ package protocol BatchSink: AnyObject, Sendable {
 extension BatchSink {
     package var requiresCheckpoint: Bool { false }
     package var needsRepeatedBatches: Bool { true }
+    package var interval: Duration? { nil }
     package func commitNote() throws -> [UInt8]? { nil }
     package func didCommit(batchID: Int64) throws {}
     package func close() {}

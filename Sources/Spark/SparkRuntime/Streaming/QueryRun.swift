@@ -42,7 +42,7 @@ final class QueryRun {
     let sources: StreamSources
     let statics: StaticTables
     let output: TriggerOutput
-    private let watches: [SourceWatch]
+    let watches: [SourceWatch]
     private let environment: QueryEnvironment
     var checkpoint: Checkpoint?
     var log = TriggerLog()
@@ -51,7 +51,7 @@ final class QueryRun {
         sink: output.kind(readsOnlyTopics: sources.others.isEmpty), hasCheckpoint: location != nil)
     /// Set while the query's thread runs triggers.
     var loaded: LoadedLanes?
-    private lazy var pace = TriggerPace(options.trigger)
+    lazy var pace = TriggerPace(options.trigger)
     var lastReport: TriggerReport?
     private var lastStartTime: Int64?
     private var lastProgressTime: Int64?
@@ -196,23 +196,43 @@ final class QueryRun {
             while try trigger(refreshes: false), options.trigger != .once {}
             return
         }
-        while !cancellation.isDue() {
-            let (start, drains) = (wallMilliseconds(), state.read(\.drainsRequested))
-            state.take { $0.isAwoken = false }
-            let needsData = pace.pauseWithoutData > .zero && drains == state.read(\.drainsDone)
-            let hasRun = try trigger(refreshes: true, needsData: needsData)
-            if !hasRun, drains > state.read(\.drainsDone), sources.isDrained(request: drains) {
-                try checkpoint?.awaitVisibility()
-                state.update { $0.drainsDone = drains }
-            }
-            if interval > 0 {
-                waitUntil(
-                    start / interval * interval + interval, interval: interval, hasRun: hasRun)
-            } else if !hasRun {
-                try waitForData(drains: drains)
-            } else if !sources.hasBacklog(after: log) {
-                pauseAfterCommit()
-            }
+        while !cancellation.isDue() { try runNextTrigger(interval: interval) }
+    }
+
+    /// Runs a trigger if there is a reason for one, and waits until the next may start.
+    private func runNextTrigger(interval: Int64) throws {
+        let start = ContinuousClock.now
+        let startTime = wallMilliseconds()
+        let requests = state.take { state in
+            state.isAwoken = false
+            return (drains: state.drainsRequested, flushes: state.flushesRequested)
+        }
+
+        let needsData = pace.pauseWithoutData > .zero && !state.read(\.isAwaited)
+        let hasRun = try trigger(refreshes: true, needsData: needsData)
+        if requests.flushes > state.read(\.flushesDone) {
+            // The new watermark may have closed windows.
+            if log.needsTrigger { _ = try trigger(refreshes: true) }
+            state.update { $0.flushesDone = requests.flushes }
+        }
+        let drains = requests.drains
+        if !hasRun, drains > state.read(\.drainsDone), sources.isDrained(request: drains) {
+            try checkpoint?.awaitVisibility()
+            state.update { $0.drainsDone = drains }
+        }
+
+        let hasBacklog = hasRun && sources.hasBacklog(after: log)
+        let sinkInterval = options.trigger == .paced ? output.interval : nil
+        state.take { $0.isHolding = sinkInterval != nil && hasRun && !hasBacklog }
+
+        if interval > 0 {
+            waitUntil(
+                startTime / interval * interval + interval, interval: interval, hasRun: hasRun)
+        } else if !hasRun {
+            try waitForData(drains: drains)
+        } else if !hasBacklog {
+            if let sinkInterval { try hold(for: sinkInterval, since: start) }
+            pauseAfterCommit()
         }
     }
 
@@ -237,48 +257,6 @@ final class QueryRun {
                 client.cluster.warn(
                     "no topic matches \(source.summary); the query reads one once it is created")
             }
-        }
-    }
-
-    /// Limits the load on the servers that the static sides are read from.
-    private func awaitStaticSides() {
-        let seconds = (statics.readyAt - .now) / .seconds(1)
-        guard seconds > 0 else { return }
-        setStatus("Waiting for next trigger")
-        _ = state.wait(seconds: seconds, until: \.stopRequestedAt)
-    }
-
-    /// A program that waits in `processAllAvailable` is not kept waiting.
-    private func pauseAfterCommit() {
-        let seconds = pace.pause / .seconds(1)
-        guard seconds > 0 else { return }
-
-        setStatus("Waiting for next trigger", hasData: true)
-        _ = state.wait(seconds: seconds) {
-            $0.stopRequestedAt != nil || $0.drainsRequested > $0.drainsDone ? () : nil
-        }
-    }
-
-    private func waitUntil(_ time: Int64, interval: Int64, hasRun: Bool) {
-        setStatus("Waiting for next trigger", hasData: hasRun)
-        // The wall clock can be set back, so no wait is longer than the interval.
-        let seconds = Double(min(time - wallMilliseconds() + 1, interval)) / 1000
-        _ = state.wait(seconds: seconds, until: \.stopRequestedAt)
-    }
-
-    private func waitForData(drains: Int) throws {
-        // A program may stop a query that looks idle, so one with a due trigger must not.
-        if !log.needsTrigger { setStatus("Waiting for data to arrive") }
-        let snapshots = sources.snapshots
-        for (watch, snapshot) in zip(watches, snapshots) { try watch.watch(snapshot.ends) }
-        // New topics and partitions are found only by asking again.
-        let timeouts = log.nextTimeout.map { [max(Double($0 - wallMilliseconds()), 10) / 1000] }
-        let due: [Double] = log.needsTrigger ? [pace.pauseWithoutData / .seconds(1)] : []
-        let seconds = (sources.others.map(\.source.pollInterval) + (timeouts ?? []) + due)
-            .reduce(snapshots.contains(where: \.ends.isEmpty) ? 0.25 : 1, min)
-        _ = state.wait(seconds: min(seconds, max(Double(settings.idleReportInterval) / 1000, 0.01)))
-        {
-            $0.isAwoken || $0.stopRequestedAt != nil || $0.drainsRequested > drains ? () : nil
         }
     }
 

@@ -7,6 +7,8 @@ internal import SparkWire
 final class StreamSources {
     /// A new leader can report old metadata for a moment, so a loss is confirmed first.
     private static let lossChecks = 4
+    /// More records than this do not wait for the interval of a sink.
+    private static let backlogRecords: Int64 = 500_000
 
     let all: [KafkaSource]
     let others: [StreamTable]
@@ -184,9 +186,22 @@ final class StreamSources {
     /// Whether a limit has kept known rows out of the last trigger.
     func hasBacklog(after log: TriggerLog) -> Bool {
         others.contains { $0.source.hasBacklog }
-            || zip(log.sources, snapshots).contains { source, snapshot in
-                source.offsets.contains { $1 < snapshot.ends[$0] ?? 0 }
+            || unreadRecords(after: log).contains { $0 > 0 }
+    }
+
+    /// Whether the input that has waited this long for a sink's interval should not wait longer.
+    func isDue(after waited: Duration, _ log: TriggerLog) -> Bool {
+        others.contains { $0.source.isDue(after: waited) }
+            || zip(unreadRecords(after: log), limits).contains { count, limit in
+                count > min(limit.maximum ?? .max, Self.backlogRecords)
             }
+    }
+
+    /// For each Kafka source, within the latest snapshots.
+    private func unreadRecords(after log: TriggerLog) -> [Int64] {
+        zip(log.sources, snapshots).map { source, snapshot in
+            source.offsets.reduce(0) { $0 + max((snapshot.ends[$1.key] ?? 0) - $1.value, 0) }
+        }
     }
 
     /// The input of the planned trigger.

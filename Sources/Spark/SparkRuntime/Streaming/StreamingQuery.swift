@@ -118,16 +118,30 @@ package final class StreamingQuery: Sendable {
         var drainsRequested = 0
         /// The number of those calls after which the query has found nothing to do.
         var drainsDone = 0
+        /// Whether input may be waiting for the interval of the sink.
+        var isHolding = false
+        /// The number of calls of `flush`, and of those whose rows are written.
+        var flushesRequested = 0
+        var flushesDone = 0
+
+        /// Whether the program waits for the query, which must then not pause.
+        var isAwaited: Bool {
+            stopRequestedAt != nil || drainsRequested > drainsDone || flushesRequested > flushesDone
+        }
     }
 
     /// The active queries of the process that have a checkpoint, by its job name.
     private static let active = Monitor<[String: StreamingQuery]>([:])
 
     package let explanation: String
+    package let trigger: Trigger
     private let identity: QueryIdentity
     private let state: Monitor<State>
 
-    private init(_ identity: QueryIdentity, _ state: Monitor<State>, explanation: String) {
+    private init(
+        _ identity: QueryIdentity, _ state: Monitor<State>, explanation: String, trigger: Trigger
+    ) {
+        self.trigger = trigger
         (self.identity, self.state, self.explanation) = (identity, state, explanation)
     }
 
@@ -171,7 +185,8 @@ package final class StreamingQuery: Sendable {
             report?.fail(failure.message)
             throw failure
         }
-        let query = StreamingQuery(prepared.identity, state, explanation: prepared.explanation)
+        let query = StreamingQuery(
+            prepared.identity, state, explanation: prepared.explanation, trigger: options.trigger)
         if let job { active.update { $0[job] = query } }
         report?.begin(query, lanes: prepared.lanes, trigger: options.trigger)
         onEvent(
@@ -254,6 +269,23 @@ package final class StreamingQuery: Sendable {
     package var recentProgress: [String] { state.read(\.progress) }
     package var lastProgress: String? { state.read(\.progress.last) }
     package var exception: SparkError? { state.read(\.exception) }
+
+    /// Whether input may be waiting for the interval of the sink.
+    package var isHolding: Bool { state.read { $0.isActive && $0.isHolding } }
+
+    /// Runs a trigger now, and waits for its commit.
+    /// - Returns: false if the deadline comes first.
+    package func flush(until deadline: ContinuousClock.Instant) -> Bool {
+        let number = state.update {
+            $0.flushesRequested += 1
+            $0.isAwoken = true
+            return $0.flushesRequested
+        }
+        let seconds = max((deadline - .now) / .seconds(1), 0)
+        return state.wait(seconds: seconds) {
+            !$0.isActive || $0.flushesDone >= number ? true : nil
+        } ?? false
+    }
 
     /// Abandons the running trigger unless it is committing. It does not wait.
     package func requestStop() { state.update { $0.stopRequestedAt = $0.stopRequestedAt ?? .now } }

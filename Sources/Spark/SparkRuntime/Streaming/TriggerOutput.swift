@@ -12,6 +12,7 @@ final class TriggerOutput {
     private(set) var dashboard: DashboardSink?
     private(set) var external: (any BatchSink)?
     private(set) var context: ContextRun?
+    private var hasDeliveredRows = false
     private var panel: QueryTask.Sink?
     /// As in `BatchSink`.
     private var needsRepeatedBatches = true
@@ -60,6 +61,9 @@ final class TriggerOutput {
         return needsRepeatedBatches || !readsOnlyTopics ? .repeated : .staged
     }
 
+    /// As in `BatchSink`. The first rows of a run do not wait.
+    var interval: Duration? { hasDeliveredRows ? external?.interval : nil }
+
     /// The columns that the sink needs; nil for all.
     var columns: [Int]? {
         callback != nil ? nil : dashboard == nil ? kafka?.neededColumns ?? [] : []
@@ -92,5 +96,6 @@ final class TriggerOutput {
     /// Passes the trigger's rows to a callback sink.
     func deliver(batchID: Int64) throws {
         if let callback { try callback.call(batchID, try callback.rows.take()) }
+        if rowCount > 0 { hasDeliveredRows = true }
     }
 }

@@ -81,7 +81,8 @@ enum Launcher {
             }
         }
         // SIGALRM ends the process if a query waits for an unreachable cluster.
-        alarm(options.job == nil ? stopSeconds : jobStopSeconds)
+        let flushSeconds = server.isHolding ? SessionStreams.flushSeconds : 0
+        alarm(flushSeconds + (options.job == nil ? stopSeconds : jobStopSeconds))
         return String(decoding: traceback, as: UTF8.self)
     }
 }

@@ -20,7 +20,8 @@ extension StreamingQuery {
     }
 
     func execute(
-        _ command: ProtoMessage<Proto.StreamingQueryCommand>, operation: Operation
+        _ command: ProtoMessage<Proto.StreamingQueryCommand>, in streams: SessionStreams,
+        operation: Operation
     ) throws(SparkError) -> MessageWriter<Proto.StreamingQueryCommandResult> {
         typealias Reply = Proto.StreamingQueryCommandResult
         var result = MessageWriter<Reply>()
@@ -42,8 +43,12 @@ extension StreamingQuery {
             result.add(.recentProgress, as: Reply.RecentProgressResult.self) {
                 for json in recentProgress { $0.add(.recentProgressJSON, string: json) }
             }
-        case .stop: stop()
-        case .processAllAvailable: try processAllAvailable { operation.isCancelled }
+        case .stop:
+            streams.flush(through: self)
+            stop()
+        case .processAllAvailable:
+            streams.flush(through: self)
+            try processAllAvailable { operation.isCancelled }
         case .explain:
             result.add(.explain, as: Reply.ExplainResult.self) {
                 $0.add(.result, string: explanation)
@@ -59,7 +64,10 @@ extension StreamingQuery {
             let wait = try command.child(
                 .awaitTermination, as: Proto.StreamingQueryCommand.AwaitTerminationCommand.self)
             let deadline = ContinuousClock.Instant(afterMilliseconds: wait.int(.timeoutMs))
-            let hasEnded = try awaitTermination(deadline: deadline, operation: operation)
+            if try !awaitTermination(deadline: deadline, operation: operation) {
+                streams.flushAfterTimeout()
+            }
+            let hasEnded = try awaitTermination(timeout: .zero)
             result.add(.awaitTermination, as: Reply.AwaitTerminationResult.self) {
                 $0.add(.terminated, bool: hasEnded)
             }

@@ -8,6 +8,10 @@ internal import Synchronization
 final class SessionStreams: Sendable {
     /// How many terminated queries still respond to commands.
     private static let terminatedMax = 1000
+    /// The longest wait for the rows that sinks have held back.
+    static let flushSeconds: UInt32 = 60
+    /// A program with more timeouts than this polls, which must not add a file each time.
+    private static let flushingTimeoutsMax = 100
 
     private struct Run {
         let query: StreamingQuery
@@ -21,6 +25,7 @@ final class SessionStreams: Sendable {
         /// In the order of their starts.
         var runs: [Run] = []
         var isClosed = false
+        var timeouts = 0
 
         var active: [StreamingQuery] { runs.map(\.query).filter(\.isActive) }
 
@@ -46,7 +51,7 @@ final class SessionStreams: Sendable {
                 throw SparkError(
                     .illegalArgument, "the session has no streaming query with the run id \(runID)")
             }
-            let result = try query.execute(message, operation: operation)
+            let result = try query.execute(message, in: self, operation: operation)
             try operation.send { $0.add(.streamingQueryCommandResult, bytes: result.bytes) }
         case .streamingQueryManagerCommand:
             let result = try manage(command.body(), operation: operation)
@@ -71,8 +76,43 @@ final class SessionStreams: Sendable {
 
     func context(of runID: String) -> ContextSink? { state.read { $0.run(runID)?.context } }
 
+    var isHolding: Bool { state.read { $0.runs.contains(where: \.query.isHolding) } }
+
+    /// Writes the rows that wait for the intervals of sinks. Queries take turns in the order of
+    /// their starts, because one may read what an earlier one has written.
+    /// - Parameter last: Nil for all queries.
+    func flush(through last: StreamingQuery? = nil) {
+        let deadline = ContinuousClock.now + .seconds(Self.flushSeconds)
+        var hasFlushed = false
+
+        for run in state.read(\.runs) {
+            // A function runs in the program, which may be the caller or may have ended.
+            let mayFollow = hasFlushed && run.function == nil && run.query.trigger == .paced
+            if run.query.isHolding || mayFollow {
+                hasFlushed = true
+                guard run.query.flush(until: deadline) else {
+                    return Console.warn(
+                        "query \(run.query.name ?? run.query.id) has not written its waiting rows "
+                            + "within \(Self.flushSeconds) s; a run from its checkpoint writes them"
+                    )
+                }
+            }
+            if run.query === last { return }
+        }
+    }
+
+    func flushAfterTimeout() {
+        guard isHolding else { return }
+        let count = state.take {
+            $0.timeouts += 1
+            return $0.timeouts
+        }
+        if count <= Self.flushingTimeoutsMax { flush() }
+    }
+
     /// Stops all queries, without waiting for running functions, and refuses new ones.
     func stopAll() {
+        flush()
         let runs = state.update { state in
             state.isClosed = true
             return state.runs
@@ -181,6 +221,7 @@ final class SessionStreams: Sendable {
                 let ended = state.runs.filter { !$0.isReset && !$0.query.isActive }.map(\.query)
                 return ended.last { $0.exception != nil } ?? ended.first
             }
+            if ended == nil { flushAfterTimeout() }
             if let failure = ended?.exception { throw failure }
             result.add(.awaitAnyTermination, as: Reply.AwaitAnyTerminationResult.self) {
                 $0.add(.terminated, bool: ended != nil)

@@ -12,7 +12,7 @@ extension Sink where Element: Codable & SendableMetatype {
     @inlinable
     public static func files(
         _ location: FileLocation, as format: FileSinkFormat, partitionBy: [String] = [],
-        roll: Duration = .seconds(60), rollBytes: Int = 64 << 20, name: String? = nil,
+        roll: Duration = SinkInterval.files, rollBytes: Int = 64 << 20, name: String? = nil,
         gzip: Bool = false
     ) -> Sink {
         let files = FileSink(
@@ -26,7 +26,7 @@ extension Sink where Element: Codable & SendableMetatype {
     @inlinable
     public static func files(
         _ location: FileLocation, as format: FileSinkFormat, partitionBy column: String,
-        roll: Duration = .seconds(60), rollBytes: Int = 64 << 20, name: String? = nil,
+        roll: Duration = SinkInterval.files, rollBytes: Int = 64 << 20, name: String? = nil,
         gzip: Bool = false
     ) -> Sink {
         files(
@@ -38,7 +38,7 @@ extension Sink where Element: Codable & SendableMetatype {
 extension Sink where Element == Text {
     /// Writes each element as a line of a text file, exactly once. Options are as for `files`.
     public static func textFiles(
-        _ location: FileLocation, roll: Duration = .seconds(60), rollBytes: Int = 64 << 20,
+        _ location: FileLocation, roll: Duration = SinkInterval.files, rollBytes: Int = 64 << 20,
         name: String? = nil, gzip: Bool = false
     ) -> Sink {
         FileSink(location, nil, roll: roll, rollBytes: rollBytes, gzip: gzip).lines(
@@ -49,7 +49,7 @@ extension Sink where Element == Text {
 extension Sink where Element == String {
     /// Writes each element as a line of a text file, exactly once. Options are as for `files`.
     public static func textFiles(
-        _ location: FileLocation, roll: Duration = .seconds(60), rollBytes: Int = 64 << 20,
+        _ location: FileLocation, roll: Duration = SinkInterval.files, rollBytes: Int = 64 << 20,
         name: String? = nil, gzip: Bool = false
     ) -> Sink {
         FileSink(location, nil, roll: roll, rollBytes: rollBytes, gzip: gzip).lines(
