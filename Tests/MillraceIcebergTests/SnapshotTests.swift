@@ -55,7 +55,8 @@ import Testing
     @Test(arguments: [
         ([age: "1"], 4), ([age: "1", least: "4"], 2), ([age: "1", least: "6"], 0),
         ([age: "1", "gc.enabled": "false"], 0), ([age: "3600000"], 0),
-        ([age: "3600000", most: "3"], 3), ([age: "3600000", most: "3", least: "5"], 1),
+        ([age: "3600000", most: "3"], 0), ([age: "1", most: "3", least: "5"], 1),
+        ([most: "3"], 0),
     ])
     func retentionPropertiesSelectTheOldestSnapshots(properties: [String: String], count: Int)
         throws
@@ -64,6 +65,22 @@ import Testing
         let now = Int(try #require(table.json["last-updated-ms"]?.integer)) + 1000
         let oldest = table.snapshots.prefix(count).compactMap(\.snapshotID)
         #expect(try expired(table, properties, now: now) == oldest)
+    }
+
+    @Test func aCountExpiresOnlyTheOldSnapshotsOfAnotherEngine() throws {
+        let table = try untagged().metadata()
+        #expect(try expired(table, [Self.most: "3"], now: 1 << 50).count == 3)
+    }
+
+    @Test func aRolledBackSnapshotStaysForTheRetentionTime() throws {
+        let table = SampleTable()
+        let writer = try table.openSink(schema: SampleTable("history").metadata().schema)
+        for id in 0..<3 { try table.write([#"{"id":\#(id)}"#], with: writer) }
+        try table.rollBack(by: 1)
+
+        let metadata = try table.metadata()
+        let now = Int(try #require(metadata.json["last-updated-ms"]?.integer))
+        #expect(try expired(metadata, [Self.most: "1"], now: now) == [])
     }
 
     @Test func aSnapshotsAgeCountsFromItsReplacement() throws {
@@ -119,7 +136,7 @@ import Testing
         let table = SampleTable()
         let writer = try table.openSink(
             schema: SampleTable("history").metadata().schema, mode: .upsert(key: ["id"]),
-            properties: [Self.most: "3"])
+            properties: [Self.least: "3", Self.age: "0"])
         for id in 0..<3 { try table.write([#"{"id":\#(id)}"#], with: writer) }
         let ids = try table.metadata().snapshots.compactMap(\.snapshotID)
         if event == "rollback" {
@@ -132,7 +149,7 @@ import Testing
         let next = try table.openSink(mode: .upsert(key: ["id"]))
         for id in 0..<10 { try table.write([#"{"id":\#(id)}"#], with: next) }
         let metadata = try table.metadata()
-        let kept = Array(ids.suffix(event == "branch" ? 2 : 1))
+        let kept = Array(ids.suffix(event == "branch" ? 2 : event == "tag" ? 1 : 0))
         #expect(metadata.snapshots.dropLast(3).compactMap(\.snapshotID) == kept)
         #expect(metadata.json[all: "snapshot-log"].count == 3)
         #expect(table.contentPaths == Set(try metadata.snapshots.flatMap(table.paths)))
@@ -150,7 +167,10 @@ import Testing
         let table = SampleTable()
         let writer = try table.openSink(
             schema: SampleTable("history").metadata().schema, mode: .upsert(key: ["id"]),
-            properties: [Self.most: "2", "write.data.path": "/d/", "write.metadata.path": "/m"])
+            properties: [
+                Self.least: "2", Self.age: "0", "write.data.path": "/d/",
+                "write.metadata.path": "/m",
+            ])
         for index in 0..<10 { try table.write([#"{"id":\#(index % 9)}"#], with: writer) }
         #expect(
             table.contentPaths.allSatisfy { $0.hasPrefix($0.hasSuffix("avro") ? "/m/" : "/d/") })
@@ -164,7 +184,7 @@ import Testing
     func expiryLeavesExactlyTheFilesOfTheRemainingSnapshots(kept: Int) throws {
         let table = try untagged()
         let original = table.contentPaths
-        let writer = try table.openSink(properties: [Self.most: "\(kept)", Self.age: "\(1 << 50)"])
+        let writer = try table.openSink(properties: [Self.least: "\(kept)", Self.age: "0"])
         try table.write([#"{"id":5}"#], with: writer)
         let metadata = try table.metadata()
         #expect(metadata.snapshots.count == kept)
@@ -179,7 +199,8 @@ import Testing
         let table = SampleTable()
         let schema = try SampleTable("history").metadata().schema
         let writer = try table.openSink(
-            schema: schema, mode: .upsert(key: ["id"]), properties: [Self.most: "3"])
+            schema: schema, mode: .upsert(key: ["id"]),
+            properties: [Self.least: "3", Self.age: "0"])
         for index in 0..<12 { try table.write([#"{"id":\#(index % 10)}"#], with: writer) }
         let metadata = try table.metadata()
         #expect(table.contentPaths == Set(try metadata.snapshots.flatMap(table.paths)))

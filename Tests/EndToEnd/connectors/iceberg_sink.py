@@ -126,7 +126,8 @@ def every_type_survives_filters_and_compaction():
 
 @case
 def updates_and_deletions_leave_few_files():
-    settings = {"sink.commit-interval": "10 ms", "millrace.history.max-snapshots": 8, "write.metadata.previous-versions-max": 8}
+    settings = {"sink.commit-interval": "10 ms", "write.metadata.previous-versions-max": 8,
+                "history.expire.max-snapshot-age-ms": 0, "history.expire.min-snapshots-to-keep": 8}
     submit_changes("churn", declare("churn", KEYED, settings, "PARTITIONED BY (note)"))
     chance, model = random.Random(1), {}
     for step in range(24):
@@ -164,7 +165,7 @@ def concurrent_writers_and_a_stale_hint_lose_nothing():
 @case
 def rest_commits_with_unknown_outcomes_apply_once():
     settings = {"uri": rest.uri, "credential": "${secret:catalog}", "sink.commit-interval": "10 ms",
-                "millrace.history.max-snapshots": 4}
+                "history.expire.max-snapshot-age-ms": 0, "history.expire.min-snapshots-to-keep": 4}
     millrace("topic create", "log")
     flags = [word for key, value in settings.items() for word in ("--option", f"{key}={value}")]
     produce("log", [(None, {"id": 0})])

@@ -6,6 +6,8 @@ package struct SnapshotExpiry {
     static let countProperty = "millrace.history.max-snapshots"
     private static let ageProperty = "history.expire.max-snapshot-age-ms"
     private static let stepsMax = 50
+    /// About twice the snapshots of five days at the default interval.
+    private static let manySnapshots = 20_000
 
     private var expired: [JSONTree] = []
     /// Whether all of them are ancestors of the current snapshot.
@@ -16,7 +18,8 @@ package struct SnapshotExpiry {
     /// Plans for a commit that also adds one snapshot.
     ///
     /// Snapshots expire by age if Millrace has created the table or `options` has an age. In
-    /// another table, that property only configures the maintenance that its owner runs.
+    /// another table, that property only configures the maintenance that its owner runs, unless
+    /// the table has a count. Snapshots beyond that count then expire, also only by age.
     /// - Parameter options: the table properties among the sink's options.
     package init(_ table: TableMetadata, options: [String: String], now: Int) {
         let hasAge = table.isCreatedByMillrace || options[Self.ageProperty] != nil
@@ -25,7 +28,7 @@ package struct SnapshotExpiry {
         else { return }
         func isOld(_ time: Int?, in branch: JSONTree?) -> Bool {
             let age = branch?[int: "max-snapshot-age-ms"] ?? table.number(Self.ageProperty)
-            return hasAge && time ?? now < now - max(age ?? 5 * 86_400_000, 0)
+            return age == 0 || time ?? now < now - max(age ?? 5 * 86_400_000, 0)
         }
         var refs = Dictionary((table.json["refs"]?.members ?? []).map { ($0.name.value, $0.value) })
         { $1 }
@@ -43,7 +46,7 @@ package struct SnapshotExpiry {
                 // A query may have started with the snapshot until its child was committed.
                 let isDue =
                     isOld(line[index - 1][int: "timestamp-ms"], in: branch)
-                    || isMain && newer >= most ?? .max
+                    && (hasAge || isMain && newer >= most ?? .max)
                 if isDue, newer >= least { break }
                 kept.insert(line[index].id)
             }
@@ -55,10 +58,17 @@ package struct SnapshotExpiry {
         let due = table.snapshots.filter {
             !kept.contains($0.id)
                 && (onBranch.contains($0.id)
-                    || isOld((replaced[$0.id] ?? $0)[int: "timestamp-ms"], in: nil))
+                    || hasAge && isOld((replaced[$0.id] ?? $0)[int: "timestamp-ms"], in: nil))
         }
         expired = Array(due.sorted { $0.sequence < $1.sequence }.prefix(Self.stepsMax))
         isLinear = expired.allSatisfy { onMain.contains($0.id) }
+    }
+
+    /// Each commit rewrites the list of all snapshots, so a long history makes commits slow.
+    static func warning(about table: TableMetadata) -> String? {
+        guard table.snapshots.count > manySnapshots else { return nil }
+        return "the Iceberg table has more than \(manySnapshots) snapshots, which makes commits "
+            + "slow; commit less often, or lower its \(ageProperty)"
     }
 
     /// Call it only after the commit is known to have succeeded.

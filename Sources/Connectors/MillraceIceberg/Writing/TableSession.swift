@@ -79,6 +79,7 @@ final class TableSession {
             }
         }
         contents.didCommit(snapshot, edit)
+        if let warning = SnapshotExpiry.warning(about: table) { context.warn(warning) }
         context.attempt("expire snapshots") {
             try expiry.removeFiles(in: files, of: table, contents: &contents)
         }
