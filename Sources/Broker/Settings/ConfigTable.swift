@@ -47,7 +47,8 @@ package struct ConfigKey: Sendable {
     package var isInternal: Bool { importance == "internal" }
     /// Whether a topic's description lists it. Settings that Kafka lacks appear only if set.
     func isDescribed(in overrides: [String: String]) -> Bool {
-        !isInternal && (!name.hasPrefix("confluent.") || overrides[name] != nil)
+        let isExtension = name.hasPrefix("confluent.") || name.hasPrefix("millrace.")
+        return !isInternal && (!isExtension || overrides[name] != nil)
     }
     package var isSensitive: Bool { type == .password }
     /// The documentation that clients and the reference show.

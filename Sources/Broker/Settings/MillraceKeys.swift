@@ -80,6 +80,9 @@ enum MillraceKeys {
         millrace.batch.inflated.max.bytes|int|67108864|read-only|[1048576,...,268435456]|low
           Maximum decompressed size of a produced batch. A larger batch is rejected with
           MESSAGE_TOO_LARGE.
+        millrace.commit.marker.retention.ms|long|3600000|cluster-wide|[0,...]|low
+          How long a compacted topic keeps a commit marker after all records of its transaction
+          were removed, unless its `delete.retention.ms` is shorter.
         millrace.disk.drill.end.ms|long|0|per-broker|[0,...]|low
           Time, in milliseconds since 1970, until which the broker reserves its whole disk and so
           behaves as if the disk were full. millrace cluster drill sets it.

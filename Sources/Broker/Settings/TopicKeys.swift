@@ -94,6 +94,9 @@ enum TopicKeys {
           Whether each non-null key must name a schema of the subject `TOPIC-key`.
         confluent.value.schema.validation|boolean|false|cluster-wide|-|medium|
           Whether each non-null value must name a schema of the subject `TOPIC-value`.
+        millrace.retention.from.write|boolean|false|cluster-wide|-|medium|
+          Whether `retention.ms` counts from a segment's last write instead of its newest
+          timestamp. Jobs set it on new output topics, which keeps the results of a backfill.
         internal.segment.bytes|int|null|cluster-wide|-|internal|
           Segment size without a lower limit, for tests.
         """#

@@ -23,6 +23,7 @@ extension LogConfig {
         indexIntervalBytes = integer("index.interval.bytes").map { Int($0) } ?? indexIntervalBytes
         retentionBytes = integer("retention.bytes") ?? retentionBytes
         retentionMs = integer("retention.ms") ?? retentionMs
+        retainsFromWrite = isSet("millrace.retention.from.write")
         fileDeleteDelayMs = integer("file.delete.delay.ms") ?? fileDeleteDelayMs
         minCompactionLagMs = integer("min.compaction.lag.ms") ?? minCompactionLagMs
         maxCompactionLagMs = integer("max.compaction.lag.ms") ?? maxCompactionLagMs
@@ -60,6 +61,9 @@ extension LogConfig {
         }
         if case .integer(let bytes)? = view.value("millrace.batch.inflated.max.bytes") {
             inflatedBytesMax = Int(bytes)
+        }
+        if case .integer(let time)? = view.value("millrace.commit.marker.retention.ms") {
+            commitMarkerRetentionMs = time
         }
         if case .integer(let expiration)? = view.value("producer.id.expiration.ms") {
             producerExpirationMs = expiration

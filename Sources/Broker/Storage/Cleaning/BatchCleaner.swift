@@ -30,6 +30,8 @@ struct BatchCleaner {
     let producers: [Int64: LastOfProducer]
     let contexts: CodecContexts
     var transactions: TransactionFilter
+    /// The shorter retention of commit markers. No consumer needs one whose data are gone.
+    var commitMarkerRetentionMs = Int64.max
     /// Of the records of the batch at hand: a second look into a large table costs as much as the
     /// rest.
     private var seen: [Seen] = []
@@ -71,12 +73,14 @@ struct BatchCleaner {
         guard kept.count > 0 else { return isLast ? empty(header) : .gone }
         let setsHorizon = (kept.hasTombstones || isIdle) && ownHorizon(of: header) == nil
         guard kept.count < Int(header.recordCount) || setsHorizon else { return .same }
-        let horizon = setsHorizon ? newHorizon : header.deleteHorizon
+        let horizon = setsHorizon ? newHorizon(header, bytes) : header.deleteHorizon
         return .changed(try rebuilt(header, bytes, horizon: horizon))
     }
 
-    private var newHorizon: Timestamp {
-        Timestamp(now.rawValue + min(deleteRetentionMs, .max - max(0, now.rawValue)))
+    private func newHorizon(_ header: RecordBatchHeader, _ bytes: UnsafeRawBufferPointer) -> Timestamp {
+        let isCommit = header.attributes.isControl && ControlMarker(header, bytes)?.isCommit == true
+        let retention = min(deleteRetentionMs, isCommit ? commitMarkerRetentionMs : .max)
+        return Timestamp(now.rawValue + min(retention, .max - max(0, now.rawValue)))
     }
 
     private mutating func isIdleMarker(

@@ -143,6 +143,7 @@ package struct CleaningJob: Sendable {
             deleteRetentionMs: config.deleteRetentionMs, forgetsUntil: forgetsUntil,
             inflatedBytesMax: config.inflatedBytesMax, producers: producers, contexts: contexts,
             transactions: TransactionFilter(aborted))
+        cleaner.commitMarkerRetentionMs = config.commitMarkerRetentionMs
         try Self.files { () throws(FileFault) in try CleanedRange.extend(to: limit, in: folder) }
         var outcome = Outcome(end: end)
         for var group in groups(upTo: end) {

@@ -16,6 +16,8 @@ package struct LogConfig: Hashable, Sendable {
     package var retentionBytes: Int64 = -1
     /// `retention.ms`; −1: no limit.
     package var retentionMs: Int64 = 604_800_000
+    /// `millrace.retention.from.write`
+    package var retainsFromWrite = false
     /// `file.delete.delay.ms`
     package var fileDeleteDelayMs: Int64 = 60_000
     /// `flush.messages`
@@ -34,6 +36,8 @@ package struct LogConfig: Hashable, Sendable {
     package var maxCompactionLagMs: Int64 = .max
     /// `delete.retention.ms`: how long tombstones and markers stay after they were first cleaned.
     package var deleteRetentionMs: Int64 = 86_400_000
+    /// `millrace.commit.marker.retention.ms`
+    package var commitMarkerRetentionMs: Int64 = 3_600_000
     /// `max.message.bytes`
     package var batchBytesMax = 1_048_588
     /// `millrace.batch.inflated.max.bytes`, a setting of the broker.

@@ -104,12 +104,12 @@ extension PartitionLog {
     }
 
     /// The time from which a segment ages. Its last write stands in for a timestamp after `latest`.
-    private func time(of segment: Segment, notAfter latest: Timestamp) throws(FileFault)
+    func time(of segment: Segment, notAfter latest: Timestamp) throws(FileFault)
         -> Timestamp
     {
         let largest = try segment.largest().timestamp
         guard largest > .none else { return segment.createdAt }
-        guard largest > latest else { return largest }
+        guard largest > latest || config.retainsFromWrite else { return largest }
         return try lastWrite(of: segment) ?? largest
     }
 

@@ -40,9 +40,7 @@ extension PartitionLog {
                     $0.baseOffset >= segment.baseOffset && $0.size > 0
                 }
                 guard let oldest else { return false }
-                let largest = try oldest.largest().timestamp
-                // Without timestamps: from when this process knows the segment.
-                let written = largest.rawValue >= 0 ? largest : oldest.createdAt
+                let written = try self.time(of: oldest, notAfter: Timestamp(.max))
                 return time.rawValue &- written.rawValue > self.config.retentionMs
             }
         }
