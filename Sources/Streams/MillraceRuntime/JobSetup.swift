@@ -253,7 +253,7 @@ struct JobSetup {
         let outputs = plan.outputTopics.filter { plan.connectors.sink(of: $0) == nil }.map {
             $0 == plan.dashboardTopic
                 ? TopicPolicy.dashboard($0).newTopic(partitions: 1)
-                : OutputTopics.newTopic($0, isCompacted: options.compactedTopics.contains($0))
+                : OutputTopics.newTopic($0, isCompacted: options.compactedTopics.contains($0), holdsTable: plan.tableOutputs.contains($0))
         }
         guard plan.badRecords == .deadLetter else { return outputs }
         return [TopicPolicy.errors(JobTopics(plan.job)).newTopic(partitions: 1)] + outputs
@@ -275,17 +275,18 @@ struct JobSetup {
         let existing = try await admin.describeTopics(wanted.map(\.name)).filter {
             [ErrorCode.none, .leaderNotAvailable].contains(ErrorCode(rawValue: $0.errorCode))
         }.map(\.name)
-        let missing = wanted.filter { !existing.contains($0.name) }
-        guard !missing.isEmpty else { return }
-        for answer in try await admin.createTopics(missing) {
-            let code = ErrorCode(rawValue: answer.errorCode)
-            guard code != .none, code != .topicAlreadyExists else { continue }
-            var why = "cannot create topic \(answer.name)"
-            if let message = answer.errorMessage, !message.isEmpty { why += ": \(message)" }
-            if code == .topicAuthorizationFailed {
-                why += "; create it and grant the job access, or grant the Create permission"
+        for topic in wanted where !existing.contains(topic.name) {
+            do throws(ClientError) {
+                try await OutputTopics.create(topic, with: admin)
+            } catch .refused(let code, let message) {
+                guard code != .topicAlreadyExists else { continue }
+                var why = "cannot create topic \(topic.name)"
+                if !message.isEmpty { why += ": \(message)" }
+                if code == .topicAuthorizationFailed {
+                    why += "; create it and grant the job access, or grant the Create permission"
+                }
+                throw .refused(code, why)
             }
-            throw .refused(code, why)
         }
     }
 }

@@ -6,13 +6,34 @@ package import MillraceStreams
 
 /// The settings of the topics that a job writes its results to.
 package enum OutputTopics {
-    /// An output topic for the job to create. Results carry their event time, so with a retention
-    /// time the broker would delete the results of a backfill at once.
-    package static func newTopic(_ name: String, isCompacted: Bool = false) -> NewTopic {
+    /// An output topic for the job to create. It inherits the cluster's retention, unless it holds
+    /// a table. Results carry their event time, so the retention counts from their write.
+    package static func newTopic(
+        _ name: String, isCompacted: Bool = false, holdsTable: Bool = false
+    ) -> NewTopic {
         var topic = NewTopic(name)
         if isCompacted { topic.configs.append((name: "cleanup.policy", value: "compact")) }
-        topic.configs.append((name: "retention.ms", value: "-1"))
+        if isCompacted || holdsTable {
+            topic.configs.append((name: "retention.ms", value: "-1"))
+        } else {
+            topic.configs.append((name: TopicLimits.retentionFromWriteKey, value: "true"))
+        }
         return topic
+    }
+
+    /// Creates a topic. Kafka and releases before 0.5.0 get it without the setting that they lack.
+    package static func create(_ topic: NewTopic, with admin: Admin) async throws(ClientError) {
+        var portable = topic
+        portable.configs.removeAll { $0.name == TopicLimits.retentionFromWriteKey }
+
+        do throws(ClientError) {
+            try await admin.createTopic(topic)
+        } catch .refused(let code, _)
+            where [.invalidConfig, .policyViolation].contains(code)
+            && portable.configs.count < topic.configs.count
+        {
+            try await admin.createTopic(portable)
+        }
     }
 
     /// The topic for a job's dashboards.

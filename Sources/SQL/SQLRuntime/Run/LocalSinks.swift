@@ -41,9 +41,7 @@ package final class LocalSinks {
         }
         let wanted = topics.map { name in
             if name == plan.dashboardTopic { return OutputTopics.newDashboardTopic(name) }
-            var topic = OutputTopics.newTopic(name)
-            if compacted.contains(name) { topic.configs.append(("cleanup.policy", "compact")) }
-            return topic
+            return OutputTopics.newTopic(name, isCompacted: compacted.contains(name))
         }
         let created = try cluster.call { try await Self.createMissing(wanted, admin: $0) }
         for name in created { Console.note("created topic \(name)") }
@@ -63,7 +61,7 @@ package final class LocalSinks {
         var created: [String] = []
         for topic in topics where !existing.contains(topic.name) {
             do throws(ClientError) {
-                try await admin.createTopic(topic)
+                try await OutputTopics.create(topic, with: admin)
                 created.append(topic.name)
             } catch {
                 if case .refused(.topicAlreadyExists, _) = error { continue }

@@ -121,6 +121,7 @@ extension Job {
         ) { wiring, node, lanes in
             TrainingProgram(learner, from: model, wiring, node: node, lanes, state: settings.state)
         }
+        tableNodes.insert(node)
         return ModelStream(
             versions: DataStream(job: self, node: node), initialModel: model,
             length: settings.length, state: settings.state)

@@ -11,6 +11,8 @@ package struct TopicLimits: Hashable, Sendable {
     /// `retention.ms`, or nil if record timestamps do not cause deletion.
     package var retentionMs: Int64?
 
+    package static let retentionFromWriteKey = "millrace.retention.from.write"
+
     /// No limits.
     package init() {}
 
@@ -26,6 +28,7 @@ package struct TopicLimits: Hashable, Sendable {
         let difference = number("message.timestamp.difference.max.ms") ?? .max
         aheadMs = min(number("message.timestamp.after.max.ms") ?? .max, difference)
         behindMs = min(number("message.timestamp.before.max.ms") ?? .max, difference)
+        guard configs[Self.retentionFromWriteKey] != "true" else { return }
         if policies.contains("delete"), let retention = number("retention.ms"), retention >= 0 {
             retentionMs = retention
         }

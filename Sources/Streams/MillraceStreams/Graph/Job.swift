@@ -30,6 +30,8 @@ public final class Job {
     /// How many shuffles a table's rows pass before the one that takes them to their join.
     package var tableShuffles = 0
     package var updatePaths: [Manifest.UpdatePath] = []
+    /// The nodes whose elements stay valid until they are replaced, such as the rows of a table.
+    @usableFromInline package var tableNodes: Set<Int> = []
     package var capture = CaptureNotes()
     /// Whether sources are named after something else, so that a new name does not ask to read
     /// their input again.

@@ -20,6 +20,8 @@ public struct Plan: Sendable {
     package let migrations: [StateMigration]
     package let startingPoints: [String: StartingPoint]
     package let tableTopics: Set<String>
+    /// The output topics that hold a table or a model, whose records must not expire.
+    package let tableOutputs: Set<String>
     package let tableShuffles: Int
     package let updatePaths: [Manifest.UpdatePath]
     /// Nil if the job captures no table.
@@ -46,6 +48,8 @@ public struct Plan: Sendable {
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)
         (tableShuffles, updatePaths) = (job.tableShuffles, job.updatePaths)
         (namesSourcesImplicitly, vocabulary) = (job.namesSourcesImplicitly, job.vocabulary)
+        let tableSinks = job.nodes.filter { $0.inputs.contains(where: job.tableNodes.contains) }
+        tableOutputs = Set(tableSinks.compactMap(\.topic))
         let captured = job.problems.isEmpty ? job.finishCapture() : nil
         capture = captured?.capture
         captureRun.rebuiltNodes = captured?.rebuiltNodes ?? []

@@ -133,6 +133,7 @@ public struct StateTable<Key: StreamKey, Value>: JoinableTable {
         if let panel = sink.panel { return panel.add(to: updates) { $0 } }
         let (input, emitter, asJSON) = (updates.node, sink.emitter, sink.hasJSONKeys)
         let types = "\(Key.self):\(Value.self)"
+        updates.job.tableNodes.insert(input)
         sink.add(to: updates.job, input: input, types: types, key: Key.self, deletes: true) {
             wiring, writer in
             let (emit, coding) = (emitter(writer), SinkKeyCoding<Key>(asJSON: asJSON))
