@@ -22,6 +22,9 @@ struct SeenFiles {
     private static let urlsPerEntry = 100
     private static let timeSuffix = ".newest"
     private static let cutoffKey = "cutoff"
+    /// Spark's default of `maxFileAge`, and the number of files from which it applies.
+    private static let defaultAge: Int64 = 7 * 86_400_000
+    private static let manyFiles = 10_000
 
     /// What the checkpoint does not have yet. Nil deletes an entry.
     var changes: [String: String?] = [:]
@@ -30,6 +33,7 @@ struct SeenFiles {
     private var expiring: [Entry] = []
     /// In milliseconds; nil if no file is too old.
     private var ageMax: Int64?
+    private var hasDefaultAge = false
     private var cutoff = Int64.min
     /// The hashes of the URLs that were forgotten or reported as too old, until a listing lacks
     /// them. They only prevent needless warnings.
@@ -47,7 +51,8 @@ struct SeenFiles {
         // Such a stream reads its old files last.
         let isLimited = options["maxfilespertrigger"] ?? options["maxbytespertrigger"] != nil
         guard !isLimited || !options.flag("latestfirst") else { return }
-        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds)
+        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds) ?? Self.defaultAge
+        hasDefaultAge = options["maxfileage"] == nil
     }
 
     private static func urls(in value: String) -> [String] {
@@ -95,7 +100,12 @@ struct SeenFiles {
     /// Adds the files of a trigger. All earlier triggers must be committed.
     /// - Parameter now: A file from the future must not make all others too old.
     mutating func add(_ files: [ListedFile], at position: Int, now: Int64) {
-        if let ageMax, let newest = files.compactMap(\.entry.modified).max() {
+        let times = files.compactMap(\.entry.modified)
+        // By default, a stream that still receives old files, as in a backfill, skips none.
+        let isAgeing =
+            !hasDefaultAge
+            || urls.count > Self.manyFiles && times.allSatisfy { $0 > now - Self.defaultAge }
+        if isAgeing, let ageMax, let newest = times.max() {
             forget(before: max(min(newest, now), 0) - ageMax)
         }
         for first in stride(from: 0, to: files.count, by: Self.urlsPerEntry) {

@@ -32,6 +32,9 @@ final class PythonStream: StreamSource {
 
     func refresh() {}
 
+    /// A user's reader does not report its backlog, and may return only a page for each trigger.
+    func isDue(after waited: Duration) -> Bool { table.call.store == nil }
+
     func end(after start: String, isLimited: Bool) throws -> String {
         // The offset follows a flag for the backlog.
         let response = try running().text("E", [start, "\(isLimited)"])

@@ -32,7 +32,11 @@ struct SQLStatements {
         switch statement {
         case .query: return nil
         case .createView(let view, let replaces):
-            try session.planner.createView(view, from: input, replaces: replaces)
+            let name = view.name.text.lowercased().trimmingPrefix("global_temp.")
+            let isGlobal = name.count < view.name.text.count
+            try session.replacingView(String(name), isGlobal: isGlobal) { () throws(SparkError) in
+                try session.planner.createView(view, from: input, replaces: replaces)
+            }
         case .dropView(let name, let ifExists):
             let global = name.text.lowercased().trimmingPrefix("global_temp.")
             let isGlobal = global.count < name.text.count

@@ -88,6 +88,8 @@ final class PersistedFrames: Sendable {
         }
     }
 
+    var isEmpty: Bool { entries.withLock { $0.isEmpty } }
+
     func removeAll() { entries.withLock { $0 = [] } }
 
     /// Makes the DataFrames that read a changed table list its files and compute their rows again.

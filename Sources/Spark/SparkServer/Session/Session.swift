@@ -94,11 +94,34 @@ final class Session: Sendable {
 
     /// Runs a CreateDataFrameViewCommand. The view keeps the rows that it reads.
     func createView(_ command: ProtoMessage<Proto.CreateDataFrameViewCommand>) throws(SparkError) {
-        let place = try planner.createView(command)
         let (written, isGlobal) = (command.string(.name) ?? "", command.bool(.isGlobal) == true)
         let name = (try? Parser.sparkName(written))?.first?.text ?? written
+        let place = try replacingView(name, isGlobal: isGlobal) { () throws(SparkError) in
+            try planner.createView(command)
+        }
         let leases = server.rows.leases(of: try view(name, isGlobal: isGlobal).relation)
         setRows(leases, ofView: name, at: place, isGlobal: isGlobal)
+    }
+
+    /// As in Spark (SPARK-30494), a view that gets another plan is no longer cached.
+    func replacingView<Value>(
+        _ name: String, isGlobal: Bool = false, _ replace: () throws(SparkError) -> Value
+    ) throws(SparkError) -> Value {
+        guard !data.persisted.isEmpty, isGlobal || tableNames.contains(name.lowercased()) else {
+            return try replace()
+        }
+
+        // A view that does not exist, or no longer resolves, has nothing to release.
+        let old = try? view(name, isGlobal: isGlobal)
+        let value = try replace()
+        guard let old else { return value }
+
+        var prints = Fingerprints()
+        let new = try view(name, isGlobal: isGlobal)
+        if prints.value(of: old.relation) != prints.value(of: new.relation) {
+            data.persisted.remove(old.relation)
+        }
+        return value
     }
 
     /// - Returns: whether the view or memory table existed.
