@@ -217,7 +217,7 @@ public final class JobProcess: Sendable {
         let why = "waiting for input topic \(topic), which does not exist"
         log.warn(why)
         try await setup.makeStatus()
-        let status = try await StatusWriter(plan.job, options.client)
+        var status = try await StatusWriter(plan.job, options.client)
         await status.write(LaneStatus(lane: 0), stoppedBy: why)
         await status.close()
     }

@@ -25,7 +25,7 @@ struct RunningJob {
     private let log: Log
     private let post: @Sendable (JobProcess.Event) -> Void
     private let findLayout: () async throws(ClientError) -> JobLayout?
-    private let status: StatusWriter
+    private var status: StatusWriter
     private var sampler = LaneSampler()
     private var layout: JobLayout
     private var lanes: RunningLanes
@@ -86,6 +86,7 @@ struct RunningJob {
         case .lanes(let wanted):
             (granted, standbys) = (wanted.active, wanted.standbys)
             stopped.formIntersection(granted)
+            status.reset()
             try await runGranted()
         case .lane(let report): return try await take(report)
         case .connector(let id, let report):
@@ -255,7 +256,7 @@ struct RunningJob {
     }
 
     /// Ends the process and records the cause in the status of each of its lanes.
-    private func end(because why: String) async -> End {
+    private mutating func end(because why: String) async -> End {
         if await watch.isSuperseded { return End(isSuperseded: true) }
         // The group may have noticed first, and have taken the lanes away.
         for lane in Set(granted).union(told.keys).sorted() {

@@ -11,12 +11,14 @@ package struct StatusWriter {
     private let topic: String
     /// Host and process id.
     private let process: String
+    private var filter = StatusFilter()
 
     init(_ job: String, _ client: ClientSettings) async throws(ClientError) {
         topic = JobTopics(job).status
         var settings = ProducerSettings()
         // Nobody waits for it, and the next one replaces it.
         (settings.acks, settings.isIdempotent) = (1, false)
+        settings.codec = .gzip
         settings.deliveryTimeout = .seconds(10)
         settings.createsTopics = false
         producer = try await Producer.open(client, settings)
@@ -32,13 +34,13 @@ package struct StatusWriter {
         return "\(host):\(id)"
     }
 
-    func write(_ status: LaneStatus) async {
+    mutating func write(_ status: LaneStatus) async {
         var status = status
         status.process = process
-        let key = Array("\(status.lane)".utf8)
         // A job runs on whether or not somebody watches.
+        guard let (key, value) = try? filter.record(for: status) else { return }
         try? await producer.enqueue([
-            ProducerRecord(topic: topic, key: key, value: status.json)
+            ProducerRecord(topic: topic, key: Array(key.utf8), value: value)
         ])
     }
 
@@ -49,13 +51,16 @@ package struct StatusWriter {
     }
 
     /// Tells of a lane that cannot do so itself.
-    func write(_ lane: LaneStatus, stoppedBy why: String) async {
+    mutating func write(_ lane: LaneStatus, stoppedBy why: String) async {
         var (status, now) = (lane, timespec())
         clock_gettime(CLOCK_REALTIME, &now)
         status.at = Timestamp(Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000)
         status.stoppedBy = why
         await write(status)
     }
+
+    /// Writes the next reports in full, because other processes may have run the lanes meanwhile.
+    mutating func reset() { filter = StatusFilter() }
 
     func close() async { _ = await producer.close() }
 }

@@ -34,10 +34,21 @@ package struct TopicPolicy: Sendable {
             initial: [("segment.bytes", "\(64 << 20)"), ("delete.retention.ms", "86400000")])
     }
 
+    /// `job describe` reads the active segment in full.
     package static func status(_ topics: JobTopics) -> TopicPolicy {
         TopicPolicy(
             topic: topics.status, required: [("cleanup.policy", "compact")],
-            initial: [("segment.bytes", "\(8 << 20)")])
+            initial: [("segment.bytes", "\(1 << 20)")])
+    }
+
+    /// The output of a job's processes, which the workers write.
+    package static func log(_ topics: JobTopics) -> TopicPolicy {
+        TopicPolicy(
+            topic: topics.log, required: [("cleanup.policy", "delete")],
+            initial: [
+                ("retention.ms", "\(7 * 86_400_000)"), ("retention.bytes", "\(64 << 20)"),
+                ("segment.ms", "86400000"), ("segment.bytes", "\(8 << 20)"),
+            ])
     }
 
     /// Only the job deletes shuffle records, after it has processed them.

@@ -2,6 +2,8 @@ internal import MillraceStreams
 
 /// The topics that a job keeps for itself.
 package struct JobTopics: Hashable, Sendable {
+    package static let logSuffix = ".job-log"
+
     package let job: String
     /// Identifies one copy of the state. An upgrade that rewrites the state, a rescale and a
     /// savepoint each create a new generation.
@@ -19,6 +21,8 @@ package struct JobTopics: Hashable, Sendable {
     package var shuffle: String { "\(job).shuffle\(suffix)" }
     /// What each lane does: its last word is kept.
     package var status: String { "\(job).status" }
+    /// The output of the job's processes.
+    package var log: String { job + Self.logSuffix }
     /// Bad records, where they do not stop the job.
     package var errors: String { "\(job).errors" }
 

@@ -167,8 +167,10 @@ package final class Lane {
         case .input:
             try inputs?.step(read, at: now, into: &out)
             // Nothing is left that could stop the lane again.
-            if history.failure != nil, phase == .ready, inputs?.hasReadAll == true {
+            let hasTrouble = history.failure != nil || history.commitWait != nil
+            if hasTrouble, phase == .ready, inputs?.hasReadAll == true {
                 (setbacks.stops, history.failure) = (0, nil)
+                history.commitWait = nil
             }
         }
     }
@@ -395,6 +397,7 @@ package final class Lane {
         at now: Instant, _ time: Timestamp, into out: inout [Effect]
     ) throws(LaneFailure) {
         phase = .ready
+        history.commitWait = nil
         guard var batch else { return isLeaving ? leave(into: &out) : () }
         (setbacks.restarts, setbacks.stops, history.failure) = (0, 0, nil)
         inputs?.hasReachedRestartLimit = false
@@ -428,6 +431,7 @@ package final class Lane {
         _ command: TransactionCommand, _ ticket: Ticket, at now: Instant, _ time: Timestamp,
         into out: inout [Effect]
     ) throws(LaneFailure) {
+        history.awaitCommit(at: time, hasBatch: phase == .committing)
         try stepProducer(.transaction(command, ticket: ticket.rawValue), at: now, time, into: &out)
     }
 
@@ -484,6 +488,7 @@ package final class Lane {
                 throw .client(.unreachable(why))
             }
             phase = .loading
+            if history.commitWait?.hasBatch == false { history.commitWait = nil }
             try stepLoader(at: now, time, into: &out) { loader, effects throws(LaneFailure) in
                 try loader.marked(at: offset, now, into: &effects)
             }

@@ -12,10 +12,16 @@ struct LaneHistory {
     var failure: String?
     /// Why a sink's function is being retried.
     var sinkFailure: String?
+    /// The start of the wait for the brokers to commit, which continues through restarts.
+    var commitWait: (since: Timestamp, hasBatch: Bool, cause: String?)?
     var throughput = Throughput()
     private var lostRecords: Int64 = 0
     private var batches = 0
     private var lastBatch = LaneBatch()
+
+    mutating func awaitCommit(at time: Timestamp, hasBatch: Bool) {
+        if commitWait == nil { commitWait = (time, hasBatch, nil) }
+    }
 
     mutating func note(_ effects: ArraySlice<Lane.Effect>) {
         for effect in effects {
@@ -24,6 +30,7 @@ struct LaneHistory {
                 committed.merge(batch.offsets) { $1 }
                 (lastBatch, batches) = (batch, batches + 1)
                 throughput.add(batch)
+            case .interrupted(let error): commitWait?.cause = "\(error)"
             case .lost(_, let count): lostRecords += count
             case .truncated(let truncation): lostRecords += truncation.position - truncation.offset
             default: break
@@ -34,6 +41,7 @@ struct LaneHistory {
     func status(of task: StreamTask, _ inputs: LaneInputs?, at time: Timestamp) -> LaneStatus {
         var status = task.status
         status.at = time
+        status.noteCommit(since: commitWait?.since, cause: commitWait?.cause)
         status.sources = task.scope.partitions.map { partition in
             let position = committed[partition] ?? .zero
             let end = max(inputs?.ends[partition] ?? ends[partition] ?? position, position)

@@ -125,6 +125,10 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
     package var restarts = 0
     /// Why it has stopped. It is tried again after pauses, and this stays until it gets on.
     package var stoppedBy: String?
+    /// The start of a commit that has not completed for several seconds.
+    package var blockedSince: Timestamp?
+    /// The last error of that commit, if it has had one.
+    package var blockedBy: String?
     /// Likely mistakes in the job or its input.
     package var warnings: [String]?
     /// Why the lane is not reading all of its sources. It completes the words "waiting for".
@@ -174,6 +178,30 @@ package struct LaneStatus: StatusRecord, Equatable, Sendable {
 }
 
 extension LaneStatus {
+    /// A watermark that is further ahead of the clock is in the future.
+    package static let futureWatermarkMs: Int64 = 3_600_000
+
+    package static func futureWatermarkRemedy(isProgram: Bool) -> String {
+        let limit = isProgram ? "spark.millrace.maxEventTimeAhead" : "pipeline.max-event-time-ahead"
+        return "filter such event times or set \(limit), and deploy that with --reset-watermark"
+    }
+
+    /// Reports a commit that has started at this time, unless it is recent. Set `at` first.
+    package mutating func noteCommit(since start: Timestamp?, cause: String? = nil) {
+        guard let start, at.rawValue - start.rawValue >= 5000 else { return }
+        blockedSince = start
+        blockedBy = cause
+    }
+
+    /// How long the lane had waited for a commit at the time of the report.
+    package var blockedMs: Int64 { blockedSince.map { at.rawValue &- $0.rawValue } ?? 0 }
+
+    /// The highest watermark, if it is in the future.
+    package var futureWatermark: Timestamp? {
+        times.filter { $0.isUnused != true && $0.hasEnded != true }.compactMap(\.reached)
+            .filter { $0.rawValue &- at.rawValue > Self.futureWatermarkMs }.max()
+    }
+
     /// Adds a partition that a query reads.
     package mutating func addSource(_ partition: String, position: Int64, end: Int64) {
         sources.append(Source(partition: partition, position: position, end: end, behindMs: 0))

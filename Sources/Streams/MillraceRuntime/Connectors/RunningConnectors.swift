@@ -58,7 +58,7 @@ struct RunningConnectors {
     /// Lets the writers in this process write everything that their partitions hold now.
     func finishSinks() async throws(ClientError) {
         guard !sinks.isEmpty else { return }
-        for (id, end) in try await setup.admin.endOffsets(of: sinks) {
+        for (id, end) in try await setup.admin.awaitOffsets(of: sinks) {
             threads[id]?.post { $0.step(.finish(at: end)) }
         }
     }

@@ -1,6 +1,6 @@
-internal import MillraceBase
+package import MillraceBase
 internal import MillraceClient
-internal import MillraceClientCore
+package import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceStreamCore
 
@@ -93,7 +93,7 @@ actor JobLedger {
     @discardableResult
     func refresh() async throws(ClientError) -> JobHistory {
         let partition = NamedPartition(topic, 0)
-        let end = try await admin.endOffsets(of: [partition])[partition] ?? .zero
+        let end = try await admin.awaitOffsets(of: [partition])[partition] ?? .zero
         // Compaction may have removed the last record.
         let settled = ContinuousClock.now + .seconds(2)
         return try await wait { next >= end || .now > settled && consumer.isAtEnd }
@@ -166,11 +166,11 @@ actor JobLedger {
 func randomName() -> String { String(UInt64.random(in: .min ... .max), radix: 16) }
 
 extension Admin {
-    /// The end offset of each partition. Waits for partitions that have no leader yet.
-    func endOffsets(
-        of partitions: [NamedPartition]
+    /// An offset of each partition. Waits for partitions that have no leader yet.
+    package func awaitOffsets(
+        of partitions: [NamedPartition], at position: StartPosition = .latest
     ) async throws(ClientError) -> [NamedPartition: Offset] {
-        let wanted = Dictionary(uniqueKeysWithValues: partitions.map { ($0, StartPosition.latest) })
+        let wanted = Dictionary(uniqueKeysWithValues: partitions.map { ($0, position) })
         var attempts = 0
         while true {
             do throws(ClientError) {

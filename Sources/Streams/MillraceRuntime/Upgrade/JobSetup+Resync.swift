@@ -16,7 +16,7 @@ extension JobSetup {
         where plan.capture?.rebuiltResult(in: topic) != nil {
             let (count, id) = try await awaitTopic(topic)
             let partitions = (0..<count).map { NamedPartition(topic, $0) }
-            let ends = try await admin.endOffsets(of: partitions)
+            let ends = try await admin.awaitOffsets(of: partitions)
             starts.append(
                 JobResync.Start(
                     topic: topic, topicID: id, offsets: partitions.map { ends[$0]?.rawValue ?? 0 }))
@@ -36,7 +36,8 @@ extension JobSetup {
             let (count, id) = try await awaitTopic(topic)
             owned[topic] = id
             guard !written.contains(topic) else { continue }
-            let ends = try await admin.endOffsets(of: (0..<count).map { NamedPartition(topic, $0) })
+            let ends = try await admin.awaitOffsets(
+                of: (0..<count).map { NamedPartition(topic, $0) })
             for (partition, start) in try await admin.listOffsets(ends.mapValues { _ in .earliest })
             where try start.get() != ends[partition] {
                 owned[topic] = ""
@@ -67,7 +68,7 @@ extension JobSetup {
             guard let starts = resync.offsets(in: topic, id: id), starts.contains(where: { $0 > 0 })
             else { continue }
             let partitions = (0..<count).map { NamedPartition(topic, $0) }
-            let ends = try await admin.endOffsets(of: partitions)
+            let ends = try await admin.awaitOffsets(of: partitions)
             // Hashes take a tenth of the memory of the keys.
             var written: Set<Int> = []
             for (index, partition) in partitions.enumerated() {

@@ -284,7 +284,8 @@ extension JobSetup {
         let copier = StateCopier(
             compatibility, oldLanes: stored.lanes, to: stored.topics, lanes: stored.lanes)
         let reader = GenerationReader(copier, from: stored, options.client)
-        let ends = try await admin.endOffsets(of: stored.statePartitions + stored.shufflePartitions)
+        let ends = try await admin.awaitOffsets(
+            of: stored.statePartitions + stored.shufflePartitions)
         try await reader.read(to: ends, isSealed: false) { _ in try proceed() }
         return reader
     }

@@ -56,7 +56,7 @@ struct ResyncFinisher: Sendable {
         let partitions = (0..<layout.connectors.outboxPartitions[outbox, default: 0]).map {
             NamedPartition(outbox, $0)
         }
-        for (partition, end) in try await admin.endOffsets(of: partitions) {
+        for (partition, end) in try await admin.awaitOffsets(of: partitions) {
             while try await admin.committedOffsets(of: job)[partition]?.offset ?? .zero < end,
                 try await admin.hasUnreadRecords(
                     in: outbox, partition: partition.index, of: job, setup.options.client)
