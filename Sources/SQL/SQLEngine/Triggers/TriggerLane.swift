@@ -10,6 +10,8 @@ package struct TriggerTimes: Codable, Hashable, Sendable {
     package var lateWatermark: Int64
     /// Whether the watermark of several streams is their maximum instead of their minimum.
     package var followsFastestStream = false
+    /// Whether the event times of earlier triggers no longer count.
+    package var resetsWatermark = false
 
     package init(timestamp: Int64, watermark: Int64 = 0, lateWatermark: Int64 = 0) {
         (self.timestamp, self.watermark, self.lateWatermark) = (timestamp, watermark, lateWatermark)

@@ -1,4 +1,6 @@
+internal import MillraceBase
 internal import MillraceStreams
+internal import SQLValues
 
 /// Spark's `withWatermark`. It passes on all rows and measures their event times.
 final class WatermarkOperator {
@@ -10,6 +12,7 @@ final class WatermarkOperator {
     private let store: StateStore
     private let (key, value) = (StoreKey().append(bucket: 0), ValueWriter())
     private var seen = TriggerReport.EventTimes()
+    private var hasWarned = false
 
     static func schemas(of state: String) -> [StateSchema] {
         [StateSchema(state, layout: .bucket(lanes: 1))]
@@ -23,10 +26,13 @@ final class WatermarkOperator {
 
     func receive(_ batch: Batch) {
         let (nulls, values) = (batch.columns[column].nulls, batch.columns[column].integers)
+        let ahead = context.query.settings.eventTimeAhead
         var times = seen
         for row in batch.rows {
             // Spark counts NULL as the start of 1970.
             let time = nulls[row] ? 0 : values[row].flooredMilliseconds
+            if let ahead, isInFuture(time, of: batch.details[row], by: ahead) { continue }
+
             let weight = batch.details[row].weight
             (times.minimum, times.maximum) = (min(times.minimum, time), max(times.maximum, time))
             times.count &+= weight
@@ -34,6 +40,21 @@ final class WatermarkOperator {
         }
         seen = times
         context.emit(batch)
+    }
+
+    /// A row without a Kafka timestamp is compared with the time of its trigger.
+    private func isInFuture(_ time: Int64, of row: RowDetails, by ahead: Int64) -> Bool {
+        let record = row.recordTime > 0 ? row.recordTime : context.lane.triggers.times.timestamp
+        guard time - ahead > record else { return false }
+
+        if !hasWarned {
+            hasWarned = true
+            context.wiring.warn(
+                "event time \(Timestamp(time).bounded.rfc3339) is further ahead than "
+                    + "spark.millrace.maxEventTimeAhead; such rows are processed, but do not move "
+                    + "the watermark")
+        }
+        return true
     }
 
     func takeTimes() -> TriggerReport.EventTimes {
@@ -44,6 +65,11 @@ final class WatermarkOperator {
     /// - Parameter times: those of all lanes in this trigger.
     /// - Returns: the stream's watermark in milliseconds.
     func advance(by times: TriggerReport.EventTimes) -> Int64 {
+        if context.lane.triggers.times.resetsWatermark {
+            value.reset().append(integer: 0)
+            store.put(key.bytes, value.bytes)
+        }
+
         var watermark: Int64 = 0
         store.get(key.bytes) { watermark = ValueReader.integer(in: $0, column: 0) }
         guard times.count > 0, times.maximum - delay > watermark else { return watermark }

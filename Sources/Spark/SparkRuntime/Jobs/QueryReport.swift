@@ -91,6 +91,7 @@ final class QueryReport: Sendable {
         let progress = run.query?.lastProgress.flatMap(Self.parse)
         var status = LaneStatus(lane: Int32(clamping: number))
         (status.at, status.isComplete) = (Timestamp(now), run.hasEnded)
+        status.noteCommit(since: run.query?.commitStart.map { Timestamp($0) })
         status.query = .init(name: run.name, checkpoint: run.checkpoint, submitted: submitted)
         // An idle query reports the id of its next batch.
         let previous = progress?["batchId"]?.integer.flatMap { $0 > 0 ? $0 - 1 : nil }
@@ -136,7 +137,9 @@ final class QueryReport: Sendable {
         // The Kafka sources come first.
         for (source, cluster) in zip(progress["sources"]?.elements ?? [], run.sourceClusters) {
             let positions = Self.positions(of: source)
-            let latest = run.hasEnded ? [:] : ends(positions.map(\.partition), cluster)
+            let latest =
+                run.hasEnded || run.query?.isIdle == true
+                ? [:] : ends(positions.map(\.partition), cluster)
             // Only the job's own cluster has the job.
             let place = cluster.job == nil ? " at \(cluster.address)" : ""
             for (partition, offset) in positions {

@@ -31,6 +31,7 @@ final class QueryStatusWriter {
     /// The partition ends of the last lookup that succeeded, by the address of the cluster.
     private var knownEnds: [String: Offsets] = [:]
     private var sampler = LaneSampler()
+    private var filter = StatusFilter()
 
     init(_ job: SubmittedJob, cluster: SparkCluster) {
         (self.job, self.cluster, topic) = (job, cluster, JobTopics(job.name).status)
@@ -52,12 +53,16 @@ final class QueryStatusWriter {
             records += try numbered.filter { outlines[$0] != $1 }.map {
                 record(QueryOutline.key($0), try $1.json)
             }
-            records += try statuses.map { record("\($0.lane)", try $0.json) }
+            records += try statuses.compactMap { try filter.record(for: $0) }.map {
+                record($0.key, $0.value)
+            }
             for number in written.keys where number >= statuses.count {
                 records += [record("\(number)", nil), record(QueryOutline.key(number), nil)]
             }
             let bytes = Double(records.sum { $0.value?.count ?? 0 })
             pause = min(max(bytes / Self.pace.bytesPerSecond, 1), Self.pace.pauseMax)
+            guard !records.isEmpty else { return }
+
             // After a failure, the topic may be a new one.
             outlines = [:]
             try wait(unless: newClient().isCancelled) { [records] in
@@ -66,6 +71,7 @@ final class QueryStatusWriter {
             written = Dictionary(uniqueKeysWithValues: statuses.map { ($0.lane, $0) })
             outlines = Dictionary(uniqueKeysWithValues: numbered)
         } catch {
+            filter = StatusFilter()
             guard (error as? ShellError)?.isInterruption != true else { return }
             cluster.warn("cannot write to \(topic): \(SparkError(running: error).message)")
         }
@@ -87,7 +93,13 @@ final class QueryStatusWriter {
                 errors[query.name] = (query.lastError, query.lastErrorAt)
             }
         }
-        let opened = try cluster.producer(batchBytes: Self.batchBytes, unless: client.isCancelled)
+
+        var settings = ProducerSettings.forQuery(batchBytes: Self.batchBytes)
+        settings.codec = .gzip
+        let connection = try cluster.connect().settings
+        let opened = try wait(unless: client.isCancelled) { [settings] in
+            try await Producer.open(connection, settings)
+        }
         producer = opened
         return opened
     }

@@ -197,7 +197,8 @@ final class TopicClient {
             let name = topic.name ?? ""
             return !topic.isInternal && !name.hasPrefix("__") && QueryTopics(owning: name) == nil
                 && !name.hasPrefix(ProgramSavepoint.topicPrefix(of: cluster.name))
-                && !exchanges.contains(name) && source.includes(NamedPartition(name, 0))
+                && !name.hasSuffix(JobTopics.logSuffix) && !exchanges.contains(name)
+                && source.includes(NamedPartition(name, 0))
         }
         return note(topics)
     }

@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceStreamCore
 internal import SQLEngine
 internal import SQLLanguage
@@ -13,6 +14,10 @@ extension QueryRun {
         var next = machine.start(command, isOutdated: loaded?.isOutdated == true)
         while let effect = next {
             let start = ContinuousClock.now
+            let isCommit = [.commitPlan, .commit, .markState].contains(effect)
+            if isCommit { state.take { $0.commitStart = wallMilliseconds() } }
+            defer { if isCommit { state.take { $0.commitStart = nil } } }
+
             let event: CommitMachine.Event
             do { event = try perform(effect, work) } catch {
                 event = .failed(loaded?.query?.classify(error) ?? error)
@@ -154,6 +159,7 @@ extension QueryRun {
         var times = TriggerTimes(
             timestamp: log.timestamp, watermark: log.watermark, lateWatermark: log.lateWatermark)
         times.followsFastestStream = log.followsFastestStream == true
+        times.resetsWatermark = log.resetsWatermark == true
         output.rowCount = 0
         try statics.refresh(time: log.timestamp, hasData: log.hasData)
         try query.begin(BeginCommand(wallTime: times.timestamp, times: times))
@@ -208,7 +214,20 @@ extension QueryRun {
             table.source.commit(position.committed)
         }
         lastReport = report
+        if report.stateOperators.contains(where: { $0.rowsDropped > 0 }) { warnAboutLateRows() }
         return offsets
+    }
+
+    /// Late rows are normal in Spark, so only a job's log mentions them without a further cause.
+    private func warnAboutLateRows() {
+        let subject = "query \(identity.name ?? location?.name ?? identity.id) drops late rows"
+        if log.watermark - log.timestamp > LaneStatus.futureWatermarkMs {
+            client.cluster.warn(
+                "\(subject), because its watermark is in the future; "
+                    + LaneStatus.futureWatermarkRemedy(isProgram: true))
+        } else if client.cluster.job != nil {
+            client.cluster.warn("\(subject); to keep them, raise the delay of withWatermark")
+        }
     }
 
     func withCommitGrace<Value>(_ body: () throws -> Value) rethrows -> Value {

@@ -1,5 +1,6 @@
 internal import LaneHost
 internal import SQLRuntime
+internal import SparkWire
 
 // The waits between the triggers of a query.
 extension QueryRun {
@@ -37,6 +38,10 @@ extension QueryRun {
         let due: [Double] = log.needsTrigger ? [pace.pauseWithoutData / .seconds(1)] : []
         let seconds = (sources.others.map(\.source.pollInterval) + (timeouts ?? []) + due)
             .reduce(snapshots.contains(where: \.ends.isEmpty) ? 0.25 : 1, min)
+
+        // `minOffsetsPerTrigger` leaves records unread.
+        state.take { $0.isIdle = !sources.hasBacklog(after: log) }
+        defer { state.take { $0.isIdle = false } }
         _ = state.wait(seconds: min(seconds, max(Double(settings.idleReportInterval) / 1000, 0.01)))
         {
             $0.isAwoken || $0.stopRequestedAt != nil || $0.drainsRequested > drains ? () : nil

@@ -148,7 +148,7 @@ final class QueryRun {
         if let stored = try Checkpoint.storedLog(at: location, client: client) {
             _ = try sources.positions(in: stored)
         }
-        return result
+        return result + (settings.watermarkReset == nil ? "" : "; its watermark is reset")
     }
 
     /// Takes over the checkpoint and fixes the starting offsets.
@@ -270,6 +270,8 @@ final class QueryRun {
     {
         awaitStaticSides()
         guard !cancellation.isDue() else { return false }
+
+        if let name = settings.watermarkReset { log.resetWatermark(named: name) }
 
         pace.begin()
         var progress = ProgressReport(

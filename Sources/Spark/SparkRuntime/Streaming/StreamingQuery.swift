@@ -110,6 +110,10 @@ package final class StreamingQuery: Sendable {
         var thread: pthread_t?
         /// Whether a source may have new records.
         var isAwoken = false
+        /// Whether the query has read all records, and waits for more.
+        var isIdle = false
+        /// When the running commit has started, in Unix milliseconds.
+        var commitStart: Int64?
         var rows: RowTotals?
         var warnings: [String] = []
         var lanes: [LaneLoad] = []
@@ -259,6 +263,8 @@ package final class StreamingQuery: Sendable {
     package var status: Status { state.read(\.status) }
     /// The committed rows, including those of earlier runs from the same checkpoint.
     var rows: RowTotals? { state.read(\.rows) }
+    var isIdle: Bool { state.read(\.isIdle) }
+    var commitStart: Int64? { state.read(\.commitStart) }
     /// What each lane held and had done at the last commit.
     var laneLoads: [LaneLoad] { state.read(\.lanes) }
     /// Nil if the job has one process.

@@ -1,7 +1,9 @@
 internal import SparkWire
 
-/// The session's settings under `spark.sql.streaming.` that affect a query.
-struct StreamingSettings {
+/// The session's settings that affect a query.
+package struct StreamingSettings {
+    /// `--reset-watermark` sets it to a new value.
+    package static let watermarkResetKey = "spark.millrace.watermarkReset"
     private static let prefix = "spark.sql.streaming."
 
     let runsWithoutData: Bool
@@ -10,6 +12,7 @@ struct StreamingSettings {
     let progressCount: Int
     /// The time between the reports of an idle query, in milliseconds.
     let idleReportInterval: Int64
+    let watermarkReset: String?
 
     init(_ configuration: [String: String]) throws(SparkError) {
         /// Whether a setting has the first of its two values, which is the default.
@@ -32,6 +35,7 @@ struct StreamingSettings {
             throw SparkError(.illegalArgument, "\(countKey) must be a positive integer")
         }
         progressCount = count
+        watermarkReset = configuration[Self.watermarkResetKey]
         idleReportInterval = try milliseconds(
             in: configuration[intervalKey] ?? "10s", for: intervalKey)
     }

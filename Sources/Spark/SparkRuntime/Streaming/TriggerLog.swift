@@ -127,6 +127,22 @@ struct TriggerLog: Codable, Equatable, Sendable {
     var rows: RowTotals?
     /// Set if the query has started with `multipleWatermarkPolicy=max`.
     var followsFastestStream: Bool?
+    /// The value of `spark.millrace.watermarkReset` that was last applied.
+    private var watermarkReset: String?
+    /// Set until the operators have committed that reset.
+    private(set) var resetsWatermark: Bool?
+
+    /// Resets the watermark once for each name. A planned trigger keeps its watermark.
+    mutating func resetWatermark(named name: String) {
+        guard name != watermarkReset, !isPlanned else { return }
+        watermarkReset = name
+        guard batchID > 0 else { return }
+
+        needsTrigger = needsTrigger || watermark > 0
+        resetsWatermark = true
+        watermark = 0
+        lateWatermark = 0
+    }
 
     /// Plans the next trigger if there is a reason for one. A planned trigger never changes.
     /// - Parameters:
@@ -174,11 +190,13 @@ struct TriggerLog: Codable, Equatable, Sendable {
         positions = positions.map { PositionLog(name: $0.name, id: $0.id, committed: $0.end) }
         (lateWatermark, watermark) = (watermark, max(watermark, nextWatermark))
         (batchID, isPlanned, self.needsTrigger) = (batchID + 1, false, needsTrigger)
+        resetsWatermark = nil
     }
 
     /// Gives the triggers after a savepoint new ids, so that sinks do not take them for retries.
     mutating func continueNumbering(after replaced: TriggerLog) {
         batchID = max(batchID, replaced.batchID + (replaced.isPlanned ? 1 : 0))
+        watermarkReset = replaced.watermarkReset
     }
 
     /// Assigns the stored sources to those of a query that may have changed. A source continues

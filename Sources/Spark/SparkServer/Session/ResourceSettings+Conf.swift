@@ -18,6 +18,7 @@ extension ResourceSettings {
                     (Self.allCases.map(\.rawValue) + [
                         SessionConfig.standbysKey, SessionConfig.kafkaServersKey,
                         SessionConfig.statePackagesKey, SessionConfig.intervalKey,
+                        SessionConfig.timeAheadKey,
                     ])
                     .joined(separator: ", ")
                 throw SparkError(.illegalArgument, "unknown setting \(name); use one of \(known)")

@@ -4,6 +4,7 @@ internal import MillraceStreams
 internal import SQLLanguage
 internal import SQLRuntime
 internal import SparkPlans
+internal import SparkRuntime
 internal import SparkWire
 
 /// The settings of a session. Any key is stored, unless its value would change results in a way
@@ -14,6 +15,7 @@ struct SessionConfig: Sendable {
     private static let timeParserKey = "spark.sql.legacy.timeParserPolicy"
     static let standbysKey = "spark.millrace.standbys"
     static let intervalKey = "spark.millrace.interval"
+    static let timeAheadKey = "spark.millrace.maxEventTimeAhead"
     /// Holds `packageANSI` in `recorded`. No program can set it.
     private static let packageKey = "spark.millrace.packageANSI"
     static let kafkaServersKey = "spark.millrace.kafka.servers"
@@ -162,6 +164,10 @@ struct SessionConfig: Sendable {
         settings.usesLegacyTimeParser = self[Self.timeParserKey]?.lowercased() == "legacy"
         settings.chunksBase64 = self[Self.base64Key]?.lowercased() != "false"
         settings.usesProgramServers = self[Self.kafkaServersKey]?.lowercased() == "program"
+        // `check` has accepted the value.
+        settings.eventTimeAhead = self[Self.timeAheadKey].flatMap {
+            try? milliseconds(in: $0, for: Self.timeAheadKey)
+        }
         settings.timeZone =
             (try? SparkZones.rules(named: self[Self.timeZoneKey] ?? ""))?.name ?? "UTC"
         return settings
@@ -225,10 +231,14 @@ struct SessionConfig: Sendable {
         } else if key == intervalKey {
             guard word != "auto", Int(value).map((0...60_000).contains) != true else { return }
             throw invalid("OUT_OF_RANGE", "use auto, or milliseconds from 0 to 60000")
+        } else if key == timeAheadKey {
+            _ = try milliseconds(in: value, for: key)
         } else if key == kafkaServersKey {
             guard word != "auto", word != "program" else { return }
             throw invalid("OUT_OF_RANGE", "use auto or program")
-        } else if key.hasPrefix("spark.millrace."), key != statePackagesKey {
+        } else if key.hasPrefix("spark.millrace."), key != statePackagesKey,
+            key != StreamingSettings.watermarkResetKey
+        {
             var resources = ResourceSettings()
             let known = try ResourceSettings.Key(named: key)
             guard !resources.set(known, to: word) else { return }

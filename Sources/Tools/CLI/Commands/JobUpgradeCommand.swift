@@ -91,12 +91,15 @@ enum JobUpgradeCommand {
     }
 
     static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let (flags, timeout) = (try flags(invocation), JobStateCommands.timeout(invocation))
+        var flags = try flags(invocation)
+        let timeout = JobStateCommands.timeout(invocation)
         let job = try JobView.job(invocation)
         let pool = try JobPoolCommand.pool(invocation)
         let arguments = Array(invocation.arguments.dropFirst(2))
         let file = try JobFile(invocation.argument(1) ?? "", invocation)
         let executable = file.executable
+        // A program's bundle has the reset as a setting.
+        if executable.isProgram { flags.removeAll { $0 == "--reset-watermark" } }
         if !executable.isProgram {
             try refuseOwnOptions(in: arguments)
         } else if flags.count > 1 {
@@ -109,7 +112,7 @@ enum JobUpgradeCommand {
         defer {
             try? blocking { () async throws(ClientError) in try await pool.removeCheck(of: next) }
         }
-        let check = try blocking { () async throws(ClientError) in
+        let check = try blocking { [flags] () async throws(ClientError) in
             try await pool.check(next, executable, flags: flags, within: timeout)
         }
         if invocation.output != .json {

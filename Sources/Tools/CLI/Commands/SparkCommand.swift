@@ -26,13 +26,16 @@ enum SparkCommand {
             Argument("program", "The Python file to run"),
             Argument("argument", optional: true, variadic: true, "The program's arguments"),
         ],
-        flags: flags(defaultName: "the program's file name without .py") + [filesFlag],
+        flags: flags(defaultName: "the program's file name without .py") + [filesFlag, resetFlag],
         unlistedFlags: ignored,
         endsFlagsAtArgument: true, isClient: true, hasOutput: false, run: runSubmit)
 
     private static let filesFlag = Flag(
         "files", .text("PATH[#NAME][,...]"), repeated: true,
         "Let SparkFiles.get and a model's load find these files or directories by name")
+
+    private static let resetFlag = Flag(
+        "reset-watermark", "Reset the watermarks of the program's queries and keep their state")
 
     private static let serve = Command(
         path: ["spark", "serve"], summary: "Run a Spark Connect server for notebooks",
@@ -166,6 +169,9 @@ enum SparkCommand {
                 throw .usage("--interval must be auto or milliseconds, not '\(interval)'")
             }
             words += ["--conf", "spark.millrace.interval=\(interval)"]
+        }
+        if invocation.has("reset-watermark") {
+            words += ["--conf", "spark.millrace.watermarkReset=\(JobPoolCommand.milliseconds())"]
         }
         for path in invocation.text("py-files")?.split(separator: ",") ?? [] {
             try checkReadable(String(path.trimmingPrefix("file://")))
