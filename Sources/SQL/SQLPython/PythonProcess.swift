@@ -72,10 +72,11 @@ final class PythonProcess {
         guard signal != 0 else {
             return PythonFailure("the Python process exited with code \(status >> 8 & 0xFF)")
         }
-        // The kernel kills at a cgroup's limit, and C++ aborts after a failed allocation.
+        // The kernel kills at a cgroup's limit, a worker sends SIGXCPU at its own,
+        // and C++ aborts after a failed allocation.
         return PythonFailure(
             "the Python process was killed by signal \(signal)",
-            signal == SIGKILL || signal == SIGABRT ? .memory : .other)
+            [SIGKILL, SIGXCPU, SIGABRT].contains(signal) ? .memory : .other)
     }
 
     private static func describe(

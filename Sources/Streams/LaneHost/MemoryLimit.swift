@@ -20,9 +20,11 @@ package struct MemoryLimit: CustomStringConvertible {
 
     /// The lowest of all limits.
     package static let process: MemoryLimit = {
-        let data = isOnWorker ? "millrace.worker.memory.max.bytes" : "ulimit -d"
         var lowest = kernel
-        for (resource, origin) in [(RLIMIT_AS, "ulimit -v"), (RLIMIT_DATA, data)] {
+        if let bytes = ProcessMemory.workerLimit, bytes <= lowest.bytes {
+            lowest = MemoryLimit(bytes: bytes, origin: "millrace.worker.memory.max.bytes")
+        }
+        for (resource, origin) in [(RLIMIT_AS, "ulimit -v"), (RLIMIT_DATA, "ulimit -d")] {
             var value = rlimit()
             guard getrlimit(__rlimit_resource_t(resource.rawValue), &value) == 0,
                 Int(clamping: value.rlim_cur) <= lowest.bytes
@@ -33,8 +35,6 @@ package struct MemoryLimit: CustomStringConvertible {
     }()
 
     package var description: String { "\(bytes >> 20) MiB (\(origin))" }
-
-    private static var isOnWorker: Bool { environmentVariable("MILLRACE_WORKER") != nil }
 
     private static func text(of path: String) -> String {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceGraph
 internal import MillraceRuntime
 internal import SQLValues
 internal import Synchronization
@@ -61,6 +62,9 @@ package enum OutOfMemory {
         isExiting.store(false, ordering: .relaxed)
         isObserved.store(false, ordering: .relaxed)
         CrashReport.install { OutOfMemory.exit() }
+        // A worker sends this signal to a process that exceeds its limit.
+        if ProcessMemory.workerLimit != nil { signal(SIGXCPU) { _ in OutOfMemory.exit() } }
+        ProcessHeap.configure
     }
 
     /// Leaves the report to another process, which also survives a kill by the kernel.

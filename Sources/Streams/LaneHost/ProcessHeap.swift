@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import Glibc
+internal import MillraceGraph
 
 /// Keeps free memory in glibc's heaps small. Each thread has its own heap, and all of them count
 /// towards the process's limit. The Glibc module does not declare the functions of malloc.h.
@@ -10,37 +11,56 @@ package enum ProcessHeap {
             return
         }
         let mallopt = unsafeBitCast(symbol, to: (@convention(c) (Int32, Int32) -> Int32).self)
-        let (mmapThreshold, trimThreshold): (Int32, Int32) = (-3, -1)
-        _ = (mallopt(mmapThreshold, 3 << 20), mallopt(trimThreshold, 32 << 20))
+        let trimThreshold: Int32 = -1
+        let mmapThreshold: Int32 = -3
+        let arenaMax: Int32 = -8
+
+        // `ulimit -d` counts each thread's heap at its largest size. Only the main heap shrinks.
+        let isTight = dataLimit ?? .max < 1 << 30
+        if isTight { _ = mallopt(arenaMax, 1) }
+        _ = mallopt(mmapThreshold, isTight ? 1 << 20 : 3 << 20)
+        _ = mallopt(trimThreshold, 32 << 20)
     }()
 
-    /// The part of a budget that is safe to use now. `RLIMIT_DATA` also counts what the heaps have
-    /// given back, so the budget falls to an eighth as the process approaches that limit.
+    /// The part of a budget that is safe to use now. It falls to an eighth as the process
+    /// approaches its limit.
     package static func share(of budget: Int) -> Int {
-        var limit = rlimit()
-        guard getrlimit(__rlimit_resource_t(RLIMIT_DATA.rawValue), &limit) == 0,
-            limit.rlim_cur != rlim_t.max, let used = dataBytes()
-        else { return budget }
-        let share = (0.85 - Double(used) / Double(limit.rlim_cur)) * 4
-        return Int(Double(budget) * min(max(share, 0.125), 1))
+        func use(of limit: Int?, _ field: String) -> Double {
+            limit.map { Double(bytes(field)) / Double($0) } ?? 0
+        }
+        let resident = use(of: ProcessMemory.workerLimit, "RssAnon:")
+        if resident > 0.6 { trim() }
+
+        let used = max(use(of: dataLimit, "VmData:"), resident)
+        return Int(Double(budget) * min(max((0.85 - used) * 4, 0.125), 1))
     }
 
-    private static func dataBytes() -> Int? {
-        guard let file = fopen("/proc/self/status", "re") else { return nil }
+    private static var dataLimit: Int? {
+        var limit = rlimit()
+        let isKnown = getrlimit(__rlimit_resource_t(RLIMIT_DATA.rawValue), &limit) == 0
+        return isKnown ? Int(exactly: limit.rlim_cur) : nil
+    }
+
+    /// A size in `/proc/self/status`, or 0.
+    private static func bytes(_ field: String) -> Int {
+        guard let file = fopen("/proc/self/status", "re") else { return 0 }
         defer { fclose(file) }
+
         var line = [CChar](repeating: 0, count: 256)
         while fgets(&line, Int32(line.count), file) != nil {
-            guard strncmp(line, "VmData:", 7) == 0 else { continue }
-            return strtol(Array(line.dropFirst(7)), nil, 10) << 10
+            guard strncmp(line, field, field.utf8.count) == 0 else { continue }
+            return strtol(Array(line.dropFirst(field.utf8.count)), nil, 10) << 10
         }
-        return nil
+        return 0
     }
 
     /// Returns free memory to the system, once the caller has had time to release its own.
     package static func trimSoon() {
-        DispatchQueue.global().asyncAfter(deadline: .now() + 1) {
-            guard let symbol = dlsym(nil, "malloc_trim") else { return }
-            _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
-        }
+        DispatchQueue.global().asyncAfter(deadline: .now() + 1) { trim() }
+    }
+
+    private static func trim() {
+        guard let symbol = dlsym(nil, "malloc_trim") else { return }
+        _ = unsafeBitCast(symbol, to: (@convention(c) (Int) -> Int32).self)(0)
     }
 }

@@ -27,11 +27,19 @@ def is_exhausted() -> bool:
     return False
 
 
+def lowest_limit() -> tuple[int, str]:
+    """The bytes that this process may use, and the origin of that limit."""
+    limits = [
+        (int(os.environ.get("MILLRACE_MEMORY_MAX_BYTES", "0")), "millrace.worker.memory.max.bytes"),
+        (resource.getrlimit(resource.RLIMIT_DATA)[0], "ulimit -d"),
+        (resource.getrlimit(resource.RLIMIT_AS)[0], "ulimit -v"),
+        (os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), "the machine's memory"),
+    ]
+    return min(limit for limit in limits if limit[0] > 0)
+
+
 def describe_limit() -> str:
-    data = "millrace.worker.memory.max.bytes" if os.environ.get("MILLRACE_WORKER") else "ulimit -d"
-    limits = [(resource.getrlimit(resource.RLIMIT_DATA)[0], data), (resource.getrlimit(resource.RLIMIT_AS)[0], "ulimit -v")]
-    limits = [limit for limit in limits if limit[0] != resource.RLIM_INFINITY]
-    size, origin = min(limits, default=(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), "the machine's memory"))
+    size, origin = lowest_limit()
     return f"{size >> 20} MiB ({origin})"
 
 

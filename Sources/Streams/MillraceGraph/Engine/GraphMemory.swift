@@ -53,9 +53,15 @@ struct GraphTooLarge: Error, CustomStringConvertible {
 
 /// Finds out how much memory this process may use.
 package enum ProcessMemory {
-    /// The least of the physical memory, the resource limits and the cgroup limits, in bytes.
+    /// `millrace.worker.memory.max.bytes`, if a worker enforces it on the memory that is in use.
+    package static let workerLimit = getenv("MILLRACE_MEMORY_MAX_BYTES").flatMap {
+        Int(String(cString: $0))
+    }
+
+    /// The least of the physical memory and the limits of the worker, `ulimit` and cgroups.
     package static func limit() -> Int {
         var limits = [sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))]
+        limits += [workerLimit].compactMap(\.self)
         for resource in [RLIMIT_DATA, RLIMIT_AS] {
             var value = rlimit()
             guard getrlimit(__rlimit_resource_t(resource.rawValue), &value) == 0 else { continue }

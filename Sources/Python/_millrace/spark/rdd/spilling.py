@@ -5,12 +5,12 @@ import heapq
 import mmap
 import os
 import pickle
-import resource
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 from typing import Any
 
+from _millrace.spark.memory import lowest_limit
 from _millrace.spark.rdd.blocks import encode
 
 PIECE_MAX = 8192
@@ -34,8 +34,7 @@ class Memory:
     @classmethod
     def set_limit(cls) -> None:
         """The memory of loaded modules and broadcasts is outside the budget."""
-        allowed = resource.getrlimit(resource.RLIMIT_DATA)[0]
-        cls.limit = min(resident_bytes() + cls.budget, allowed // 2 if allowed > 0 else 1 << 62)
+        cls.limit = min(resident_bytes() + cls.budget, lowest_limit()[0] // 2)
 
 
 def resident_bytes() -> int:
