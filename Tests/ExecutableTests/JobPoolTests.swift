@@ -145,7 +145,7 @@ struct JobPoolTests {
                 echo "I am $(id -un), in $PWD"
                 cat \(secret) && echo "I have the key"
                 echo "descriptors: $(ls /proc/self/fd | wc -l)"
-                echo "memory: $(ulimit -d)"
+                echo "memory: $((MILLRACE_MEMORY_MAX_BYTES / 1024))"
                 echo "$MILLRACE_BOOTSTRAP_SERVER"; head -1 "$MILLRACE_CA"
                 trap 'echo bye; exit 0' TERM
                 while :; do sleep 0.1; done

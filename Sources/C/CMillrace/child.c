@@ -139,6 +139,10 @@ pid_t millrace_start_child(const millrace_child *child, int *error, const char *
     return -1;
 }
 
+int millrace_contains_ignoring_case(const char *text, const char *part) {
+    return strcasestr(text, part) != NULL;
+}
+
 int millrace_process_descriptor(pid_t process) {
     return (int)syscall(SYS_pidfd_open, process, 0);
 }

@@ -226,7 +226,7 @@ static inline int millrace_x509_signs_code(X509 *certificate) {
 /// Checks a chain, leaf first, against certificates that are trusted each by itself. Null if it holds, else
 /// why it does not.
 static inline const char *millrace_x509_distrust(
-    X509 *const *chain, int count, X509 *const *trusted, int trusted_count) {
+    X509 *const *chain, int count, X509 *const *trusted, int trusted_count, int ignores_time) {
     X509_STORE *store = X509_STORE_new();
     X509_STORE_CTX *context = X509_STORE_CTX_new();
     STACK_OF(X509) *others = sk_X509_new_null();
@@ -236,6 +236,7 @@ static inline const char *millrace_x509_distrust(
     const char *why = "no memory";
     if (ok && X509_STORE_CTX_init(context, store, chain[0], others)) {
         X509_STORE_CTX_set_flags(context, X509_V_FLAG_PARTIAL_CHAIN);
+        if (ignores_time) X509_STORE_CTX_set_flags(context, X509_V_FLAG_NO_CHECK_TIME);
         int held = X509_verify_cert(context) == 1;
         why = held ? NULL : X509_verify_cert_error_string(X509_STORE_CTX_get_error(context));
     }

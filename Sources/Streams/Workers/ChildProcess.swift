@@ -12,7 +12,10 @@ struct ChildPlan: Sendable {
     var directory: String
     /// Nil: the worker's own rights.
     var user: JobUser?
-    var memoryMax: Int
+    /// Nil without a memory limit.
+    var memory: MemoryWatch?
+    /// `RLIMIT_DATA` in bytes, or 0. Unlike `memory`, it also counts reserved address space.
+    var dataLimit = 0
     var processors: Int
     /// Of the worker's processors, the first that it may use.
     var firstProcessor: Int
@@ -96,6 +99,7 @@ final class ChildProcess: Sendable {
             if case .starting(let signal?) = state { kill(id, signal) }
             state = .running(id)
         }
+        plan.memory?.add(id)
         let watch = millrace_process_descriptor(id)
         if watch >= 0 {
             Self.read(ends[0], until: watch, lines)
@@ -107,11 +111,13 @@ final class ChildProcess: Sendable {
         state.withLock { $0 = .ended }
         let status = millrace_end_group(id)
         let signal = status & 0x7F
+        if status != 0, plan.memory?.hasReachedLimit(id) == true { return .memoryLimit(signal: signal) }
         return signal == 0 ? .code(status >> 8 & 0xFF) : .signal(signal)
     }
 
     private static func start(_ plan: ChildPlan, output: Int32) -> Result<Int32, PoolError> {
         var plan = plan
+        plan.environment["MILLRACE_MEMORY_MAX_BYTES"] = plan.memory.map { "\($0.limit)" }
         let keyPipe = plan.key.map(filledPipe)
         if let keyPipe {
             guard keyPipe >= 0 else {
@@ -141,7 +147,7 @@ final class ChildProcess: Sendable {
                         child.output = output
                         child.user = plan.user.map { Int64($0.user) } ?? -1
                         child.group = plan.user.map { Int64($0.group) } ?? -1
-                        child.memory = UInt64(max(plan.memoryMax, 0))
+                        child.memory = UInt64(max(plan.dataLimit, 0))
                         child.processors = Int32(clamping: plan.processors)
                         child.first_processor = Int32(clamping: plan.firstProcessor)
                         return millrace_start_child(&child, &error, &step)

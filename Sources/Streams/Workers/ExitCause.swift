@@ -6,6 +6,8 @@ package enum ProcessExit: Equatable, Sendable {
     case code(Int32)
     case signal(Int32)
     case notStarted(String)
+    /// The process or a descendant has reached the worker's limit. The signal is 0 after an exit.
+    case memoryLimit(signal: Int32)
 }
 
 /// Collects the cause of a process's exit from its output.
@@ -18,6 +20,8 @@ package struct ExitCause: Sendable {
         var isProgram: Bool
         /// Whether the kernel has killed a process for lack of memory while this one ran.
         var hasKernelKilled: Bool
+        /// Describes the worker's disk, if it is full.
+        var diskProblem: String?
 
         package init(memoryMax: Int = 0, isProgram: Bool = false, hasKernelKilled: Bool = false) {
             (self.memoryMax, self.isProgram) = (memoryMax, isProgram)
@@ -39,6 +43,7 @@ package struct ExitCause: Sendable {
     ]
 
     private static let errorPrefix = "millrace: error: "
+    private static let limitSetting = "millrace.worker.memory.max.bytes"
 
     private var lastLine: String?
     /// A PySpark job's own report that it has run out of memory.
@@ -135,9 +140,18 @@ package struct ExitCause: Sendable {
 
     /// Describes the exit in one line.
     package func describe(_ exit: ProcessExit, in context: Context = Context()) -> String {
+        let cause = cause(of: exit, in: context)
+        return context.diskProblem.map { "\($0) (\(cause))" } ?? cause
+    }
+
+    private func cause(of exit: ProcessExit, in context: Context) -> String {
         let memoryMax = context.memoryMax
         switch exit {
         case .notStarted(let why): return why
+        case .memoryLimit(signal: 0):
+            if let memoryError, memoryError.contains(Self.limitSetting) { return memoryError }
+            return "out of memory: a process of the job has reached the limit of "
+                + "\(memoryMax >> 20) MiB (\(Self.limitSetting)): \(lastLine ?? "raise it")"
         case .code(0): return "exited with code 0"
         case .code(let code):
             if let memoryError { return memoryError }
@@ -150,14 +164,16 @@ package struct ExitCause: Sendable {
                 + "container had no memory left; give it more, or run fewer processes on it"
         case .signal(SIGKILL):
             return "killed by signal 9 (SIGKILL), possibly by the out-of-memory killer"
-        case .signal where isOutOfMemory && context.isProgram:
+        case .signal where isOutOfMemory && context.isProgram,
+            .memoryLimit where context.isProgram:
             let limit =
                 memoryMax > 0
                 ? "the limit of \(memoryMax >> 20) MiB (millrace.worker.memory.max.bytes)"
                 : "the host's limit"
             return "out of memory in the Python program: \(limit) is reached. collect() and "
                 + "toPandas() hold all rows in the program; aggregate first, or raise the limit"
-        case .signal where isOutOfMemory:
+        case .signal where isOutOfMemory,
+            .memoryLimit:
             let advice =
                 memoryMax > 0
                 ? "the limit of \(memoryMax >> 20) MiB per process; raise "

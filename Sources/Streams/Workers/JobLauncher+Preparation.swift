@@ -15,6 +15,7 @@ extension JobLauncher {
         let folder: JobFolder
         let program: String
         do throws(PoolError) {
+            try requireDiskSpace()
             program = try sqlProgram()
             folder = try JobFolder("\(settings.directory)/run/\(record.key)-\(number)", for: user)
         } catch {
@@ -27,7 +28,7 @@ extension JobLauncher {
                 "job-prepare", executables.file(record.executable),
                 record.isProgram ? "spark" : "sql", environments.path,
             ], environment: pipVariables.merging(variables(in: folder)) { $1 },
-            directory: folder.path, user: user, memoryMax: settings.memoryMax,
+            directory: folder.path, user: user, memory: memory,
             processors: settings.processors, firstProcessor: number * settings.processors)
         let output = LogTail(bytesPerLine: LogTail.longLineBytesMax)
         let (environments, user, post) = (environments, user, post)

@@ -1,6 +1,7 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceConfig
+internal import MillraceNet
 
 /// A process that the worker has started.
 struct LaunchedProcess {
@@ -47,6 +48,7 @@ struct JobLauncher {
     let jobLogin: JobLogin?
     let user: JobUser?
     let poolKey: PoolKey?
+    let memory: MemoryWatch?
     let executables: ExecutableFolder
     let states: StateDirectories
     var environments: PythonEnvironments
@@ -66,6 +68,7 @@ struct JobLauncher {
         let owner = user.map { (user: $0.user, group: $0.group) }
         let path = "\(settings.directory)/run/\(record.key)-\(number)"
         do throws(PoolError) {
+            try requireDiskSpace()
             if record.isBundle {
                 command = [try sqlProgram(), record.isProgram ? "spark-job" : "job-run"] + command
             }
@@ -82,11 +85,12 @@ struct JobLauncher {
         } catch {
             token?.revoke()
             JobFolder.remove(path)
-            post(.cannotStart(number, "\(error)"))
+            // Unlike other obstacles, a full disk is checked again.
+            let isFull = Self.diskProblem(of: settings) != nil
+            post(isFull ? .ended(number, "\(error)") : .cannotStart(number, "\(error)"))
             return nil
         }
         log.info("starting job process", ["job": "\(record.key)", "process": LogValue(number)])
-        let (log, post, memoryMax) = (log, post, settings.memoryMax)
         var plan = plan(number, record, folder, command: command)
         // Executables of older versions reject flags that they do not know.
         plan.environment["MILLRACE_STATE_DIR"] = state
@@ -95,24 +99,23 @@ struct JobLauncher {
         }
         plan.environment["MILLRACE_SECRETS_DIR"] = secrets?.path
         plan.environment["MILLRACE_SECRETS_ORIGIN"] = "\(settings.secretsDirectory)/\(record.name)"
-        if record.hasExecutors {
-            plan.environment["MILLRACE_JOB_PROCESSES"] = "\(record.processes)"
-            plan.environment["MILLRACE_JOB_ROLE"] = isExecutor ? "executor" : "driver"
-            plan.key = poolKey?.key(ofJob: record.name)
-        }
+        if record.hasExecutors { addRole(to: &plan, of: record, isExecutor: isExecutor) }
         if let copy = login?.copy, let jobLogin {
             let file = "\(copy.path)/\(LaunchedProcess.tokenFileName)"
             plan.environment.merge(jobLogin.environment(tokenFile: file)) { $1 }
         }
         LaunchedProcess.refresh(secrets, of: record.key, log: log)
         let kernelKills = ExitCause.kernelKills()
-        let process = ChildProcess(plan, lines: { tail.add($0, of: number) }) { exit in
+        let process = ChildProcess(plan, lines: { tail.add($0, of: number) }) {
+            [log, post, settings] exit in
+            var context = ExitCause.Context(
+                memoryMax: settings.memoryMax, isProgram: record.isProgram,
+                hasKernelKilled: ExitCause.kernelKills() > kernelKills)
+            if exit != .code(0) { context.diskProblem = Self.diskProblem(of: settings) }
+
             token?.revoke()
             secrets?.remove()
             folder.remove()
-            let context = ExitCause.Context(
-                memoryMax: memoryMax, isProgram: record.isProgram,
-                hasKernelKilled: ExitCause.kernelKills() > kernelKills)
             let how = tail.end(of: number, exit, in: context)
             log.info(
                 "job process exited",
@@ -122,6 +125,12 @@ struct JobLauncher {
         return LaunchedProcess(
             job: record.key, process: process, environment: environment, secrets: secrets,
             login: login)
+    }
+
+    private func addRole(to plan: inout ChildPlan, of record: JobRecord, isExecutor: Bool) {
+        plan.environment["MILLRACE_JOB_PROCESSES"] = "\(record.processes)"
+        plan.environment["MILLRACE_JOB_ROLE"] = isExecutor ? "executor" : "driver"
+        plan.key = poolKey?.key(ofJob: record.name)
     }
 
     /// What the exit of a process means for its job.
@@ -135,6 +144,17 @@ struct JobLauncher {
             return .cannotStart(number, how)
         }
         return record.check == nil ? .ended(number, how) : .finished(number, failure: how)
+    }
+
+    /// Nil unless the worker's directory lacks the space that any job needs.
+    private static func diskProblem(of settings: WorkerSettings) -> String? {
+        guard DiskProbe.isFull(settings.directory, bytes: 4 << 20) else { return nil }
+        return "the disk of \(settings.directory) on worker \(settings.name) is full; free space "
+            + "there, or change millrace.worker.dir"
+    }
+
+    func requireDiskSpace() throws(PoolError) {
+        if let problem = Self.diskProblem(of: settings) { throw PoolError(problem) }
     }
 
     func sqlProgram() throws(PoolError) -> String {
@@ -191,7 +211,7 @@ struct JobLauncher {
         return ChildPlan(
             program: command[0], arguments: command.dropFirst() + arguments + record.arguments,
             environment: environment, directory: folder.path, user: user,
-            memoryMax: settings.memoryMax, processors: settings.processors,
+            memory: memory, processors: settings.processors,
             firstProcessor: number * settings.processors)
     }
 }

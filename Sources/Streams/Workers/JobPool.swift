@@ -152,9 +152,13 @@ package struct JobPool: Sendable {
         let topic = JobTopics(job).status
         guard let told = try await TopicReading.newest(of: topic, client, admin) else { return nil }
         // What cannot be read is another version's.
-        return told.filter { !$0.key.hasPrefix(LaneSample.keyPrefix) }.values
+        return told.filter { Int32($0.key) != nil }.values
             .compactMap { try? LaneStatus.read($0) }.sorted { $0.lane < $1.lane }
-            .map { report in
+            .map { stored in
+                var report = stored
+                let heartbeat = try? told[LaneHeartbeat.key(report.lane)].map(LaneHeartbeat.read)
+                heartbeat?.renew(&report)
+
                 guard let query = report.query, let bytes = told[QueryOutline.key(report.lane)],
                     let outline = try? QueryOutline.read(bytes),
                     (outline.name, outline.submitted) == (query.name, query.submitted)

@@ -15,6 +15,9 @@ struct JobReadiness {
     var phase: Phase
     /// Why a process could not start, until one has run stably.
     var startFailure: String?
+    /// When a job that has left this worker in a crash loop may return.
+    private(set) var returnAt: Instant?
+    private var departures = 0
     /// When the next preparation may start; nil if it need not wait.
     var retryAt: Instant?
     /// Why the last preparation has failed.
@@ -28,6 +31,20 @@ struct JobReadiness {
     var obstacle: String? { preparationFailure ?? startFailure }
 
     mutating func succeed() { (phase, preparationFailure, failures) = (.ready, nil, 0) }
+
+    /// Makes the job avoid this worker, for ten minutes and then twice as long each time.
+    mutating func leave(after crash: String, at now: Instant, _ settings: WorkerCore.Settings) {
+        startFailure = crash
+        guard returnAt == nil else { return }
+
+        returnAt = now + settings.goodAfter * 10 * (1 << min(departures, 7))
+        departures += 1
+    }
+
+    mutating func allowReturn() {
+        startFailure = nil
+        returnAt = nil
+    }
 
     mutating func fail(
         _ cause: String, of record: JobRecord, at now: Instant, _ settings: WorkerCore.Settings

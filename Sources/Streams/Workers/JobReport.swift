@@ -4,9 +4,6 @@ internal import MillraceClientCore
 
 /// What a worker tells of a job: a record of `__millrace_status`.
 package struct JobReport: Codable, Equatable, Sendable {
-    /// Of what it tells.
-    package static let linesMax = LogTail.linesMax
-
     package var job: String
     /// `NAME@RUN`, as the group of the workers has it.
     package var worker: String
@@ -20,12 +17,26 @@ package struct JobReport: Codable, Equatable, Sendable {
     package var written: Int
     /// Milliseconds since 1970.
     package var time: Int64
+    /// When `state` last changed. Workers before 0.5.0 do not report it.
+    package var changedAt: Int64?
+    /// True if the job's log topic has `lines` too.
+    package var isLogStored: Bool?
 
     /// The worker's name as its settings have it.
     package var workerName: String { String(worker.prefix { $0 != "@" }) }
 
     /// Whether the worker could not read the job's record, as happens with an older version.
     var isOfUnreadableRecord: Bool { state.isRefused && submitted == nil }
+}
+
+extension JobReport {
+    /// Stands for a worker that no longer runs the job.
+    package init(job: String, formerWorker: String) {
+        self.init(
+            job: job, worker: formerWorker,
+            state: JobHere(wanted: 0, running: 0, restarts: 0, isRefused: false), lines: [],
+            written: 0, time: 0)
+    }
 }
 
 /// Writes what a worker has to tell, as often as it is good for the cluster.
@@ -40,6 +51,7 @@ struct JobReports {
         var submitted: Int64?
         var tail: LogTail.Lines
         var time: Instant
+        var changedAt: Int64?
     }
 
     private let worker: String
@@ -67,8 +79,8 @@ struct JobReports {
             let tail = new ?? last?.tail ?? LogTail.Lines()
             let report = JobReport(
                 job: job, worker: worker, state: state, submitted: submitted, lines: tail.last,
-                written: tail.count, time: time.rawValue)
-            told[job] = Told(state: state, submitted: submitted, tail: tail, time: now)
+                written: tail.count, time: time.rawValue, changedAt: isOther ? time.rawValue : last?.changedAt, isLogStored: tail.isStored)
+            told[job] = Told(state: state, submitted: submitted, tail: tail, time: now, changedAt: report.changedAt)
             // All in it can be written.
             if let bytes = try? PoolJSON.bytes(report) { records.append(record(job, bytes)) }
         }

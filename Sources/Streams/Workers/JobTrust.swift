@@ -13,7 +13,7 @@ struct JobTrust {
     init(authority: TrustStore) { (allowsUnsigned, self.authority) = (false, authority) }
 
     /// - Throws: why the job does not run here.
-    func check(_ record: JobRecord) throws(PoolError) {
+    func check(_ record: JobRecord, acceptsExpired: Bool = false) throws(PoolError) {
         guard !allowsUnsigned else { return }
         guard let authority else {
             throw PoolError("cannot verify job signatures: set millrace.ssl.ca.file on the worker")
@@ -28,7 +28,7 @@ struct JobTrust {
         }
         do throws(NetError) {
             _ = try CodeSignature(certificates: Array(certificate.utf8), signature: signature)
-                .check(record.statement, authority: authority.source, password: authority.password)
+                .check(record.statement, authority: authority.source, password: authority.password, acceptsExpired: acceptsExpired)
         } catch { throw PoolError("job signature verification failed: \(error)") }
     }
 }

@@ -48,6 +48,7 @@ final class LaneMetrics: Sendable {
                 var watch = TopicWatch(topic: JobTopics(job).status, client: client, log: nil) {
                     [weak self] news in self?.take(news, of: job)
                 }
+                watch.startsWithAll = false
                 watch.currentClient = { [weak self] in self?.state.withLock { $0.logins[job] } }
                 state.watches[job] = Task { [watch] in await watch.run() }
             }
@@ -55,16 +56,17 @@ final class LaneMetrics: Sendable {
     }
 
     private func take(_ news: TopicWatch.News, of job: String) {
-        switch news {
-        case .all(let all): for bytes in all.values { note(bytes, of: job) }
-        case .changed(_, let bytes?): note(bytes, of: job)
-        case .changed(_, nil): break
-        }
-    }
+        guard case .changed(let key, let bytes?) = news else { return }
 
-    private func note(_ bytes: [UInt8], of job: String) {
         // What cannot be read is another version's.
-        guard let status = try? LaneStatus.read(bytes) else { return }
+        if key.hasPrefix(LaneHeartbeat.keyPrefix), let heartbeat = try? LaneHeartbeat.read(bytes) {
+            return state.withLock { state in
+                guard var report = state.lanes[job]?[heartbeat.lane] else { return }
+                heartbeat.renew(&report)
+                state.lanes[job]?[heartbeat.lane] = report
+            }
+        }
+        guard Int32(key) != nil, let status = try? LaneStatus.read(bytes) else { return }
         let lane = Lane(job: job, number: status.lane)
         let isNew = state.withLock { state in
             // It may have ended while this was read.
@@ -169,6 +171,16 @@ final class LaneMetrics: Sendable {
         }
         gauge("stopped", "1 while the lane is stopped by an error and retrying, otherwise 0.") {
             $0.stoppedBy == nil ? 0 : 1
+        }
+        gauge("blocked_seconds", "Time for which a commit has been blocked, or 0.") {
+            $0.stoppedBy == nil ? Double($0.blockedMs) / 1000 : 0
+        }
+        gauge("report_age_seconds", "Time since the lane's last status report.") {
+            let age = RunningWorker.now().timestamp.rawValue &- $0.at.rawValue
+            return $0.isComplete == true ? 0 : Double(age) / 1000
+        }
+        gauge("future_watermark", "1 while a watermark is over an hour ahead, otherwise 0.") {
+            $0.futureWatermark == nil ? 0 : 1
         }
         gauge("restarts", "Restarts of the lane in its current process.") { Double($0.restarts) }
     }

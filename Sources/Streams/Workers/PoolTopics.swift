@@ -17,7 +17,7 @@ package enum PoolTopics {
     /// Makes those that are missing.
     static func make(_ admin: Admin) async throws(ClientError) {
         // The newest segment is never compacted: what was overwritten goes once it is full.
-        let sizes = [(executables, 64), (jobs, 1), (status, 8)]
+        let sizes = [(executables, 64), (jobs, 1), (status, 1)]
         let topics = sizes.map { name, megabytes in
             NewTopic(
                 name, partitions: 1,
@@ -42,16 +42,16 @@ package enum PoolTopics {
 struct TopicReading {
     private let consumer: Consumer
 
-    /// - Parameter isFollowed: it is read on behind its end.
+    /// - Parameter maxWaitMs: How long a fetch at the end waits for records.
     init(
         _ topic: String, _ client: ClientSettings, from start: StartPosition = .earliest,
-        isFollowed: Bool = false
+        maxWaitMs: Int32 = 10
     ) async throws(ClientError) {
         var settings = ConsumerSettings()
         settings.reset = .earliest
         settings.bufferBytes = 8 << 20
         // The end is known once a fetch there came back with nothing.
-        if !isFollowed { settings.maxWaitMs = 10 }
+        settings.maxWaitMs = maxWaitMs
         // Whoever changes a job does so in a transaction, which another one may have ended.
         settings.isolation = .readCommitted
         consumer = try await Consumer.open(client, settings)
@@ -95,6 +95,15 @@ struct TopicReading {
         }
     }
 
+    /// Reads to the end, and returns the last value of each key.
+    func newestValues(timeout: Duration) async throws(ClientError) -> [String: [UInt8]] {
+        var values: [String: [UInt8]] = [:]
+        try await readAll(patience: timeout) { record in
+            if let key = record.key { values[String(decoding: key, as: UTF8.self)] = record.value }
+        }
+        return values
+    }
+
     func close() async { await consumer.close() }
 
     /// The newest value under each key of a topic; nil if there is no such topic.
@@ -112,12 +121,9 @@ struct TopicReading {
         guard code == ErrorCode.none else { return nil }
         try await waitForEnd(of: NamedPartition(topic, 0), client, admin)
         let reading = try await TopicReading(topic, client)
-        var values: [String: [UInt8]] = [:]
+        let values: [String: [UInt8]]
         do throws(ClientError) {
-            try await reading.readAll(patience: client.requestTimeout) { record in
-                guard let key = record.key else { return }
-                values[String(decoding: key, as: UTF8.self)] = record.value
-            }
+            values = try await reading.newestValues(timeout: client.requestTimeout)
         } catch {
             await reading.close()
             throw error

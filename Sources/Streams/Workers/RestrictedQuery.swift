@@ -32,7 +32,7 @@ package struct RestrictedQuery: Sendable {
         let plan = ChildPlan(
             program: try SQLProgram.path(), arguments: ["restricted"] + arguments,
             environment: environment.merging(["SWIFT_BACKTRACE": "enable=no"]) { $1 },
-            directory: ".", memoryMax: memoryMax, processors: 0, firstProcessor: 0)
+            directory: ".", dataLimit: memoryMax, processors: 0, firstProcessor: 0)
         let (outputs, writer) = AsyncStream<Output>.makeStream()
         let taken = DispatchSemaphore(value: 0)
         let child = ChildProcess(

@@ -39,7 +39,7 @@ struct RunningWorker {
     /// Processes that wait for their token.
     private var starting: [Int: (record: JobRecord, isExecutor: Bool)] = [:]
     private var refreshSecretsAt = Instant.zero
-    private var tails: [String: LogTail] = [:]
+    private var outputs: JobOutputs
     /// By job; those that can be read.
     private var records: [String: JobRecord] = [:]
     /// When this worker clears up for all; nil: another one does it.
@@ -53,7 +53,7 @@ struct RunningWorker {
     private var sticky: Set<Int> = []
 
     init(
-        _ settings: WorkerSettings, identity: String, user: JobUser?, poolKey: PoolKey?,
+        _ settings: WorkerSettings, identity: String, user: JobUser?, poolKey: PoolKey?, memory: MemoryWatch?,
         client: ClientSettings, admin: Admin, pages: WorkerPages, lanes: LaneMetrics, log: Log,
         post: @escaping @Sendable (WorkerProcess.Event) -> Void
     ) {
@@ -63,17 +63,20 @@ struct RunningWorker {
         executables = ExecutableFolder(path: "\(settings.directory)/executables")
         jobLogin = JobLogin(settings, worker: client)
         launcher = JobLauncher(
-            settings: settings, client: client, jobLogin: jobLogin, user: user, poolKey: poolKey,
+            settings: settings, client: client, jobLogin: jobLogin, user: user, poolKey: poolKey, memory: memory,
             executables: executables,
             states: StateDirectories(path: "\(settings.directory)/state"),
             environments: PythonEnvironments(path: "\(settings.directory)/environments"), log: log,
             post: post)
+        outputs = JobOutputs(.init(client: client, admin: admin, login: jobLogin, log: log))
         core = WorkerCore(name: identity)
         reports = JobReports(worker: identity)
     }
 
     mutating func start() async throws(ClientError) {
-        producer = try await Producer.open(client)
+        var compressed = ProducerSettings()
+        compressed.codec = .gzip
+        producer = try await Producer.open(client, compressed)
         try await join()
     }
 
@@ -88,10 +91,11 @@ struct RunningWorker {
         let now = Self.now()
         let last = reports.records(
             [:], at: now.instant, now.timestamp, submitted: { _ in nil }, lines: { _ in nil })
-        return { [producer, leaving] in
+        return { [producer, leaving, outputs] in
             // What cannot be told any more is cleared up by the others.
             try? await producer?.enqueue(last)
             await producer?.close()
+            await outputs.finish()
             await leaving?.value
         }
     }
@@ -118,6 +122,7 @@ struct RunningWorker {
             return isDone
         case .jobs(.changed(let job, let record)):
             records[job] = nil
+            pages.showSignature(of: job, expiring: nil)
             if record == nil { keys?.remove(job) } else { keys?.insert(job) }
             removeUnusedFiles()
             return await step(.job(job, record.map { entry(job, $0) }))
@@ -192,7 +197,8 @@ struct RunningWorker {
         }
         clean(at: now.instant)
         refreshSecrets(at: now.instant)
-        let (tails, states) = (tails, core.states)
+        outputs.store(for: keys ?? [])
+        let states = core.states
         markFinishedJobs(states)
         claimDrivers()
         recordReadiness()
@@ -201,7 +207,7 @@ struct RunningWorker {
             shown = states
             pages.show(
                 states.filter { !JobRecord.isCheckKey($0.key) && !$0.value.isStandby },
-                gone: tails.keys.filter { !JobRecord.isCheckKey($0) })
+                gone: outputs.jobs)
         }
         let running = children.values.filter { !JobRecord.isCheckKey($0.job) }.compactMap { child in
             child.process.id.map { (child.job, $0) }
@@ -214,7 +220,7 @@ struct RunningWorker {
         lanes.follow(Dictionary(grouping: running, by: \.0).mapValues { $0.map(\.1) }, as: logins)
         let due = reports.records(
             states, at: now.instant, now.timestamp, submitted: { records[$0]?.submitted },
-            lines: { tails[$0]?.takeChanged() })
+            lines: outputs.takeChanged)
         if !due.isEmpty, let producer {
             // What is lost of it is told again with the next change.
             try? await producer.enqueue(due)
@@ -350,6 +356,9 @@ struct RunningWorker {
         do throws(PoolError) {
             let record = try JobRecord(bytes, key: job)
             records[job] = record
+            if record.check == nil, !settings.allowsUnsigned {
+ pages.showSignature(of: job, expiring: record.signatureExpiry)
+}
             try JobTrust(settings).check(record)
             guard !record.isAbandoned(at: Self.now().timestamp.rawValue) else {
                 throw PoolError("the upgrade check is over a day old; check the hosts' clocks")
@@ -374,8 +383,7 @@ struct RunningWorker {
             switch effect {
             case .fetch(let record): fetch(record)
             case .prepare(let number, let record):
-                let tail = tails[record.key] ?? LogTail()
-                tails[record.key] = tail
+                let tail = outputs.tail(for: record)
                 preparations[number] = (record, launcher.prepare(number, record, output: tail))
             case .start(let number, let record): launch(number, record, isExecutor: false)
             case .startExecutor(let number, let record): launch(number, record, isExecutor: true)
@@ -439,11 +447,7 @@ struct RunningWorker {
     private mutating func start(
         _ number: Int, _ record: JobRecord, _ token: JobToken?, isExecutor: Bool
     ) {
-        // The output of a check is its result, so each check starts with an empty tail.
-        let tail =
-            record.check == nil
-            ? tails[record.key] ?? LogTail() : LogTail(bytesPerLine: LogTail.longLineBytesMax)
-        tails[record.key] = tail
+        let tail = outputs.tail(for: record)
         children[number] = launcher.start(
             number, record, isExecutor: isExecutor, token: token,
             environment: environments[record.executable], output: tail)

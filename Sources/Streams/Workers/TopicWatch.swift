@@ -19,6 +19,9 @@ struct TopicWatch: Sendable {
     let tell: @Sendable (News) -> Void
     /// Overrides `client` for each attempt, for credentials that change.
     var currentClient: (@Sendable () -> ClientSettings?)?
+    /// Otherwise the existing records arrive as changes. Fetches can then wait longer, because no
+    /// empty one needs to show the end.
+    var startsWithAll = true
 
     /// Follows it until the task is cancelled.
     func run() async {
@@ -36,17 +39,16 @@ struct TopicWatch: Sendable {
 
     private func follow() async throws(ClientError) {
         let client = currentClient?() ?? client
-        let reading = try await TopicReading(topic, client, isFollowed: true)
+        let reading = try await TopicReading(topic, client, maxWaitMs: startsWithAll ? 500 : 5000)
         do throws(ClientError) {
-            var all: [String: [UInt8]] = [:]
-            try await reading.readAll(patience: client.requestTimeout) { record in
-                if let key = record.key {
-                    all[String(decoding: key, as: UTF8.self)] = record.value
-                }
+            if startsWithAll {
+                tell(.all(try await reading.newestValues(timeout: client.requestTimeout)))
             }
-            tell(.all(all))
             while !Task.isCancelled {
-                for record in try await reading.next() {
+                let records = try await reading.next(timeout: .seconds(10))
+                let newest = Dictionary(records.map { ($0.key, $0.offset) }) { $1 }
+
+                for record in records where startsWithAll || newest[record.key] == record.offset {
                     guard let key = record.key else { continue }
                     tell(.changed(String(decoding: key, as: UTF8.self), record.value))
                 }

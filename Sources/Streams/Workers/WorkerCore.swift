@@ -167,7 +167,7 @@ package struct WorkerCore {
                 state.finished = 0
             }
         } else {
-            let failure = state.readiness.startFailure
+            let failure = state.readiness.returnAt == nil ? state.readiness.startFailure : nil
             state = JobState(entry: entry)
             // A rescale does not move the job back to a worker that it has left.
             if case .accepted(let new) = entry, new.failsOn.contains(name), share(of: new) == 0 {
@@ -226,6 +226,11 @@ package struct WorkerCore {
         state.lifetime = now - process.since
         if state.lifetime >= settings.goodAfter { state.failures = 0 }
         if now >= state.notBefore { state.crashes += 1 }
+        if !dependsOnHost, state.crashes >= Self.crashLoopLength,
+            workers.count(where: process.record.mayRun) > 1
+        {
+            state.readiness.leave(after: how, at: now, settings)
+        }
         state.restarts += 1
         jobs[process.job] = state
         fail(process.job, process.isExecutor ? "executor: \(how)" : how, at: now)
@@ -270,7 +275,14 @@ package struct WorkerCore {
         }
         for (job, state) in jobs where now >= stableAt(job, state) ?? .distantFuture {
             jobs[job]?.crashes = 0
-            jobs[job]?.readiness.startFailure = nil
+            jobs[job]?.readiness.allowReturn()
+        }
+        for (job, state) in jobs where now >= state.readiness.returnAt ?? .distantFuture {
+            jobs[job]?.readiness.allowReturn()
+            if case .accepted(let record) = state.entry, share(of: record) == 0 {
+                jobs[job]?.crashes = 0
+                jobs[job]?.failures = 0
+            }
         }
         for (job, state) in jobs where now >= state.readiness.retryAt ?? .distantFuture {
             jobs[job]?.readiness.retryAt = nil
@@ -408,6 +420,7 @@ package struct WorkerCore {
         for state in jobs.values where state.isPausing { next = min(next, state.notBefore) }
         for (job, state) in jobs { next = min(next, stableAt(job, state) ?? .distantFuture) }
         for state in jobs.values { next = min(next, state.readiness.retryAt ?? .distantFuture) }
+        for state in jobs.values { next = min(next, state.readiness.returnAt ?? .distantFuture) }
         return next
     }
 

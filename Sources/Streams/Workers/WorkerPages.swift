@@ -2,11 +2,13 @@ internal import MillraceBase
 internal import MillraceHTTP
 internal import MillraceNet
 internal import Settings
+internal import Synchronization
 
 /// A worker's HTTP port: whether it lives, and metrics for Prometheus.
 final class WorkerPages: Sendable {
     private let registry: MetricsRegistry
     private let server: HTTPServer?
+    private let signatureExpiries = Mutex<[String: Int64]>([:])
 
     init(
         _ address: NodeSettings.Address?, _ registry: MetricsRegistry, log: Log
@@ -60,6 +62,18 @@ final class WorkerPages: Sendable {
             "millrace_worker_job_refused", help: "1 if this worker rejected the job, otherwise 0.",
             labels
         ).set(state.isRefused ? 1 : 0)
+    }
+
+    /// - Parameter time: Seconds since 1970; nil removes the metric.
+    func showSignature(of job: String, expiring time: Int64?) {
+        signatureExpiries.withLock { $0[job] = time }
+        guard time != nil else { return }
+
+        registry.gauge(
+            "millrace_worker_job_signature_expiry_seconds",
+            help: "When the certificate of the job's signature expires, in Unix seconds.",
+            MetricsRegistry.labels(ofJob: job)
+        ) { [weak self] in self?.signatureExpiries.withLock { $0[job] }.map { Double($0) } }
     }
 
     func stop() { server?.stop() }

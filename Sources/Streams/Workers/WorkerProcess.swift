@@ -35,6 +35,7 @@ package final class WorkerProcess: Sendable {
     private let client: ClientSettings
     private let user: JobUser?
     private let poolKey: PoolKey?
+    private let memory: MemoryWatch?
     private let pages: WorkerPages
     private let lanes: LaneMetrics
     /// Its name among the living: of this run alone.
@@ -68,6 +69,7 @@ package final class WorkerProcess: Sendable {
             try JobFolder.makeShared("\(settings.directory)/\(folder)")
         }
         if let user { try JobFolder.checkWay(to: settings.directory, for: user) }
+        memory = settings.memoryMax > 0 ? try MemoryWatch(limit: settings.memoryMax) : nil
         let metrics = MetricsRegistry()
         pages = try WorkerPages(settings.http, metrics, log: log)
         lanes = LaneMetrics(client, metrics)
@@ -197,9 +199,10 @@ package final class WorkerProcess: Sendable {
             [
                 "name": "\(identity)", "directory": "\(settings.directory)",
                 "jobs_run_as": "\(user?.name ?? "the worker's own user")",
+                "cgroups": "\(memory?.usesCgroups == true)",
             ])
         var worker = RunningWorker(
-            settings, identity: identity, user: user, poolKey: poolKey, client: client,
+            settings, identity: identity, user: user, poolKey: poolKey, memory: memory, client: client,
             admin: admin, pages: pages, lanes: lanes, log: log, post: { post.yield($0) })
         try await worker.start()
         for await event in events {

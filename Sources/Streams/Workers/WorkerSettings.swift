@@ -299,7 +299,8 @@ package enum WorkerKeys {
           User that jobs run as. If it is empty and the worker runs as root, jobs run as
           `millrace-job`, or as `nobody` if that user does not exist.
         millrace.worker.memory.max.bytes|long|2147483648|read-only|[0,...]|medium
-          Maximum private memory of one job process. 0 means no limit.
+          Maximum private memory that one job process has in use. Reserved address space and mapped
+          files do not count. 0 means no limit.
         millrace.worker.processors|int|0|read-only|[0,...]|medium
           Number of processors that one job process can use. 0 means all.
         millrace.worker.cleaning.interval.ms|long|600000|read-only|[100,...]|low

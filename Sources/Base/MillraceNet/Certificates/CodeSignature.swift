@@ -45,10 +45,11 @@ package struct CodeSignature: Sendable, Equatable {
     ///   - text: what was signed.
     ///   - authority: the trusted CAs.
     ///   - password: of `authority`, if that is a PKCS#12 store.
+    ///   - acceptsExpired: whether the periods of validity are ignored.
     /// - Returns: the signer's certificate.
     /// - Throws: why it is not taken.
     package func check(
-        _ text: [UInt8], authority: PEMSource, password: String? = nil
+        _ text: [UInt8], authority: PEMSource, password: String? = nil, acceptsExpired: Bool = false
     ) throws(NetError) -> CertificateDescription {
         let chain = try PEM.certificates(PEM.normalized(certificates), "the signature")
         defer { for certificate in chain { X509_free(certificate) } }
@@ -57,7 +58,7 @@ package struct CodeSignature: Sendable, Equatable {
         defer { withExtendedLifetime(trusted) {} }
         let (links, anchors) = (chain.map(Optional.some), trusted.certificates.map(Optional.some))
         let distrust = millrace_x509_distrust(
-            links, Int32(clamping: links.count), anchors, Int32(clamping: anchors.count))
+            links, Int32(clamping: links.count), anchors, Int32(clamping: anchors.count), acceptsExpired ? 1 : 0)
         let signer = CertificateDescription(leaf)
         if let distrust {
             throw .tls("\(signer.subject) is not trusted: \(String(cString: distrust))")

@@ -17,6 +17,13 @@ package enum DiskProbe {
 
     /// Whether the directory lacks room for `bytes`.
     package static func isFull(_ directory: String, bytes: Int) -> Bool {
-        [ENOSPC, EDQUOT].contains(failure(in: directory, bytes: bytes))
+        // Root can also allocate the blocks that the file system denies to other users.
+        var space = statvfs()
+        if statvfs(directory, &space) == 0, space.f_blocks > 0,
+            Double(space.f_bavail) * Double(space.f_frsize) < Double(bytes)
+        {
+            return true
+        }
+        return [ENOSPC, EDQUOT].contains(failure(in: directory, bytes: bytes))
     }
 }

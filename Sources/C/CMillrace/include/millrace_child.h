@@ -26,6 +26,9 @@ typedef struct millrace_child {
 /// Returns its process id, or −1, the `errno` and the name of the step that failed.
 pid_t millrace_start_child(const millrace_child *child, int *error, const char **step);
 
+/// Searches the output of a program. The Glibc module does not declare `strcasestr`.
+int millrace_contains_ignoring_case(const char *text, const char *part);
+
 /// A descriptor that is readable once the process has ended; −1 and errno if there can be none.
 int millrace_process_descriptor(pid_t process);
 

@@ -63,13 +63,8 @@ enum JobPoolCommand {
             path: ["job", "describe"], summary: "Show a job's status on each worker",
             details: "Also shows the job's connectors, its progress, and its script or program.",
             arguments: [name], flags: [cancelled], isClient: true, run: JobView.describe),
-        Command(
-            path: ["job", "logs"], summary: "Show a job's recent output",
-            details:
-                "Shows up to \(JobReport.linesMax) lines per worker since that worker started.",
-            arguments: [name],
-            flags: [Flag("follow", "Print new lines until Ctrl-C")],
-            isClient: true, run: JobView.logs),
+        JobLogsCommand.command,
+        JobSignCommand.command,
         Command(
             path: ["job", "scale"], summary: "Change the number of processes of a job",
             details: """

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import Synchronization
 
 /// The last lines that the processes of a job have written on one worker.
@@ -8,10 +9,11 @@ final class LogTail: Sendable {
     /// The limit for lines that explain an exit or a refused upgrade.
     static let longLineBytesMax = 4000
 
-    struct Lines: Sendable {
+    struct Lines: Equatable, Sendable {
         var last: [String] = []
         /// Of all that there ever were.
         var count = 0
+        var isStored: Bool?
     }
 
     private struct State {
@@ -20,12 +22,26 @@ final class LogTail: Sendable {
         var pending: [Int: [UInt8]] = [:]
         var causes: [Int: ExitCause] = [:]
         var isChanged = false
+        /// Nil if the lines are not stored.
+        var buffer: LogBuffer?
     }
 
     private let state = Mutex(State())
     private let bytesPerLine: Int
 
     init(bytesPerLine: Int = LogTail.lineBytesMax) { self.bytesPerLine = bytesPerLine }
+
+    /// Also collects all lines for `takeChunks`.
+    convenience init(member: String) {
+        self.init()
+        state.withLock { $0.buffer = LogBuffer(member: member) }
+    }
+
+    private static var now: Int64 { RunningWorker.now().timestamp.rawValue }
+
+    var hasChunks: Bool { state.withLock { $0.buffer?.isEmpty == false } }
+
+    func takeChunks() -> [LogChunk] { state.withLock { $0.buffer?.take(at: Self.now) ?? [] } }
 
     /// Takes bytes as a process has written them.
     func add(_ bytes: [UInt8], of process: Int) {
@@ -62,7 +78,10 @@ final class LogTail: Sendable {
             }
             let cause = state.causes.removeValue(forKey: process) ?? ExitCause()
             let how = cause.describe(exit, in: context)
-            Self.append("-- process \(process): \(how)", to: &state)
+            let line = "-- process \(process): \(how)"
+            Self.append(line, to: &state)
+            state.buffer?.add(Array(line.utf8), at: Self.now)
+            state.buffer?.endFlood(at: Self.now)
             return how
         }
     }
@@ -70,6 +89,9 @@ final class LogTail: Sendable {
     private func take(_ line: [UInt8], of process: Int, _ state: inout State) {
         state.causes[process, default: ExitCause()].read(String(decoding: line, as: UTF8.self))
         Self.append(String(decoding: line.prefix(bytesPerLine), as: UTF8.self), to: &state)
+
+        let isCut = line.count >= Self.longLineBytesMax
+        state.buffer?.add(isCut ? line + " [cut at \(line.count) bytes]".utf8 : line, at: Self.now)
     }
 
     private static func append(_ line: String, to state: inout State) {

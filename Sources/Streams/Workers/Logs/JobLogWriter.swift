@@ -1,0 +1,162 @@
+internal import MillraceBase
+internal import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceRecords
+internal import MillraceRuntime
+internal import MillraceStreamCore
+internal import Synchronization
+
+/// Stores the output of one job in its log topic. It acts as the job, whose ACLs cover that topic.
+final class JobLogWriter: Sendable {
+    /// How a worker reaches the topics of its jobs.
+    struct Access: Sendable {
+        let client: ClientSettings
+        let admin: Admin
+        let login: JobLogin?
+        let log: Log
+    }
+
+    private struct State {
+        var task: Task<Void, Never>?
+        /// Set while the job is cancelled, or the worker stops.
+        var isEnding = false
+        /// Nil until the first attempt to find or create the topic has ended.
+        var hasTopic: Bool?
+        var isFailing = false
+        var lines = LogTail.Lines()
+        var report = LogTail.Lines()
+    }
+
+    /// The connections close after this time without output.
+    private static let idleTime = Duration.seconds(30)
+    private static let interval = Duration.milliseconds(250)
+
+    let tail: LogTail
+    private let topics: JobTopics
+    private let access: Access
+    private let state = Mutex(State())
+
+    init(job: String, _ access: Access) {
+        tail = LogTail(member: access.client.clientID)
+        topics = JobTopics(job)
+        self.access = access
+    }
+
+    /// The last lines for the worker's report, if they or their state have changed.
+    func takeReport() -> LogTail.Lines? {
+        state.withLock { state in
+            var lines = tail.takeChanged() ?? state.lines
+            defer { state.lines = lines }
+            lines.isStored = state.hasTopic == true && !state.isFailing
+
+            // Every submitter can read reports, so they have no lines that the job's ACLs guard.
+            var report = access.login != nil && state.hasTopic != false ? LogTail.Lines() : lines
+            report.isStored = lines.isStored
+            defer { state.report = report }
+            return report == state.report ? nil : report
+        }
+    }
+
+    /// Starts to write if there is output.
+    func update(isEnding: Bool) {
+        state.withLock { state in
+            state.isEnding = isEnding
+            if state.task == nil, tail.hasChunks { state.task = Task { await run() } }
+        }
+    }
+
+    func wait() async { await state.withLock { $0.task }?.value }
+
+    private var isEnding: Bool { state.withLock { $0.isEnding } }
+
+    private func run() async {
+        defer { state.withLock { $0.task = nil } }
+        var unsent: [LogChunk] = []
+
+        for attempt in 0... {
+            do { return try await connectAndWrite(&unsent) } catch {
+                state.withLock {
+                    $0.hasTopic = $0.hasTopic ?? false
+                    $0.isFailing = true
+                }
+                guard !isEnding else { return _ = tail.takeChunks() }
+                access.log.warn(
+                    "cannot store a job's log; retrying", code: "worker.log", about: topics.job,
+                    ["job": "\(topics.job)", "cause": "\(error)"])
+            }
+            for _ in 0..<4 << min(attempt, 5) where !isEnding { await pause() }
+        }
+    }
+
+    /// The task is never cancelled.
+    private func pause() async { try? await Task.sleep(for: Self.interval) }
+
+    private func connectAndWrite(_ unsent: inout [LogChunk]) async throws {
+        var token: JobToken?
+        if access.login != nil {
+            token = try await JobToken(job: topics.job, admin: access.admin, log: access.log) {}
+        }
+        defer { token?.revoke() }
+
+        var settings = ProducerSettings()
+        settings.createsTopics = false
+        settings.codec = .gzip
+        settings.deliveryTimeout = .seconds(30)
+
+        // A replaced token needs new connections.
+        var isIdle = false
+        while !isIdle {
+            let secret = token?.fileContents
+            let client = token.flatMap { access.login?.client(token: $0) } ?? access.client
+            try await prepareTopic(client)
+
+            let producer = try await Producer.open(client, settings)
+            defer { Task { await producer.close() } }
+            isIdle = try await write(&unsent, with: producer) { token?.fileContents == secret }
+        }
+    }
+
+    private func prepareTopic(_ client: ClientSettings) async throws(ClientError) {
+        let admin = try await Admin.open(client)
+        defer { Task { await admin.close() } }
+
+        if try await admin.describeTopics([topics.log]).first?.partitions.isEmpty != false {
+            // `job delete` may have removed the topic of a cancelled job.
+            guard !isEnding else { throw .closed }
+            do throws(ClientError) {
+                try await admin.createTopic(TopicPolicy.log(topics).newTopic(partitions: 1))
+            } catch .refused(.topicAlreadyExists, _) {
+                // Another worker was faster.
+            }
+        }
+        state.withLock { $0.hasTopic = true }
+    }
+
+    /// - Returns: Whether it has ended for lack of output.
+    private func write(
+        _ unsent: inout [LogChunk], with producer: Producer, while isValid: () -> Bool
+    ) async throws(ClientError) -> Bool {
+        var writtenAt = ContinuousClock.now
+        while isValid() {
+            if unsent.isEmpty { unsent = tail.takeChunks() }
+            if unsent.isEmpty {
+                if isEnding || .now - writtenAt > Self.idleTime { return true }
+                await pause()
+                continue
+            }
+
+            let records = unsent.map {
+                ProducerRecord(topic: topics.log, partition: 0, key: $0.key, value: $0.text)
+            }
+            for result in try await producer.send(records) {
+                _ = try result.get()
+                unsent.removeFirst()
+            }
+            state.withLock { $0.isFailing = false }
+            writtenAt = .now
+            await pause()
+        }
+        return false
+    }
+}
