@@ -234,6 +234,50 @@ groups:
             Run millrace job progress {{ $labels.job_name }}. If the lag keeps growing, add processes with
             millrace job scale.
 
+      - alert: MillraceJobCommitsBlocked
+        expr: millrace_lane_blocked_seconds > 30 or millrace_lane_report_age_seconds > 30
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Lane {{ $labels.lane }} of job {{ $labels.job_name }} cannot commit or report its progress.
+          remedy: >-
+            Run millrace job describe {{ $labels.job_name }} and millrace cluster health for the cause.
+
+      - alert: MillraceJobDropsLateRows
+        expr: delta(millrace_lane_late_records[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Lane {{ $labels.lane }} of job {{ $labels.job_name }} keeps dropping late rows.
+          remedy: >-
+            Run millrace job describe {{ $labels.job_name }}. Raise the watermark's delay, or fix the event times.
+
+      - alert: MillraceJobWatermarkInFuture
+        expr: millrace_lane_future_watermark == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            The watermark of job {{ $labels.job_name }} is in the future, so current rows are late.
+          remedy: >-
+            Filter the wrong event times, and run millrace job upgrade with --reset-watermark.
+
+      - alert: MillraceJobSignatureExpiring
+        expr: millrace_worker_job_signature_expiry_seconds - time() < 30 * 86400
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The signature of job {{ $labels.job_name }} expires within 30 days.
+          remedy: >-
+            Run millrace cert renew, which signs the jobs again.
+
       - alert: MillraceJobCrashing
         expr: increase(millrace_worker_job_restarts[15m]) > 0
         labels:

@@ -19,6 +19,7 @@ package struct ClusterProblem: Hashable, Sendable {
         case certificateExpired = "certificate_expired"
         case hangingTransactions = "hanging_transactions"
         case separateClusters = "separate_clusters"
+        case jobStalled = "job_stalled"
     }
 
     package var kind: Kind

@@ -13,6 +13,8 @@ enum CertRenewCommand {
             usage and private key. Running nodes and workers reload the files without a restart.
             Exits with 1 if no certificate can be renewed.
 
+            It then connects to the cluster, and signs the jobs of each renewed submitter again.
+
               millrace cert renew --dir cluster --dry-run
             """,
         flags: [
@@ -26,6 +28,7 @@ enum CertRenewCommand {
             Flag(
                 "old-ca", .file, "Also move the certificates of this former CA to the current one"),
             CertCommand.passwordFlag,
+            Flag("no-jobs", "Do not connect to the cluster to sign its jobs again"),
             Flag("dry-run", "Show the renewals without writing any file"),
         ], run: run)
 
@@ -64,7 +67,18 @@ enum CertRenewCommand {
         if !invocation.has("dry-run") {
             try CertCommand.tls { () throws(NetError) in try CertificateRenewal.write(renewals) }
         }
-        report(renewals, skipped, invocation)
+
+        var signed: [String] = []
+        var subjects: Set<String> = []
+        for renewal in renewals where !invocation.has("dry-run") && !invocation.has("no-jobs") {
+            let isSubmitter = try CertCommand.tls { () throws(NetError) in
+                try CodeSignature.isCertified(renewal.path)
+            }
+            guard isSubmitter, subjects.insert(renewal.old.subject).inserted else { continue }
+            signed += JobSignCommand.signJobs(of: renewal, in: directory, invocation)
+        }
+
+        report(renewals, skipped, signed: signed, invocation)
         return .done
     }
 
@@ -122,7 +136,8 @@ enum CertRenewCommand {
     }
 
     private static func report(
-        _ renewals: [CertificateRenewal], _ skipped: [String], _ invocation: Invocation
+        _ renewals: [CertificateRenewal], _ skipped: [String], signed: [String],
+        _ invocation: Invocation
     ) {
         let certificates: [JSONValue] = renewals.map {
             .object([
@@ -149,15 +164,18 @@ enum CertRenewCommand {
                     ("dry_run", .boolean(invocation.has("dry-run"))),
                     ("certificates", .list(certificates)),
                     ("skipped", .list(skipped.map { .text($0) })),
+                    ("signed_jobs", .list(signed.map { .text($0) })),
                 ])))
         guard invocation.output != .json else { return }
         guard !invocation.has("dry-run") else {
             return Terminal.note("Dry run: no file was changed.")
         }
+        if !signed.isEmpty {
+            Terminal.note("Signed these jobs again: \(signed.joined(separator: ", ")).")
+        }
         Terminal.note(
             """
             Install the new files with millrace cluster deploy. Nodes load them without a restart.
-            A job keeps its old signature: upgrade or resubmit it before that certificate expires.
             """)
     }
 }

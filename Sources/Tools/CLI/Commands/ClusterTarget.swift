@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Deployment
+internal import Glibc
 internal import Server
 
 /// What the commands that take a directory from `cluster init` have in common.
@@ -16,6 +17,29 @@ enum ClusterTarget {
     static func inventory(_ invocation: Invocation) throws(CLIError) -> ClusterInventory {
         try LocalCommand.command { () throws(CommandError) in
             try ClusterInventory(directory: invocation.argument(0) ?? "")
+        }
+    }
+
+    /// Nil unless the directory is from `local up`.
+    static func localCluster(at path: String) -> LocalCluster? {
+        // `cluster init` can also write node-1/server.properties, but with install.sh.
+        access("\(path)/node-1/install.sh", F_OK) == 0 ? nil : try? LocalCluster(existing: path)
+    }
+
+    /// The address and the CA of the cluster in a directory from `cluster init` or `local up`.
+    static func connectionFlags(of path: String) throws(CLIError) -> [String: [String]] {
+        // The directory names the cluster; a profile would add another cluster's credentials.
+        unsetenv("MILLRACE_PROFILE")
+
+        return try LocalCommand.command { () throws(CommandError) in
+            guard let found = try localCluster(at: path)?.describe() else {
+                let cluster = try ClusterInventory(directory: path)
+                return ["bootstrap-server": [cluster.bootstrap], "ca": [cluster.caFile]]
+            }
+            guard let secured = found.security?.mtls ?? found.tls, let ca = found.ca else {
+                return ["bootstrap-server": [found.plaintext ?? ""]]
+            }
+            return ["bootstrap-server": [secured], "ca": [ca]]
         }
     }
 

@@ -274,14 +274,18 @@ enum JobStateCommands {
         let queryTopics = try checkpointTopics(of: job, invocation)
         // A PySpark job owns the topics of its queries, and its exchange and status topics.
         let lanes = try JobProgressCommand.lanes(of: job, invocation)
-        let exchange = try topicNames(invocation).filter { $0 == "\(job).exchange" }
+        let names = try topicNames(invocation)
+        let exchange = names.filter { $0 == "\(job).exchange" }
+        let log = names.filter { $0 == JobTopics(job).log }
         let hasQueries =
             lanes?.first?.query != nil || !queryTopics.isEmpty && lanes?.isEmpty != false
         let isBatch = lanes == nil && !exchange.isEmpty ? try wasProgram(job, invocation) : false
         if hasQueries || isBatch {
             let status = lanes == nil ? [] : [JobTopics(job).status]
-            return try delete(exchange + queryTopics + status, of: job, invocation)
+            return try delete(exchange + queryTopics + log + status, of: job, invocation)
         }
+        if lanes == nil, !log.isEmpty { return try delete(log, of: job, invocation) }
+
         let control = try control(of: job, invocation)
         guard try !isRunning(job, invocation) else {
             throw CLIError("job \(job) still has running processes; stop them and try again")
@@ -289,7 +293,7 @@ enum JobStateCommands {
         let summary = try blocking { () async throws(ClientError) in try await control.summary() }
         // The status topic lists the others, so it goes last and a failed command can be repeated.
         let status = JobTopics(job).status
-        let topics = (summary?.topics ?? []).filter { $0 != status }.sorted() + [status]
+        let topics = (summary?.topics ?? []).filter { $0 != status }.sorted() + log + [status]
         if !invocation.has("discard-undelivered") {
             try requireDelivered(topics.filter { $0.hasPrefix("\(job).out.") }, of: job, invocation)
         }

@@ -1,5 +1,4 @@
 internal import CommandIO
-internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceStreamCore
@@ -35,7 +34,7 @@ enum JobView {
 
     private static func row(_ described: JobDescription) -> [String] {
         let (job, record) = (described.job, described.record)
-        let warning = described.warnings.first
+        let warning = described.warnings.first ?? described.health.missingRecords
         return [
             job.name, described.state.rawValue, "\(job.running)/\(record?.processes ?? 0)",
             "\(job.restarts)", job.workerNames.joined(separator: ","), record?.executable ?? "",
@@ -50,10 +49,11 @@ enum JobView {
             try await cluster.describeJob(name, includingCancelled: all)
         }
         let (job, state) = (described.job, described.state.rawValue)
+        let stall = described.state == .stalled ? described.trouble : nil
         var rows = job.reports.map { report in
             [
                 job.name, report.workerName, "\(report.state.running)/\(report.state.wanted)",
-                "\(report.state.restarts)", state, report.state.trouble ?? "",
+                "\(report.state.restarts)", state, stall ?? report.state.trouble ?? "",
             ]
         }
         rows += job.standbys.map { report in
@@ -72,9 +72,10 @@ enum JobView {
                     Column("JOB"), Column("WORKER"), Column("PROCESSES", right: true),
                     Column("RESTARTS", right: true), Column("STATE"), Column("ERROR"),
                 ], rows: rows, json: described.json))
+        let warnings = described.workerWarnings + [described.health.missingRecords].compactMap(\.self)
         let notes =
             (job.driverWorker.map { ["The driver runs on \($0)."] } ?? [])
-            + described.workerWarnings.filter { !job.startWarnings.contains($0) }
+            + warnings.filter { !job.startWarnings.contains($0) }
             .map { "Warning: \($0)" }
         if invocation.output != .json, !invocation.has("no-headers"), !notes.isEmpty {
             Terminal.write("\n" + notes.map { $0.escapedForDisplay() + "\n" }.joined())
@@ -90,36 +91,5 @@ enum JobView {
             if text.last != "\n" { Terminal.write("\n") }
         }
         return described.isHealthy ? .done : .unhealthy
-    }
-
-    static func logs(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let (name, cluster) = (invocation.argument(0) ?? "", try invocation.operations())
-        /// By worker: how many lines were shown, or are older.
-        var seen: [String: Int] = [:]
-        while true {
-            let logs = try perform { () async throws(OperationError) in
-                try await cluster.jobLogs(name)
-            }
-            if invocation.output == .json {
-                invocation.write(logs.json)
-                return .done
-            }
-            for report in logs.reports {
-                // Anybody may have written the numbers.
-                let new = Int128(report.written) - Int128(seen[report.worker, default: 0])
-                show(report, report.lines.suffix(max(Int(clamping: new), 0)))
-                seen[report.worker] = report.written
-            }
-            guard invocation.has("follow") else { return .done }
-            sleep(1)
-        }
-    }
-
-    private static func show(_ report: JobReport, _ lines: ArraySlice<String>) {
-        for line in lines {
-            // Tabs stay. A line feed would start a line without the worker's name.
-            let text = "\(report.workerName): \(line)".escapedForDisplay(keepingLayout: true)
-            Terminal.write(text.replacing("\n", with: #"\n"#) + "\n")
-        }
     }
 }

@@ -9,6 +9,7 @@ enum QueryView {
         Column("QUERY"), Column("STATE"), Column("BATCH", right: true),
         Column("ROWS/S", right: true), Column("LAG", right: true), Column("WATERMARK"),
         Column("KEYS", right: true), Column("LANES", right: true), Column("CHECKPOINT"),
+        Column("LATE", right: true),
         Column("LAST ERROR"),
     ]
 
@@ -82,7 +83,7 @@ enum QueryView {
             rate.map { "\($0)" } ?? "–",
             JobProgressCommand.lagText(of: report, isFailing: isFailing),
             JobProgressCommand.watermarkText(of: report), isCounted ? "\(report.stateKeys)" : "–",
-            query.lanes.map { "\($0)" } ?? "–", query.checkpoint ?? "–",
+            query.lanes.map { "\($0)" } ?? "–", query.checkpoint ?? "–", "\(report.lateRecords)",
             error.joined(separator: " "),
         ]
     }

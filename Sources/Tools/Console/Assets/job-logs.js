@@ -1,4 +1,4 @@
-// The recent output of a job's processes. The view follows new lines unless it is scrolled up.
+// A job's log, which the server searches. The view follows new lines unless it is scrolled up.
 
 import { fill, h } from "./dom.js";
 import { shorten } from "./format.js";
@@ -6,6 +6,10 @@ import { parseJSON, stringifyJSON } from "./json.js";
 import { card, codeBlock, emptyState } from "./widgets.js";
 
 const LONGEST_LINE = 4000;
+const SHOWN_LINES = 500;
+const TYPING_MS = 300;
+// A search can read the whole log, so it is repeated less often.
+const REFRESH_MS = { newest: 3000, search: 30000 };
 const TONES = new Map([["warn", "warning"], ["warning", "warning"], ["error", "bad"]]);
 
 /** Returns the fields of a log line, or null for other output. The worker cuts long lines. */
@@ -23,13 +27,15 @@ function parseEntry(line) {
   return null;
 }
 
-function formatted(line) {
+const timeLabel = (text) => h("span.muted", `${text.replace("T", " ").slice(0, 19)} `);
+
+function formatted(line, time) {
   const entry = parseEntry(line);
-  if (!entry) return shorten(line, LONGEST_LINE);
+  if (!entry) return [timeLabel(new Date(time).toJSON() ?? ""), shorten(line, LONGEST_LINE)];
   const { ts, level, msg, module: _, ...fields } = entry;
   const text = (value) => (typeof value === "string" ? value : stringifyJSON(value));
   return [
-    h("span.muted", `${ts.replace("T", " ").slice(0, 19)} `),
+    timeLabel(ts),
     h("span.log-level", { class: TONES.get(level) ?? "info" }, level.toUpperCase().padEnd(6)),
     msg,
     Object.entries(fields).map(([name, value]) => [h("span.muted", ` ${name}=`), text(value)]),
@@ -37,40 +43,53 @@ function formatted(line) {
 }
 
 export class JobLogs {
-  #workers = [];
+  #feed;
+  #timer;
   #box;
   #text = codeBlock();
   #empty = h("div");
 
-  constructor(page) {
+  constructor(page, name) {
     this.#box = h("input", {
       type: "search",
-      placeholder: "Filter",
+      placeholder: "Search 7 days",
       "aria-label": "Filter logs",
       value: page.param("logs") ?? "",
       oninput: () => {
         page.setParams({ logs: this.#box.value });
-        this.update(this.#workers);
+        clearTimeout(this.#timer);
+        this.#timer = setTimeout(() => this.#search(page, name), TYPING_MS);
       },
     });
     this.#text.setAttribute("role", "region");
     this.#text.setAttribute("aria-label", "Logs");
     this.element = card(["Logs", this.#box], this.#text, this.#empty);
     this.element.classList.add("job-logs");
+    this.#search(page, name);
   }
 
-  update(workers) {
-    this.#workers = workers;
-    const filter = this.#box.value.trim().toLowerCase();
-    const all = workers.flatMap(({ name, lines }) => lines.map((line) => [`${name}: `, line]));
-    const shown = all.filter((parts) => parts.join("").toLowerCase().includes(filter));
-    const text = this.#text;
-    const follows = text.scrollTop + text.clientHeight >= text.scrollHeight - 4;
-    const line = ([worker, content]) =>
-      h("span", h("span.muted", worker), formatted(content), "\n");
-    fill(text, shown.map(line)).hidden = shown.length === 0;
-    const reason = all.length > 0 ? "Nothing matches the filter" : "The job has logged nothing";
-    fill(this.#empty, shown.length === 0 && emptyState(reason));
-    if (follows) requestAnimationFrame(() => (text.scrollTop = text.scrollHeight));
+  #search(page, name) {
+    const text = this.#box.value.trim();
+    const parameters = { name, text: text || null, tail: SHOWN_LINES };
+
+    this.#feed?.stop();
+    this.#feed = page.poll("job/search-logs", parameters, (found) => this.#show(found, text), {
+      interval: text ? REFRESH_MS.search : REFRESH_MS.newest,
+      banner: false,
+      onError: (error) => fill(this.#empty, emptyState(shorten(error.message, 500))),
+    });
+  }
+
+  #show({ lines, has_earlier: hasEarlier }, search) {
+    const view = this.#text;
+    const follows = view.scrollTop + view.clientHeight >= view.scrollHeight - 4;
+    const line = ({ worker, time, text }) =>
+      h("span", h("span.muted", `${worker}: `), formatted(text, Number(time)), "\n");
+    const note = `These are the last ${SHOWN_LINES} lines. millrace job logs has earlier ones.\n`;
+    fill(view, hasEarlier && h("span.muted", note), lines.map(line)).hidden = lines.length === 0;
+
+    const reason = search ? "Nothing matches the filter" : "The job has logged nothing";
+    fill(this.#empty, lines.length === 0 && emptyState(reason));
+    if (follows) requestAnimationFrame(() => (view.scrollTop = view.scrollHeight));
   }
 }

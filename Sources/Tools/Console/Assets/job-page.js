@@ -124,7 +124,9 @@ export default function render(page) {
   const [notices, tiles] = [h("div.stack"), h("div.tiles")];
   const about = h("div.card-body");
   const [watermark, watermarkState] = [h("div.card-body.stack"), h("span")];
-  const [charts, graph, logs] = [new JobCharts(page, name), new JobGraph(), new JobLogs(page)];
+  const charts = new JobCharts(page, name);
+  const graph = new JobGraph();
+  const logs = new JobLogs(page, name);
   const [lanes, connectors, workers] = [laneTable(), connectorTable(), workerTable()];
   const connectorCard = card("Connectors", connectors.element);
   const laneCard = card(
@@ -172,7 +174,6 @@ export default function render(page) {
     connectors.update(job.connectors);
     connectorCard.hidden = job.connectors.length === 0;
     workers.update(job.workers);
-    logs.update(job.workers);
   });
 
   const showDashboards = (all) => {

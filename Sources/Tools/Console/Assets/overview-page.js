@@ -143,14 +143,16 @@ function jobsNotice(jobs) {
 function healthNotices({ health, jobs }) {
   if (!health) return notice("neutral", "The cluster's health is unknown");
   const troubled = jobs?.filter(needsAttention) ?? [];
+  // Jobs have notices of their own.
+  const isNew = ({ kind }) => !kind.startsWith("job_") || troubled.length === 0;
   const healthy = jobs
     ? notice("good", "The cluster is healthy")
     : notice("neutral", "The brokers are healthy; the state of the jobs is unknown");
   return [
     health.problems.length + troubled.length === 0 && healthy,
-    health.problems.map(problemNotice),
+    health.problems.filter(isNew).map(problemNotice),
     troubled.length > 0 && jobsNotice(troubled),
-    health.warnings.map(problemNotice),
+    health.warnings.filter(isNew).map(problemNotice),
   ];
 }
 

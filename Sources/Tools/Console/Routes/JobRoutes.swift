@@ -22,7 +22,15 @@ enum JobRoutes {
             ).json
         },
         .read("job/logs", parameters: ["name"]) { parameters, cluster in
-            try await cluster.jobLogs(parameters.required("name")).json
+            let logs = try await cluster.jobLogs(
+                parameters.required("name"), tail: JobLogs.defaultTail)
+            return logs.json(of: logs.lines)
+        },
+        .read("job/search-logs", parameters: ["name", "text", "tail"]) { parameters, cluster in
+            let tail = try parameters.integer("tail", in: 0...10_000) ?? JobLogs.defaultTail
+            return try await cluster.jobLogs(
+                parameters.required("name"), tail: tail, search: parameters.text("text")
+            ).searchJSON
         },
         .write("job/scale", parameters: ["name", "processes", "dry_run"]) { parameters, cluster in
             let name = try parameters.required("name")

@@ -35,7 +35,7 @@ extension ClusterOperations {
     /// Checks nodes, controllers, partitions, transactions and jobs. A node that takes longer than
     /// `timeout` to respond is reported as down.
     package func clusterHealth(
-        within timeout: Duration = .seconds(3)
+        within timeout: Duration = .seconds(3), checksJobs: Bool = true
     ) async throws(OperationError) -> ClusterHealth {
         async let separate = Self.separateClusters(settings, within: timeout)
         var state = try await request("cluster") { () async throws(ClientError) in
@@ -48,7 +48,7 @@ extension ClusterOperations {
                     + "--operation Describe --cluster", .denied)
         }
         state.misadvertised = await misadvertisedBrokers(in: state)
-        let findings = await findings(about: state, within: timeout)
+        let findings = await findings(about: state, within: timeout, checksJobs: checksJobs)
         return ClusterHealth(
             problems: [await separate].compactMap { $0 } + state.problems + findings.problems,
             warnings: findings.warnings,

@@ -16,6 +16,8 @@ package struct ClusterWarning: Sendable {
         case strayDirectories = "stray_directories"
         case heartbeatInterval = "heartbeat_interval"
         case noWorker = "worker_disconnected"
+        case jobAtRisk = "job_at_risk"
+        case unboundedTopics = "topics_never_expire"
     }
 
     package let kind: Kind

@@ -1,6 +1,7 @@
 package import MillraceClient
 package import MillraceClientCore
 package import MillraceProtocol
+internal import Workers
 
 /// The findings of `cluster health` beyond the availability of nodes and partitions.
 ///
@@ -240,6 +241,32 @@ package struct HealthFindings: Sendable {
                         + "that cannot be created (\(abbreviated(topics.map(\.name)))): \(cause)",
                     remedy: topics[0].remedy))
         }
+    }
+
+    package mutating func add(_ described: JobDescription) {
+        let name = described.job.name
+        let remedy = "run millrace job describe \(name) and millrace job logs \(name)"
+
+        if described.isFailing || described.state == .refused {
+            let cause = described.trouble.map { ": \($0.escapedForDisplay())" } ?? ""
+            let what = "job \(name) is \(described.state.rawValue)\(cause)"
+            return problems.append(ClusterProblem(kind: .jobStalled, what: what, remedy: remedy))
+        }
+
+        let risks =
+            described.job.startWarnings + described.concerns.warnings
+            + [described.health.missingRecords].compactMap(\.self)
+        for risk in risks { warn(.jobAtRisk, "job \(name): \(risk.escapedForDisplay())", remedy) }
+    }
+
+    package mutating func add(unbounded topics: [(name: String, bytes: Int64)]) {
+        guard let largest = topics.first else { return }
+        warn(
+            .unboundedTopics,
+            "large topics never expire, and can fill the disks: "
+                + abbreviated(topics.map { "\($0.name) (\(formattedSize($0.bytes)))" }),
+            "limit each, for example with millrace config set topic \(largest.name) "
+                + "retention.ms=604800000")
     }
 
     package mutating func add(jobsWithoutWorker jobs: [String]) {

@@ -10,9 +10,13 @@ internal import Workers
 extension ClusterOperations {
     /// A transaction with a more recent record is not checked, which keeps the check cheap.
     private static let hangingAfterSeconds: Int64 = 10
+    private static let largeTopicBytes: Int64 = 1 << 30
 
     /// Runs the probes concurrently, each for at most `timeout`.
-    func findings(about state: ClusterState, within timeout: Duration) async -> HealthFindings {
+    /// Jobs take three rounds of requests.
+    func findings(about state: ClusterState, within timeout: Duration, checksJobs: Bool) async
+        -> HealthFindings
+    {
         let (quick, now) = (limited(to: timeout), Int64(time(nil)))
         // Requests to a frozen leader would only time out, and that node is already a problem.
         let isResponsive =
@@ -21,9 +25,15 @@ extension ClusterOperations {
         async let hanging = Self.result(within: timeout) { () async throws(ClientError) in
             isResponsive ? try await quick.hangingTransactions(in: state, now: now) : ([], false)
         }
-        async let jobs = Self.result(within: timeout) { () async throws(ClientError) in
-            isResponsive ? try await quick.jobsWithoutWorker(in: state) : []
+        let hasJobs = checksJobs && state.topics.contains { $0.name == PoolTopics.jobs }
+        async let jobs = Self.result(within: timeout * 3) {
+            isResponsive && hasJobs ? try await quick.listJobs().jobs : []
         }
+        async let unbounded =
+            isResponsive
+            ? quick.topicsWithoutExpiry(
+                on: state.brokers.filter { !$0.isFenced }.map(\.brokerId),
+                from: Self.largeTopicBytes) : []
         async let uncreated = quick.admin.uncreatedTopics(
             on: state.brokers.map(\.brokerId).filter { !state.down.contains($0) })
         // A fenced broker that responds may know why it is fenced.
@@ -31,6 +41,12 @@ extension ClusterOperations {
             of: state.brokers.map(\.brokerId).filter { state.silent[$0] == nil })
         var findings = HealthFindings(state, brokers: brokers, now: now)
         findings.add(uncreated: await uncreated)
+        // A job deletes the records of its own queues.
+        let names = Set(state.topics.compactMap(\.name))
+        findings.add(
+            unbounded: await unbounded.filter { topic in
+                !Self.possibleOwners(of: topic.name).contains { names.contains("\($0).status") }
+            })
         let hasAcls = brokers.contains { broker in
             broker.isDenied || AuthorizationPolicy { broker.settings?[$0] }.isEnabled
         }
@@ -53,7 +69,9 @@ extension ClusterOperations {
             skip("transactions", isDenied: error.kind == .denied, requires: transactionAcls)
         }
         switch await jobs {
-        case .success(let names): findings.add(jobsWithoutWorker: names)
+        case .success(let jobs):
+            findings.add(jobsWithoutWorker: jobs.map(\.job).filter(\.lacksWorker).map(\.name))
+            for job in jobs { findings.add(job) }
         case .failure(let error):
             skip("workers", isDenied: error.kind == .denied, requires: "the ACLs for job list")
         }
@@ -145,22 +163,18 @@ extension ClusterOperations {
         return (found, isDenied)
     }
 
-    private func jobsWithoutWorker(in state: ClusterState) async throws(ClientError) -> [String] {
-        guard state.topics.contains(where: { $0.name == PoolTopics.jobs }) else { return [] }
-        let pool = JobPool(try await readerSettings(), admin)
-        return try await pool.jobs().filter(\.lacksWorker).map(\.name)
-    }
-
     /// Returns after `timeout` even if `body` is still waiting for a response.
     private static func result<Value: Sendable>(
-        within timeout: Duration, _ body: @escaping @Sendable () async throws(ClientError) -> Value
+        within timeout: Duration, _ body: @escaping @Sendable () async throws -> Value
     ) async -> Result<Value, OperationError> {
         let (results, continuation) = AsyncStream<Result<Value, OperationError>>.makeStream()
         let work = Task {
-            do throws(ClientError) {
+            do {
                 continuation.yield(.success(try await body()))
-            } catch {
+            } catch let error as ClientError {
                 continuation.yield(.failure(OperationError(error)))
+            } catch {
+                continuation.yield(.failure(error as? OperationError ?? OperationError("\(error)")))
             }
         }
         let timer = Task {

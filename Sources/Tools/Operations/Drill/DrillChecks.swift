@@ -10,7 +10,7 @@ internal import Workers
 extension ClusterOperations {
     /// Requires a healthy cluster that can lose any one node.
     package func requireSpareNode() async throws(OperationError) -> RollCheck {
-        if let problem = try await clusterHealth().problems.first {
+        if let problem = try await clusterHealth(checksJobs: false).problems.first {
             throw OperationError(
                 "the cluster is unhealthy: \(problem.what); \(problem.remedy)", .rejected)
         }

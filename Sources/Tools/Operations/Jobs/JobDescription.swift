@@ -9,17 +9,26 @@ package struct JobDescription: Sendable {
         case unreadable, finished, refused, halted, halting, waiting, starting, failing, running
         case crashLooping = "crash-looping"
         case cancelled
+        /// Its processes run, but it makes no progress.
+        case stalled
     }
 
-    package let job: JobPool.Job
+    package var job: JobPool.Job
     /// Sorted by lane. If the job is not running, these are the last reports of an earlier run.
     package let lanes: [LaneStatus]
     /// Why the lanes' reports could not be read.
     private let lanesError: String?
     /// Nil for a Swift job, and if the bundle cannot be read.
     package var source: JobSource?
+    /// What is wrong with the cluster, if the job waits for it.
+    var clusterProblem: String?
+    let concerns: JobConcerns
 
-    package init(_ job: JobPool.Job, lanes: [LaneStatus], lanesError: String? = nil) {
+    /// - Parameter nowMs: nil for this host's clock.
+    package init(
+        _ job: JobPool.Job, lanes: [LaneStatus], lanesError: String? = nil, nowMs: Int64? = nil
+    ) {
+        concerns = JobConcerns(job: job, lanes: lanes, nowMs: nowMs ?? TimeBudget.wallClock())
         (self.job, self.lanes, self.lanesError) = (job, lanes, lanesError)
     }
 
@@ -40,7 +49,8 @@ package struct JobDescription: Sendable {
         // A job may be submitted before its input topics exist.
         let hasFailed = lanes.contains { $0.stoppedBy?.hasPrefix("waiting for ") == false }
         if hasFailed || connectorFailure != nil { return .failing }
-        return lanes.contains { $0.stoppedBy != nil } ? .waiting : .running
+        if lanes.contains(where: { $0.stoppedBy != nil }) { return .waiting }
+        return concerns.stall == nil ? .running : .stalled
     }
 
     /// Whether the job is doing what it was asked to do.
@@ -52,7 +62,7 @@ package struct JobDescription: Sendable {
     }
 
     /// Whether the lanes' reports may be those of a process or a lane that has failed.
-    package var isFailing: Bool { state == .crashLooping || state == .failing }
+    package var isFailing: Bool { [.crashLooping, .failing, .stalled].contains(state) }
 
     /// Whether the job runs stably, and current reports say that it has read all of its input.
     package var isCaughtUp: Bool {
@@ -65,6 +75,10 @@ package struct JobDescription: Sendable {
     package var trouble: String? {
         if let definitionProblem { return definitionProblem }
         guard job.isActive, !job.isCrashLooping else { return job.trouble }
+        if state == .stalled {
+            return [concerns.stall, clusterProblem].compactMap(\.self).joined(separator: ": ")
+        }
+
         let stopped = lanes.compactMap { lane in lane.stoppedBy.map { "\(lane.subject): \($0)" } }
         let unread = lanesError.map { "cannot read the status of the lanes: \($0)" }
         return connectorFailure ?? stopped.first ?? unread ?? job.trouble
@@ -95,9 +109,11 @@ package struct JobDescription: Sendable {
             workerWarnings: workerWarnings)
     }
 
-    /// Why workers cannot start the job, or run no executor of it.
+    /// The warnings that no lane reports, such as why workers cannot start the job.
     package var workerWarnings: [String] {
-        state == .finished ? [] : job.startWarnings + (job.placement?.warnings ?? [])
+        guard state != .finished else { return [] }
+        return job.startWarnings + (job.placement?.warnings ?? [])
+            + concerns.warnings.filter { $0 != concerns.stall }
     }
 
     /// Likely mistakes in the job or in the setup of its workers.
@@ -114,7 +130,7 @@ package struct JobDescription: Sendable {
             ("processes", JSONValue(record?.processes ?? 0)), ("running", JSONValue(job.running)),
             ("restarts", JSONValue(job.restarts)), ("executable", JSONValue(record?.executable)),
             ("arguments", .list((record?.arguments ?? []).map { .text($0) })),
-            ("trouble", JSONValue(trouble)), ("workers", JobLogs(reports: job.reports).json),
+            ("trouble", JSONValue(trouble)), ("workers", .list(job.reports.map(\.statusJSON))),
             ("on", JSONValue(record?.worker)), ("connectors", .list(connectors.map(\.statusJSON))),
             ("kind", JSONValue(kind)), ("cancelled_at", JSONValue(job.cancelledAt)),
         ] + health.members
@@ -159,6 +175,7 @@ package struct JobDescription: Sendable {
             }
         }
         var entries = [entry("job", definitionProblem)]
+        if state == .stalled { entries.append(entry("job", trouble)) }
         entries += connectors.map {
             entry("\($0.direction.rawValue) \($0.name)", $0.lastError, at: $0.lastErrorAt)
         }

@@ -12,6 +12,8 @@ package struct JobHealth: Sendable {
     package let level: Level
     /// The warnings, stale reports and recently dropped records of a job that should run.
     package private(set) var concerns: [String] = []
+    /// The concern about late, bad and lost records.
+    package private(set) var missingRecords: String?
 
     /// - Parameter nowMs: nil for this host's clock.
     package init(
@@ -32,8 +34,9 @@ package struct JobHealth: Sendable {
             "\(lanes.sum(of: $1)) \($0)"
         }
         if !dropped.isEmpty {
-            concerns.append(
-                "records are missing from the results: " + dropped.joined(separator: ", "))
+            let text = "records are missing from the results: " + dropped.joined(separator: ", ")
+            missingRecords = text
+            concerns.append(text)
         }
         switch state {
         case .running:

@@ -12,13 +12,6 @@ package struct JobList: Sendable {
     package var json: JSONValue { .list(jobs.map { .object($0.summary) }) }
 }
 
-/// The result of `job logs`: each worker's report, with the job's last lines of output.
-package struct JobLogs: Sendable {
-    package let reports: [JobReport]
-
-    package var json: JSONValue { .list(reports.map(\.statusJSON)) }
-}
-
 /// The result of `job scale` or `job cancel`.
 package struct JobChange: Sendable {
     package let name: String
@@ -83,18 +76,20 @@ extension ClusterOperations {
             described = JobDescription(job, lanes: [], lanesError: error.message)
         }
         if let record = described.record { described.source = await source(of: record, in: pool) }
+        described.job.reports = await Self.addingLines(to: job.reports, of: name, in: pool)
+
+        if described.state == .stalled, described.concerns.waitsForCluster {
+            // A submitter may lack the permission to check the cluster.
+            let problems = (try? await clusterHealth(checksJobs: false).problems) ?? []
+            let problem = problems.first { $0.kind == .diskFull } ?? problems.first
+            described.clusterProblem = problem?.what ?? "run millrace cluster health"
+        }
         return described
     }
 
     /// Returns a submitted job without its lanes.
     package func findJob(_ name: String) async throws(OperationError) -> JobPool.Job {
         try await Self.job(name, in: try await jobPool())
-    }
-
-    /// Returns a submitted job's recent output.
-    package func jobLogs(_ name: String) async throws(OperationError) -> JobLogs {
-        let job = try await findJob(name)
-        return JobLogs(reports: job.reports + job.standbys.filter { $0.state.obstacle != nil })
     }
 
     /// Sets the number of a job's processes. This needs no signing key: the job keeps its
@@ -175,7 +170,7 @@ extension ClusterOperations {
         }
     }
 
-    private static func job(
+    static func job(
         _ name: String, in pool: JobPool, includingCancelled: Bool = false
     ) async throws(OperationError) -> JobPool.Job {
         let jobs = try await jobs(in: pool, includingCancelled: includingCancelled)

@@ -3,7 +3,7 @@ package import MillraceStreamCore
 
 /// The lanes whose last status report is too old to describe them.
 package struct StaleReports {
-    /// Lanes report every second. The margin allows for a failover and for clock skew.
+    /// Idle lanes report every 4 s. The margin allows for a failover and for clock skew.
     private static let ageMaxMs: Int128 = 10_000
 
     package let lanes: [Int32]

@@ -20,6 +20,7 @@ extension LaneStatus {
             ("restarts", JSONValue(restarts)), ("stopped_by", JSONValue(stoppedBy)),
             ("warnings", .list((warnings ?? []).map { .text($0) })),
             ("waiting_for", JSONValue(waitingFor)),
+            ("blocked_since", JSONValue(blockedSince?.rawValue)),
             ("stale", .boolean(!StaleReports([self]).lanes.isEmpty)),
             ("connectors", .list(ConnectorTotal.all(in: [self]).map(\.statusJSON))),
             ("input_rate", inputRate.map(JSONValue.number) ?? .null),

@@ -16,7 +16,9 @@ extension ClusterOperations {
         var jobs = Set(names.compactMap { QueryTopics(owning: $0)?.name })
         for name in names {
             let owners = Self.possibleOwners(of: name).map { JobTopics($0) }
-            jobs.formUnion(owners.filter { $0.owns(name) && all.contains($0.status) }.map(\.job))
+            jobs.formUnion(
+                owners.filter { $0.owns(name) && all.contains($0.status) || $0.log == name }.map(
+                    \.job))
         }
         let owners = names.compactMap { name in
             Self.possibleOwners(of: name).last(where: jobs.contains).map {
@@ -60,7 +62,7 @@ extension ClusterOperations {
         }
     }
 
-    private static func possibleOwners(of topic: String) -> [String] {
+    static func possibleOwners(of topic: String) -> [String] {
         topic.indices.filter { topic[$0] == "." }.map { String(topic[..<$0]) }
             .filter { !$0.isEmpty && isInternal(topic, ofJob: $0) }
     }
@@ -68,7 +70,7 @@ extension ClusterOperations {
     static func isInternal(_ topic: String, ofJob job: String) -> Bool {
         let own = JobTopics(job)
         let fixed = [
-            own.status, own.errors, "\(job).connectors", job + DashboardRecord.topicSuffix,
+            own.status, own.log, own.errors, "\(job).connectors", job + DashboardRecord.topicSuffix,
             "\(job).exchange",
         ]
         return own.owns(topic) || fixed.contains(topic) || QueryTopics(owning: topic)?.name == job

@@ -22,7 +22,7 @@ package enum OffsetPosition: Equatable, Sendable {
         case "current", "stored": self = .current
         default:
             if text.hasPrefix("@") {
-                self = .time(try Self.time(String(text.dropFirst())))
+                self = .time(try Self.milliseconds(at: String(text.dropFirst())))
             } else if text.hasPrefix("-"), let count = Self.number(text.dropFirst()) {
                 self = .beforeEnd(count)
             } else if text.hasPrefix("+"), let count = Self.number(text.dropFirst()) {
@@ -46,7 +46,7 @@ package enum OffsetPosition: Equatable, Sendable {
     }
 
     /// Milliseconds since 1970 from a number of them or a time in RFC 3339's form.
-    private static func time(_ text: String) throws(OperationError) -> Int64 {
+    package static func milliseconds(at text: String) throws(OperationError) -> Int64 {
         if let number = Int64(text), number >= 0 { return number }
         if let time = CivilTime.milliseconds(text) { return time }
         throw OperationError(

@@ -21,13 +21,7 @@ extension ClusterOperations {
         let offsets = try await offsetRanges(topics.namedPartitions)
         let time = ContinuousClock.now - Self.clockStart
         let (directories, settings) = await (pendingDirectories, pendingSettings)
-        var sizes: [NamedPartition: Int64] = [:]
-        for topic in directories.values.joined().flatMap(\.topics) {
-            for log in topic.partitions {
-                let name = NamedPartition(topic.name, log.partitionIndex)
-                sizes[name] = max(sizes[name] ?? 0, log.partitionSize)
-            }
-        }
+        let sizes = Self.sizes(in: directories)
         let topicRows = topics.map { topic -> JSONValue in
             let (name, partitions) = (topic.name ?? "", [topic].namedPartitions)
             let ranges = partitions.map { offsets[$0] }
@@ -47,6 +41,40 @@ extension ClusterOperations {
             ("topics", .list(topicRows)),
             ("brokers", .list(brokerRows)),
         ])
+    }
+
+    /// The topics of at least this size that neither retention nor compaction bounds, largest
+    /// first. It omits what the caller may not describe.
+    package func topicsWithoutExpiry(on brokers: [Int32], from bytes: Int64) async
+        -> [(name: String, bytes: Int64)]
+    {
+        let sizes = Self.sizes(in: await logDirectories(of: brokers))
+        let large = Dictionary(sizes.map { ($0.topic, $1) }, uniquingKeysWith: &+)
+            .filter { $0.value >= bytes && !$0.key.hasPrefix("__") }
+        guard !large.isEmpty else { return [] }
+
+        let unbounded = await retention(of: Array(large.keys)).filter { _, settings in
+            !settings.isEmpty
+                && settings.allSatisfy { _, value in
+                    switch value {
+                    case .integer(-1), .text("delete"): true
+                    default: false
+                    }
+                }
+        }
+        return unbounded.keys.map { ($0, large[$0] ?? 0) }.sorted { $0.bytes > $1.bytes }
+    }
+
+    /// The size of each partition's largest replica.
+    private static func sizes(in directories: [Int32: Directories]) -> [NamedPartition: Int64] {
+        var sizes: [NamedPartition: Int64] = [:]
+        for topic in directories.values.joined().flatMap(\.topics) {
+            for log in topic.partitions {
+                let name = NamedPartition(topic.name, log.partitionIndex)
+                sizes[name] = max(sizes[name] ?? 0, log.partitionSize)
+            }
+        }
+        return sizes
     }
 
     private static func usage(

@@ -18,17 +18,13 @@ struct DrillTarget {
         unsetenv("MILLRACE_PROFILE")
         let path = invocation.argument(0) ?? ""
         let signer: LocalCluster.KeyPair?
-        // `cluster init` can also write node-1/server.properties, but with install.sh.
-        if let local = try? LocalCluster(existing: path),
-            access("\(path)/node-1/install.sh", F_OK) != 0
-        {
+        if let local = ClusterTarget.localCluster(at: path) {
             if let flag = ClusterTarget.sshFlags.first(where: { invocation.has($0.name) }) {
                 throw .usage("--\(flag.name) does not apply to the local cluster \(path)")
             }
             let found = try LocalCommand.command { () throws(CommandError) in try local.describe() }
             let secured = found.security?.mtls ?? found.tls
-            var flags = ["bootstrap-server": [secured ?? found.plaintext ?? ""]]
-            if secured != nil, let ca = found.ca { flags["ca"] = [ca] }
+            let flags = try ClusterTarget.connectionFlags(of: path)
             hosts = LocalDrillHost.all(of: local)
             hasTLS = secured != nil
             administrator = Self.login(
