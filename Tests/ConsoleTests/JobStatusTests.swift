@@ -30,6 +30,27 @@ import Testing
         #expect(StaleReports([lanes[0]], nowMs: 80_000).warning == nil)
     }
 
+    @Test func heartbeatsKeepAnIdleLaneCurrentWithFewBytes() throws {
+        var filter = StatusFilter()
+        var shown = try lane(0, at: 0)
+        var reports = 0
+
+        for now in stride(from: 0, to: 600_000 as Int64, by: 1000) {
+            let record = try filter.record(for: try lane(0, at: now))
+            if let record, record.key == "0" {
+                shown = try LaneStatus.read(record.value)
+                reports += 1
+            } else if let record {
+                try LaneHeartbeat.read(record.value).renew(&shown)
+            }
+            #expect(now - shown.at.rawValue < 4000)
+        }
+        #expect(reports == 11)
+
+        let changed = try lane(0, at: 599_500, more: #","stoppedBy":"x""#)
+        #expect(try filter.record(for: changed)?.key == "0")
+    }
+
     @Test func recordsOfOlderJobsAreRead() throws {
         let lanes = [
             try lane(0, times: #"{"name":"w","reached":1000,"heldBackBy":1}"#), try lane(1),

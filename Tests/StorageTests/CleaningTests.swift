@@ -327,6 +327,32 @@ struct CleaningTests {
         #expect(try clean(inSyncAgo: .milliseconds(995), at: 3_010) == [])
     }
 
+    @Test(arguments: [false, true])
+    func onlyCommitMarkersGoBeforeTombstones(isCommit: Bool) throws {
+        var config = LogConfig()
+        config.compacts = true
+        config.segmentBytes = 200
+        config.commitMarkerRetentionMs = 10
+
+        var fixture = try LogFixture(config: config)
+        try fixture.write("deleted", nil)
+        let marker = TransactionMarker(
+            producerID: 7, producerEpoch: 0, isCommit: isCommit, coordinatorEpoch: 0,
+            raisesEpoch: false)
+        _ = try fixture.end(marker).staged()
+
+        for time in [0, 1000] as [Int64] {
+            fixture.now = moment(time)
+            for key in "abcd" { try fixture.write("\(key)", String(repeating: "x", count: 60)) }
+            try fixture.flush()
+            _ = try #require(try fixture.log.clean(now: fixture.now))
+        }
+
+        let kept = try storedBatches(of: fixture.log, maxBytes: 1 << 20).map(\.header)
+            .filter { $0.recordCount > 0 && $0.baseOffset < Offset(2) }
+        #expect(kept.map(\.baseOffset.rawValue) == (isCommit ? [0] : [0, 1]))
+    }
+
     /// `min.compaction.lag.ms`: so long each record stays.
     @Test func whatIsYoungStays() throws {
         var config = LogConfig()

@@ -126,13 +126,31 @@ struct ReadinessTests {
         #expect(pool.counts(workers) == [0, 1])
     }
 
-    @Test func errorInTheProgramDoesNotMoveTheJob() {
-        var (pool, workers) = (Pool(), ranked())
+    @Test(arguments: [false, true])
+    func crashLoopMovesTheJobUntilItsWorkerHasRecovered(isBundle: Bool) {
+        var pool = Pool(isBundle: isBundle)
+        let workers = ranked()
+        pool.faults[workers[0]] = .program
+        pool.connect(workers)
+        pool.run(seconds: 500)
+        #expect(pool.starts == [workers[0], workers[0], workers[0], workers[1]])
+
+        pool.faults = [:]
+        pool.run(seconds: 200)
+        #expect(pool.counts(workers) == [1, 0, 0])
+    }
+
+    @Test func errorInTheProgramTriesEachWorkerAndThenBacksOff() {
+        var pool = Pool()
+        let workers = ranked()
         for worker in workers { pool.faults[worker] = .program }
         pool.connect(workers)
-        pool.run(seconds: 100)
-        #expect(pool.starts.count > 3 && Set(pool.starts) == [workers[0]])
-        #expect(pool.record.failsOn.isEmpty)
+        pool.run(seconds: 300)
+        #expect(Set(pool.starts) == Set(workers) && pool.starts.count < 20)
+
+        pool.faults = [:]
+        pool.run(seconds: 600)
+        #expect(pool.counts(workers) == [1, 0, 0] && pool.record.failsOn.isEmpty)
     }
 
     @Test func standbyIsPreparedBeforeTheFailover() {

@@ -69,7 +69,7 @@ package struct WorkerCore {
         package init() {}
     }
 
-    private struct Process {
+    struct Process {
         let job: String
         let record: JobRecord
         let since: Instant
@@ -82,7 +82,7 @@ package struct WorkerCore {
         var isDriver: Bool { record.hasExecutors && !isExecutor && !isPreparation }
     }
 
-    private struct JobState {
+    struct JobState {
         var entry: JobEntry
         var readiness: JobReadiness
         var failures = 0
@@ -102,22 +102,22 @@ package struct WorkerCore {
     }
 
     /// This many unexpected exits without a stable run in between are a crash loop.
-    private static let crashLoopLength = 3
+    static let crashLoopLength = 3
 
-    private let name: String
+    let name: String
     private let settings: Settings
     private(set) var workers: [String] = []
     private var hasJobs = false
-    private var jobs: [String: JobState] = [:]
-    private var processes: [ProcessNumber: Process] = [:]
+    private(set) var jobs: [String: JobState] = [:]
+    private(set) var processes: [ProcessNumber: Process] = [:]
     /// The keys of `processes` by job, in ascending order, without preparations.
-    private var numbers: [String: [ProcessNumber]] = [:]
+    private(set) var numbers: [String: [ProcessNumber]] = [:]
     private var lastNumber = 0
     /// The last of their job's processes to be stopped.
-    private var sticky: Set<ProcessNumber> = []
+    private(set) var sticky: Set<ProcessNumber> = []
     /// By hash; true: it lies here.
     private var executables: [String: Bool] = [:]
-    private var isStopping = false
+    private(set) var isStopping = false
     private var isStopped = false
 
     /// - Parameter name: as `workers` has it.
@@ -368,7 +368,7 @@ package struct WorkerCore {
     }
 
     /// Whether the job should run, and this worker may run it.
-    private func isCandidate(for record: JobRecord) -> Bool {
+    func isCandidate(for record: JobRecord) -> Bool {
         record.processes > 0 && record.isFinished != true && record.mayRun(on: name)
     }
 
@@ -391,7 +391,7 @@ package struct WorkerCore {
         return finished > 0 ? (0, 0) : (drivers, placement.share(of: name) - drivers)
     }
 
-    private func share(of record: JobRecord) -> Int {
+    func share(of record: JobRecord) -> Int {
         guard record.mayRun(on: name) else { return 0 }
         if let placement = ProgramPlacement(record, workers: workers) {
             return placement.share(of: name)
@@ -407,8 +407,6 @@ package struct WorkerCore {
         effects.append(.end(number))
     }
 
-    // MARK: what is told
-
     /// When `tick` is next needed.
     package var deadline: Instant {
         guard !isStopped else { return .distantFuture }
@@ -422,74 +420,5 @@ package struct WorkerCore {
         for state in jobs.values { next = min(next, state.readiness.retryAt ?? .distantFuture) }
         for state in jobs.values { next = min(next, state.readiness.returnAt ?? .distantFuture) }
         return next
-    }
-
-    /// The jobs that this worker has to do with, and how they fare.
-    package var states: [String: JobHere] {
-        var states: [String: JobHere] = [:]
-        for (job, state) in jobs {
-            let running = numbers[job]?.count ?? 0
-            switch state.entry {
-            case .refused(let why):
-                states[job] = JobHere(
-                    wanted: 0, running: running, restarts: state.restarts, trouble: why,
-                    isRefused: true)
-            case .accepted(let record):
-                let (wanted, readiness) = (share(of: record), state.readiness)
-                let isReported =
-                    isCandidate(for: record) && (record.isBundle || readiness.obstacle != nil)
-                guard wanted > 0 || running > 0 || state.finished > 0 || isReported else {
-                    continue
-                }
-                let isPreparing = readiness.phase != .ready && readiness.obstacle == nil
-                let runsDriver = numbers[job]?.contains { processes[$0]?.isDriver == true } ?? false
-                states[job] = JobHere(
-                    wanted: wanted, running: running, restarts: state.restarts,
-                    trouble: wanted > 0 ? readiness.preparationFailure ?? state.trouble : nil,
-                    isRefused: false,
-                    finished: state.finished > 0 ? state.finished : nil,
-                    isCrashLooping: state.crashes >= Self.crashLoopLength ? true : nil,
-                    hasCrashed: state.crashes > 0 ? true : nil, runsDriver: runsDriver ? true : nil,
-                    obstacle: readiness.obstacle, isPreparing: isPreparing ? true : nil)
-            }
-        }
-        return states
-    }
-
-    /// The jobs that run a source here that cannot replay, and whose record does not say so yet.
-    package var jobsToMarkSticky: [JobRecord] {
-        sticky.sorted().compactMap { number in
-            guard let process = processes[number], process.killAt == nil,
-                case .accepted(let record)? = jobs[process.job]?.entry, record.stickySince == nil
-            else { return nil }
-            return record
-        }
-    }
-
-    /// The jobs whose driver runs here, and whose record does not say so yet.
-    package var jobsToClaim: [JobRecord] {
-        processes.values.filter { $0.isDriver && $0.killAt == nil }.map(\.job).sorted().compactMap {
-            guard case .accepted(let record)? = jobs[$0]?.entry else { return nil }
-            return record.driver == name ? nil : record
-        }
-    }
-
-    /// The jobs whose record does not say yet whether this worker can start them.
-    package var readinessToRecord: [(record: JobRecord, fitness: WorkerFitness)] {
-        jobs.values.compactMap { state in
-            guard !isStopping, case .accepted(let record) = state.entry, isCandidate(for: record)
-            else { return nil }
-            return state.readiness.correction(of: record, for: name, among: workers)
-                .map { (record, $0) }
-        }
-    }
-
-    /// Hashes of executables that a job names.
-    package var executablesInUse: Set<String> {
-        Set(
-            jobs.values.compactMap { state in
-                guard case .accepted(let record) = state.entry else { return nil }
-                return record.executable
-            } + processes.values.map(\.record.executable))
     }
 }

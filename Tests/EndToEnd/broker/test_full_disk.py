@@ -111,3 +111,24 @@ def test_node_keeps_a_reserve_and_recovers_by_itself(mount_disk, cluster, millra
     wait_until("the node is healthy", lambda: page(node, "/healthz")[0] == 200)
     assert not any("storage.offline" in line for line in node.lines())
     consumer.close()
+
+
+def test_node_returns_after_another_process_has_filled_its_disk(mount_disk, cluster):
+    disk = mount_disk(32)
+    node = cluster(settings=[f"log.dirs={disk}/data", "millrace.disk.min.free.bytes=0"])
+    node.admin.create_topics([NewTopic("t", 1, 1)])["t"].result()
+    producer = Producer(node.librdkafka(enable_idempotence=True))
+    values = [os.urandom(50_000) for _ in range(2)]
+    producer.produce("t", values[0])
+    assert producer.flush(30) == 0
+
+    (disk / "filler").write_bytes(bytes(shutil.disk_usage(disk).free))
+    producer.produce("t", values[1])
+    wait_until("the write fails", lambda: any("storage.offline" in line for line in node.lines()))
+
+    (disk / "filler").unlink()
+    assert producer.flush(60) == 0
+    consumer = Consumer(node.librdkafka(group_id="reader", enable_auto_commit=False))
+    assert read(consumer, "t", 2) == values
+    consumer.close()
+    node.local("status")

@@ -186,6 +186,9 @@ def check_job(browser, shop):
     expect(page.locator("[data-role=source]").first).to_contain_text("215 read")
     browser.open("/job?name=sales")
     wait_until("the chart to start before the kill", lambda: any(point["x"] < killed_at for point in plotted(page)))
+    # The killed worker's lines are found too.
+    page.get_by_label("Filter logs").fill("SALES STARTED")
+    expect(page.get_by_role("region", name="Logs").locator(".log-level")).to_have_count(2)
     browser.review("job")
     expect(browser.open("/workers").locator("tbody tr")).to_have_text([re.compile("salesrunning1 of 1")])
     browser.review("workers")

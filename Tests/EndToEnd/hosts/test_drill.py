@@ -93,6 +93,17 @@ def test_drill_checks_ssh_on_every_host_first(millrace: Path, run: Run, director
     assert all(f"cannot connect to 127.0.0.{number}" in errors for number in (1, 2, 3))
 
 
+def test_job_continues_while_each_disk_is_full(cluster: NewCluster) -> None:
+    local = cluster(3, workers=1)
+    before = members(local)
+
+    report = json.loads(run_drill(local, "-y", "--fault", "disk", "-o", "json").stdout)
+    assert_clean(report, has_job=True)
+    assert [(step["node"], step["fault"]) for step in report["steps"]] == [(1, "disk"), (2, "disk"), (3, "disk")]
+    assert max(step["job_pause_ms"] for step in report["steps"]) < 10_000
+    assert members(local) == before and drill_names(local) == []
+
+
 @pytest.mark.core
 def test_drill_refuses_risks_and_then_kills_a_node(cluster: NewCluster, millrace: Path, run: Run) -> None:
     local = cluster(3)

@@ -57,6 +57,14 @@ assert batches("unlimited") == ["a"]
 put("unlimited/b", 1)
 assert batches("unlimited") == ["b"]
 
+# With many files, the default age applies once current files arrive.
+for number in range(10_001):
+    put(f"many/{number}", 300, "x")
+assert batches("many") == ["x" * 10_001]
+for name, day, expected in [("a", 200, ["a"]), ("b", 100, ["b"]), ("c", today, ["c"]), ("d", 100, []), ("e", today - 6, ["e"])]:
+    put(f"many/{name}", day)
+    assert batches("many") == expected, name
+
 for name, day in zip("abc", (100, 200, 300), strict=True):
     put(f"latest/{name}", day)
 assert batches("latest", latestFirst=True, maxFilesPerTrigger=1, maxFileAge="7d") == ["c", "b", "a"]
@@ -67,7 +75,15 @@ for directory, options, change, expected in [
         ("uncached", {"maxCachedFiles": 0}, lambda: None, "axbc"),
         ("removed", {}, lambda: os.remove("removed/b"), "axc"),
         ("replaced", {}, lambda: put("replaced/b", 102.5, "B"), "axBc")]:
-    for name, day in zip("abc", (100, 102, 103), strict=True):
+    # With many files, the default age applies once current files arrive.
+for number in range(10_001):
+    put(f"many/{number}", 300, "x")
+assert batches("many") == ["x" * 10_001]
+for name, day, expected in [("a", 200, ["a"]), ("b", 100, ["b"]), ("c", today, ["c"]), ("d", 100, []), ("e", today - 6, ["e"])]:
+    put(f"many/{name}", day)
+    assert batches("many") == expected, name
+
+for name, day in zip("abc", (100, 102, 103), strict=True):
         put(f"{directory}/{name}", day)
 
     def arrive(names, directory=directory, change=change):

@@ -23,14 +23,14 @@ rows.select(text).dropDuplicates().writeStream.queryName("texts").format("noop")
 """
 LARGE_GROUPS = """def lists(rows):
     text = F.repeat(F.md5(F.col("value").cast("string")), 128)
-    return rows.groupBy(F.col("value") % 300).agg(F.collect_list(text).alias("texts"))
+    return rows.groupBy(F.col("value") % GROUPS).agg(F.collect_list(text).alias("texts"))
 
 def check(groups, _=None):
     sizes = groups.select(F.size("texts"), F.hash("texts")).collect()
-    assert [size for size, _ in sizes] == [1000] * 300 and len(set(sizes)) == 300
+    assert [size for size, _ in sizes] == [SIZE] * GROUPS and len(set(sizes)) == GROUPS
 
-check(lists(spark.range(300_000).toDF("value")))
-stream = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", 300_000).load()
+check(lists(spark.range(GROUPS * SIZE).toDF("value")))
+stream = spark.readStream.format("rate-micro-batch").option("rowsPerBatch", GROUPS * SIZE).load()
 lists(stream).writeStream.outputMode("update").foreachBatch(check).trigger(once=True).start().awaitTermination()
 """
 SEVERAL_QUERIES = """rows = spark.range(1_500_000).select("id", F.repeat(F.md5(F.col("id").cast("string")), 8).alias("text"))
@@ -70,8 +70,9 @@ def test_server_names_the_streaming_query(submit, cluster):
 
 
 @pytest.mark.slow
-def test_groups_of_megabytes_exceed_memory_together(submit):
-    submit(LARGE_GROUPS, *NO_BROKER, prefix=ONE_GIBIBYTE, status=0)
+@pytest.mark.parametrize(("limit", "groups", "size"), [(LIMITED, 200, 800), (ONE_GIBIBYTE, 300, 1000)], ids=["512m", "1g"])
+def test_groups_of_megabytes_exceed_memory_together(submit, limit, groups, size):
+    submit(f"GROUPS = {groups}\nSIZE = {size}\n{LARGE_GROUPS}", *NO_BROKER, prefix=limit, status=0)
 
 
 @pytest.mark.slow

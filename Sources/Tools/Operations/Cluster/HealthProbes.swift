@@ -22,7 +22,7 @@ extension ClusterOperations {
         let isResponsive =
             !state.brokers.contains { !$0.isFenced && state.silent[$0.brokerId] != nil }
             && !state.topics.contains { $0.partitions.contains { $0.leaderId < 0 } }
-        async let hanging = Self.result(within: timeout) { () async throws(ClientError) in
+        async let hanging = Self.result(within: timeout) {
             isResponsive ? try await quick.hangingTransactions(in: state, now: now) : ([], false)
         }
         let hasJobs = checksJobs && state.topics.contains { $0.name == PoolTopics.jobs }
