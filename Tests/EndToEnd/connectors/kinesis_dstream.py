@@ -44,7 +44,6 @@ def run_twice():
 
 
 def run_as_job():
-    # `job logs` has the last 50 lines.
     expected = put(range(10))
     millrace("job", "submit", "--name", "clicks", *PROGRAM, "--", moto.endpoint, "counter")
     check(wait_for_value("the program's report", lambda: millrace("job", "logs", "clicks"), lambda text: "reported" in text,

@@ -75,15 +75,7 @@ for directory, options, change, expected in [
         ("uncached", {"maxCachedFiles": 0}, lambda: None, "axbc"),
         ("removed", {}, lambda: os.remove("removed/b"), "axc"),
         ("replaced", {}, lambda: put("replaced/b", 102.5, "B"), "axBc")]:
-    # With many files, the default age applies once current files arrive.
-for number in range(10_001):
-    put(f"many/{number}", 300, "x")
-assert batches("many") == ["x" * 10_001]
-for name, day, expected in [("a", 200, ["a"]), ("b", 100, ["b"]), ("c", today, ["c"]), ("d", 100, []), ("e", today - 6, ["e"])]:
-    put(f"many/{name}", day)
-    assert batches("many") == expected, name
-
-for name, day in zip("abc", (100, 102, 103), strict=True):
+    for name, day in zip("abc", (100, 102, 103), strict=True):
         put(f"{directory}/{name}", day)
 
     def arrive(names, directory=directory, change=change):

@@ -138,7 +138,7 @@ def test_renewal_signs_jobs_again_without_a_restart(pool):
 
 
 def test_new_output_inherits_the_retention_and_keeps_a_backfill(millrace, cluster, run):
-    node = cluster(settings=["log.retention.check.interval.ms=100", "log.retention.ms=3600000"])
+    node = cluster(settings=["log.initial.task.delay.ms=0", "log.retention.check.interval.ms=100", "log.retention.ms=3600000"])
 
     def command(*words):
         return run(millrace, *words, "-b", node.bootstrap).stdout
