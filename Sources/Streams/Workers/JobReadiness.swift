@@ -41,7 +41,8 @@ struct JobReadiness {
         departures += 1
     }
 
-    mutating func allowReturn() {
+    mutating func allowReturn(isStable: Bool = false) {
+        if isStable { departures = 0 }
         startFailure = nil
         returnAt = nil
     }

@@ -29,6 +29,8 @@ struct RunningWorker {
     private var leaving: Task<Void, Never>?
     /// When it is tried again to become a member.
     private var joinAt: Instant?
+    /// Without an event, ticks before this time skip the jobs.
+    private var reviewAt = Instant.zero
     private var round = 0
     private var children: [Int: LaunchedProcess] = [:]
     private var preparations: [Int: (record: JobRecord, process: ChildProcess?)] = [:]
@@ -195,19 +197,22 @@ struct RunningWorker {
                 self.joinAt = now.instant + .seconds(5)
             }
         }
+        outputs.store(for: keys ?? [])
+        guard now.instant >= min(reviewAt, core.deadline) else { return false }
+        reviewAt = now.instant + .seconds(1)
+
         clean(at: now.instant)
         refreshSecrets(at: now.instant)
-        outputs.store(for: keys ?? [])
         let states = core.states
         markFinishedJobs(states)
         claimDrivers()
         recordReadiness()
         expireEnvironments(at: now.instant)
         if states != shown {
-            shown = states
+            defer { shown = states }
             pages.show(
                 states.filter { !JobRecord.isCheckKey($0.key) && !$0.value.isStandby },
-                gone: outputs.jobs)
+                gone: shown.filter { !JobRecord.isCheckKey($0.key) && !$0.value.isStandby }.keys)
         }
         let running = children.values.filter { !JobRecord.isCheckKey($0.job) }.compactMap { child in
             child.process.id.map { (child.job, $0) }
@@ -236,9 +241,11 @@ struct RunningWorker {
     }
 
     /// Removes the state directories of cancelled jobs once their processes have exited.
-    private func removeUnusedFiles() {
+    private mutating func removeUnusedFiles() {
         guard let keys else { return }
-        launcher.states.keep(only: keys.union(children.values.map(\.job)))
+        let used = keys.union(children.values.map(\.job))
+        launcher.states.keep(only: used)
+        outputs.keep(only: used)
     }
 
     /// Records in the jobs topic that a job has finished, so that no worker starts it again.
@@ -377,6 +384,7 @@ struct RunningWorker {
     }
 
     private mutating func step(_ event: WorkerCore.Event) async -> Bool {
+        reviewAt = .zero
         var effects: [WorkerCore.Effect] = []
         core.step(event, at: Self.now().instant, into: &effects)
         for effect in effects {

@@ -275,7 +275,7 @@ package struct WorkerCore {
         }
         for (job, state) in jobs where now >= stableAt(job, state) ?? .distantFuture {
             jobs[job]?.crashes = 0
-            jobs[job]?.readiness.allowReturn()
+            jobs[job]?.readiness.allowReturn(isStable: true)
         }
         for (job, state) in jobs where now >= state.readiness.returnAt ?? .distantFuture {
             jobs[job]?.readiness.allowReturn()

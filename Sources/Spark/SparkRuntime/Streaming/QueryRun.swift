@@ -29,6 +29,7 @@ final class QueryRun {
     private static let timeout = Duration.seconds(180)
     /// A trigger that its sink has accepted gets this long to commit after a stop.
     static let commitGrace = Duration.seconds(10)
+    private static let flushedBacklogTime = Duration.seconds(2)
 
     let identity: QueryIdentity
     let settings: StreamingSettings
@@ -211,6 +212,10 @@ final class QueryRun {
         let needsData = pace.pauseWithoutData > .zero && !state.read(\.isAwaited)
         let hasRun = try trigger(refreshes: true, needsData: needsData)
         if requests.flushes > state.read(\.flushesDone) {
+            // A backlog that has only just arrived would have been read by now without the wait.
+            while sources.hasBacklog(after: log), .now < start + Self.flushedBacklogTime,
+                try trigger(refreshes: false)
+            {}
             // The new watermark may have closed windows.
             if log.needsTrigger { _ = try trigger(refreshes: true) }
             state.update { $0.flushesDone = requests.flushes }

@@ -114,7 +114,7 @@ public struct Table<Key: StreamKey, Value> {
     public func to(_ sink: Sink<Value>) {
         if let panel = sink.panel { return panel.add(to: changes, window: window) { .some($0) } }
         let (input, emitter, asJSON) = (changes.node, sink.emitter, sink.hasJSONKeys)
-        changes.job.tableNodes.insert(input)
+        if window == nil { changes.job.tableNodes.insert(input) }
         sink.add(to: changes.job, input: input, types: "\(Key.self):\(Value.self)", key: Key.self) {
             wiring, writer in
             let (emit, coding) = (emitter(writer), SinkKeyCoding<Key>(asJSON: asJSON))

@@ -28,6 +28,8 @@ package struct JobLogReader: Sendable {
     private var position: Int64?
     /// By worker, the `LogChunk.end` of the newest line that was read.
     private var ends: [String: Int] = [:]
+    /// By worker, the numbers of the lines that came from reports. The topic may get them later.
+    private var reported: [String: Set<Int>] = [:]
     /// Whether `last` has stopped before the start of the log.
     package private(set) var hasEarlier = false
     /// Whether `next` has stopped before the end of the log.
@@ -90,6 +92,8 @@ package struct JobLogReader: Sendable {
             let count = Int(clamping: Int128(report.written) - Int128(ends[report.worker] ?? 0))
             guard count > 0, report.time >= since, report.isLogStored != true else { return [] }
             ends[report.worker] = report.written
+            let numbers = (0..<min(count, report.lines.count)).map { report.written &- 1 &- $0 }
+            reported[report.worker, default: []].formUnion(numbers)
 
             return report.lines.suffix(count).filter { isMatch($0, of: report.workerName) }
                 .map { JobLogLine(worker: report.workerName, time: report.time, text: $0) }
@@ -101,7 +105,10 @@ package struct JobLogReader: Sendable {
         guard chunk.time >= since, isMatch(String(decoding: chunk.text, as: UTF8.self), of: worker)
         else { return [] }
 
-        return chunk.lines.filter { isMatch($0, of: worker) }
+        let all = chunk.lines
+        let first = chunk.end &- all.count
+        let new = all.indices.filter { reported[chunk.member]?.contains(first &+ $0) != true }
+        return new.map { all[$0] }.filter { isMatch($0, of: worker) }
             .map { JobLogLine(worker: worker, time: chunk.time, text: $0) }
     }
 

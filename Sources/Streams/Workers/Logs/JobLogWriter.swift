@@ -21,9 +21,10 @@ final class JobLogWriter: Sendable {
         var task: Task<Void, Never>?
         /// Set while the job is cancelled, or the worker stops.
         var isEnding = false
-        /// Nil until the first attempt to find or create the topic has ended.
-        var hasTopic: Bool?
+        /// Whether the job has no ACLs for its topic.
+        var isDenied = false
         var isFailing = false
+        var hasWritten = false
         var lines = LogTail.Lines()
         var report = LogTail.Lines()
     }
@@ -48,15 +49,17 @@ final class JobLogWriter: Sendable {
         state.withLock { state in
             var lines = tail.takeChanged() ?? state.lines
             defer { state.lines = lines }
-            lines.isStored = state.hasTopic == true && !state.isFailing
+            lines.isStored = state.hasWritten && !state.isFailing
 
             // Every submitter can read reports, so they have no lines that the job's ACLs guard.
-            var report = access.login != nil && state.hasTopic != false ? LogTail.Lines() : lines
+            var report = access.login != nil && !state.isDenied ? LogTail.Lines() : lines
             report.isStored = lines.isStored
             defer { state.report = report }
             return report == state.report ? nil : report
         }
     }
+
+    var isIdle: Bool { state.withLock { $0.task == nil } && !tail.hasChunks }
 
     /// Starts to write if there is output.
     func update(isEnding: Bool) {
@@ -77,7 +80,7 @@ final class JobLogWriter: Sendable {
         for attempt in 0... {
             do { return try await connectAndWrite(&unsent) } catch {
                 state.withLock {
-                    $0.hasTopic = $0.hasTopic ?? false
+                    $0.isDenied = (error as? ClientError)?.isAuthorizationFailure == true
                     $0.isFailing = true
                 }
                 guard !isEnding else { return _ = tail.takeChunks() }
@@ -130,7 +133,6 @@ final class JobLogWriter: Sendable {
                 // Another worker was faster.
             }
         }
-        state.withLock { $0.hasTopic = true }
     }
 
     /// - Returns: Whether it has ended for lack of output.
@@ -153,7 +155,11 @@ final class JobLogWriter: Sendable {
                 _ = try result.get()
                 unsent.removeFirst()
             }
-            state.withLock { $0.isFailing = false }
+            state.withLock {
+                $0.isFailing = false
+                $0.isDenied = false
+                $0.hasWritten = true
+            }
             writtenAt = .now
             await pause()
         }

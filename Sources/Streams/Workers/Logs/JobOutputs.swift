@@ -20,8 +20,11 @@ struct JobOutputs {
         return writer.tail
     }
 
-    /// The jobs that have run here.
-    var jobs: some Sequence<String> { writers.keys }
+    /// Forgets the other jobs once their output is stored.
+    mutating func keep(only keys: Set<String>) {
+        writers = writers.filter { keys.contains($0) || !$1.isIdle }
+        checks = checks.filter { keys.contains($0.key) }
+    }
 
     /// The lines for the worker's report, if there are new ones.
     func takeChanged(of key: String) -> LogTail.Lines? {
