@@ -253,7 +253,9 @@ struct JobSetup {
         let outputs = plan.outputTopics.filter { plan.connectors.sink(of: $0) == nil }.map {
             $0 == plan.dashboardTopic
                 ? TopicPolicy.dashboard($0).newTopic(partitions: 1)
-                : OutputTopics.newTopic($0, isCompacted: options.compactedTopics.contains($0), holdsTable: plan.tableOutputs.contains($0))
+                : OutputTopics.newTopic(
+                    $0, isCompacted: options.compactedTopics.contains($0),
+                    holdsTable: plan.tableOutputs.contains($0))
         }
         guard plan.badRecords == .deadLetter else { return outputs }
         return [TopicPolicy.errors(JobTopics(plan.job)).newTopic(partitions: 1)] + outputs

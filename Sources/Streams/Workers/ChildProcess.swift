@@ -111,7 +111,9 @@ final class ChildProcess: Sendable {
         state.withLock { $0 = .ended }
         let status = millrace_end_group(id)
         let signal = status & 0x7F
-        if status != 0, plan.memory?.hasReachedLimit(id) == true { return .memoryLimit(signal: signal) }
+        if status != 0, plan.memory?.hasReachedLimit(id) == true {
+            return .memoryLimit(signal: signal)
+        }
         return signal == 0 ? .code(status >> 8 & 0xFF) : .signal(signal)
     }
 

@@ -8,6 +8,9 @@ package enum ProcessExit: Equatable, Sendable {
     case notStarted(String)
     /// The process or a descendant has reached the worker's limit. The signal is 0 after an exit.
     case memoryLimit(signal: Int32)
+
+    /// Whether the process has finished, or has obeyed a request to stop.
+    var isOrderly: Bool { [.code(0), .code(128 + SIGTERM), .signal(SIGTERM)].contains(self) }
 }
 
 /// Collects the cause of a process's exit from its output.

@@ -111,7 +111,7 @@ struct JobLauncher {
             var context = ExitCause.Context(
                 memoryMax: settings.memoryMax, isProgram: record.isProgram,
                 hasKernelKilled: ExitCause.kernelKills() > kernelKills)
-            if exit != .code(0) { context.diskProblem = Self.diskProblem(of: settings) }
+            if !exit.isOrderly { context.diskProblem = Self.diskProblem(of: settings) }
 
             token?.revoke()
             secrets?.remove()

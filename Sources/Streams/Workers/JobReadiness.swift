@@ -34,7 +34,7 @@ struct JobReadiness {
 
     /// Makes the job avoid this worker, for ten minutes and then twice as long each time.
     mutating func leave(after crash: String, at now: Instant, _ settings: WorkerCore.Settings) {
-        startFailure = crash
+        startFailure = "\(crash) (in an earlier crash loop; the job will try this worker again)"
         guard returnAt == nil else { return }
 
         returnAt = now + settings.goodAfter * 10 * (1 << min(departures, 7))

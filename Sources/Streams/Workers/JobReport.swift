@@ -79,8 +79,11 @@ struct JobReports {
             let tail = new ?? last?.tail ?? LogTail.Lines()
             let report = JobReport(
                 job: job, worker: worker, state: state, submitted: submitted, lines: tail.last,
-                written: tail.count, time: time.rawValue, changedAt: isOther ? time.rawValue : last?.changedAt, isLogStored: tail.isStored)
-            told[job] = Told(state: state, submitted: submitted, tail: tail, time: now, changedAt: report.changedAt)
+                written: tail.count, time: time.rawValue,
+                changedAt: isOther ? time.rawValue : last?.changedAt, isLogStored: tail.isStored)
+            told[job] = Told(
+                state: state, submitted: submitted, tail: tail, time: now,
+                changedAt: report.changedAt)
             // All in it can be written.
             if let bytes = try? PoolJSON.bytes(report) { records.append(record(job, bytes)) }
         }

@@ -28,7 +28,9 @@ struct JobTrust {
         }
         do throws(NetError) {
             _ = try CodeSignature(certificates: Array(certificate.utf8), signature: signature)
-                .check(record.statement, authority: authority.source, password: authority.password, acceptsExpired: acceptsExpired)
+                .check(
+                    record.statement, authority: authority.source, password: authority.password,
+                    acceptsExpired: acceptsExpired)
         } catch { throw PoolError("job signature verification failed: \(error)") }
     }
 }

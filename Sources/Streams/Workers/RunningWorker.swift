@@ -55,9 +55,9 @@ struct RunningWorker {
     private var sticky: Set<Int> = []
 
     init(
-        _ settings: WorkerSettings, identity: String, user: JobUser?, poolKey: PoolKey?, memory: MemoryWatch?,
-        client: ClientSettings, admin: Admin, pages: WorkerPages, lanes: LaneMetrics, log: Log,
-        post: @escaping @Sendable (WorkerProcess.Event) -> Void
+        _ settings: WorkerSettings, identity: String, user: JobUser?, poolKey: PoolKey?,
+        memory: MemoryWatch?, client: ClientSettings, admin: Admin, pages: WorkerPages,
+        lanes: LaneMetrics, log: Log, post: @escaping @Sendable (WorkerProcess.Event) -> Void
     ) {
         (self.settings, self.client, self.admin) = (settings, client, admin)
         (self.pages, self.lanes, self.log, self.post) = (pages, lanes, log, post)
@@ -65,8 +65,8 @@ struct RunningWorker {
         executables = ExecutableFolder(path: "\(settings.directory)/executables")
         jobLogin = JobLogin(settings, worker: client)
         launcher = JobLauncher(
-            settings: settings, client: client, jobLogin: jobLogin, user: user, poolKey: poolKey, memory: memory,
-            executables: executables,
+            settings: settings, client: client, jobLogin: jobLogin, user: user, poolKey: poolKey,
+            memory: memory, executables: executables,
             states: StateDirectories(path: "\(settings.directory)/state"),
             environments: PythonEnvironments(path: "\(settings.directory)/environments"), log: log,
             post: post)
@@ -364,8 +364,8 @@ struct RunningWorker {
             let record = try JobRecord(bytes, key: job)
             records[job] = record
             if record.check == nil, !settings.allowsUnsigned {
- pages.showSignature(of: job, expiring: record.signatureExpiry)
-}
+                pages.showSignature(of: job, expiring: record.signatureExpiry)
+            }
             try JobTrust(settings).check(record)
             guard !record.isAbandoned(at: Self.now().timestamp.rawValue) else {
                 throw PoolError("the upgrade check is over a day old; check the hosts' clocks")

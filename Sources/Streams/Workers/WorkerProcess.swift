@@ -69,7 +69,7 @@ package final class WorkerProcess: Sendable {
             try JobFolder.makeShared("\(settings.directory)/\(folder)")
         }
         if let user { try JobFolder.checkWay(to: settings.directory, for: user) }
-        memory = settings.memoryMax > 0 ? try MemoryWatch(limit: settings.memoryMax) : nil
+        memory = settings.memoryMax > 0 ? try MemoryWatch(limit: settings.memoryMax, log: log) : nil
         let metrics = MetricsRegistry()
         pages = try WorkerPages(settings.http, metrics, log: log)
         lanes = LaneMetrics(client, metrics)
@@ -202,8 +202,8 @@ package final class WorkerProcess: Sendable {
                 "cgroups": "\(memory?.usesCgroups == true)",
             ])
         var worker = RunningWorker(
-            settings, identity: identity, user: user, poolKey: poolKey, memory: memory, client: client,
-            admin: admin, pages: pages, lanes: lanes, log: log, post: { post.yield($0) })
+            settings, identity: identity, user: user, poolKey: poolKey, memory: memory,
+            client: client, admin: admin, pages: pages, lanes: lanes, log: log, post: { post.yield($0) })
         try await worker.start()
         for await event in events {
             if await worker.take(event) { break }

@@ -24,6 +24,7 @@ final class JobLogWriter: Sendable {
         /// Whether the job has no ACLs for its topic.
         var isDenied = false
         var isFailing = false
+        var hasStarted = false
         var hasWritten = false
         var lines = LogTail.Lines()
         var report = LogTail.Lines()
@@ -61,11 +62,15 @@ final class JobLogWriter: Sendable {
 
     var isIdle: Bool { state.withLock { $0.task == nil } && !tail.hasChunks }
 
-    /// Starts to write if there is output.
+    /// Starts to write if there is output. The first call creates the topic in any case, because
+    /// a cluster that is low on disk space later would refuse that.
     func update(isEnding: Bool) {
         state.withLock { state in
             state.isEnding = isEnding
-            if state.task == nil, tail.hasChunks { state.task = Task { await run() } }
+            guard state.task == nil, tail.hasChunks || !state.hasStarted else { return }
+
+            state.hasStarted = true
+            state.task = Task { await run() }
         }
     }
 

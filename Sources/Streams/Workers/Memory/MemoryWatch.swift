@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Synchronization
 
@@ -29,11 +30,13 @@ final class MemoryWatch: Sendable {
     private static let exitTime = Duration.seconds(2)
 
     let limit: Int
+    private let log: Log
     private let cgroups = ProcessCgroups()
     private let state = Mutex(State())
 
-    init(limit: Int) throws(PoolError) {
+    init(limit: Int, log: Log) throws(PoolError) {
         self.limit = limit
+        self.log = log
         do throws(NetError) {
             try WorkerThread.detached(name: "memory") { [weak self] in
                 while let seconds = self?.sample() { usleep(UInt32(seconds * 1e6)) }
@@ -91,6 +94,12 @@ final class MemoryWatch: Sendable {
             if cgroups?.remove(process) != false { state.watched[process] = nil }
             state.exceeded = state.exceeded.filter { .now - $1 < Self.exitTime * 5 }
         } else if used > limit {
+            if entry.signalledAt == nil {
+                log.warn(
+                    "ending a job process that exceeds millrace.worker.memory.max.bytes",
+                    ["process": "\(process)", "bytes": "\(used)", "limit": "\(limit)"])
+            }
+
             let first = entry.signalledAt ?? .now
             state.watched[process]?.signalledAt = first
             state.exceeded[entry.root] = .now

@@ -72,7 +72,8 @@ enum JobView {
                     Column("JOB"), Column("WORKER"), Column("PROCESSES", right: true),
                     Column("RESTARTS", right: true), Column("STATE"), Column("ERROR"),
                 ], rows: rows, json: described.json))
-        let warnings = described.workerWarnings + [described.health.missingRecords].compactMap(\.self)
+        let warnings =
+            described.workerWarnings + [described.health.missingRecords].compactMap(\.self)
         let notes =
             (job.driverWorker.map { ["The driver runs on \($0)."] } ?? [])
             + warnings.filter { !job.startWarnings.contains($0) }
