@@ -29,6 +29,12 @@ counts = counts.selectExpr("CAST(unix_seconds(window.start) AS STRING) AS key", 
 counts.writeStream.outputMode("update").format("kafka").option("topic", "out").start().awaitTermination()
 """
 
+HANGING = """import time
+from pyspark.sql import SparkSession
+rows = SparkSession.builder.getOrCreate().readStream.format("rate").load()
+rows.writeStream.foreachBatch(lambda batch, number: time.sleep(9999 * number)).start().awaitTermination()
+"""
+
 PRINTING = """#!/bin/sh
 seq -f 'line %g' 1 3000
 exec sleep 1000
@@ -175,6 +181,19 @@ def test_job_leaves_a_worker_whose_disk_is_full(mount_disk, pool):
 
 
 @pytest.mark.slow
+def test_job_whose_batch_hangs_is_stalled(pool):
+    pool.start(nodes=1, workers=1)
+    submit(pool, "app.py", HANGING)
+
+    time.sleep(150)
+    assert "job_stalled" not in findings(pool)
+
+    time.sleep(30)
+    pool.wait("app", "the stall", lambda: findings(pool), lambda kinds: "job_stalled" in kinds)
+    assert "its batch has not ended" in pool.job("describe", "app", status=None).stdout
+
+
+@pytest.mark.slow
 def test_jobs_of_a_full_cluster_are_stalled_and_can_be_removed(pool):
     pool.start(nodes=3, workers=1)
     submit(pool, "app.sql", COPY)
@@ -182,7 +201,8 @@ def test_jobs_of_a_full_cluster_are_stalled_and_can_be_removed(pool):
     wait_for_output(pool, "app", bool)
 
     pool.admin("config", "set", "broker", "default", f"millrace.disk.min.free.bytes={1 << 60}")
-    stalled = pool.wait("app", "the stall", lambda: pool.admin("job", "describe", "app", status=None), lambda done: done.returncode)
+    stalled = pool.wait("app", "the stall", lambda: pool.admin("job", "describe", "app", status=None),
+                        lambda done: done.returncode)
     assert "stalled" in stalled.stdout and "writes are rejected" in stalled.stdout
     assert {"disk_full", "job_stalled"} <= set(findings(pool))
 

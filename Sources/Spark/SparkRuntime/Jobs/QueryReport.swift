@@ -91,6 +91,9 @@ final class QueryReport: Sendable {
         let progress = run.query?.lastProgress.flatMap(Self.parse)
         var status = LaneStatus(lane: Int32(clamping: number))
         (status.at, status.isComplete) = (Timestamp(now), run.hasEnded)
+        status.noteCommit(
+            since: run.query?.batchClock.overdueStart(at: now).map { Timestamp($0) },
+            cause: "its batch has not ended: a function or sink hangs, or the batch is very large")
         status.noteCommit(since: run.query?.commitStart.map { Timestamp($0) })
         status.query = .init(name: run.name, checkpoint: run.checkpoint, submitted: submitted)
         // An idle query reports the id of its next batch.

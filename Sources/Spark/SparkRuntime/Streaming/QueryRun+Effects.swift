@@ -11,6 +11,9 @@ internal import Synchronization
 extension QueryRun {
     /// - Parameter work: Set for a trigger.
     func execute(_ command: CommitMachine.Command, _ work: TriggerWork? = nil) throws {
+        if work != nil { state.take { $0.batchClock.begin(at: wallMilliseconds()) } }
+        defer { if work != nil { state.take { $0.batchClock.end(at: wallMilliseconds()) } } }
+
         var next = machine.start(command, isOutdated: loaded?.isOutdated == true)
         while let effect = next {
             let start = ContinuousClock.now

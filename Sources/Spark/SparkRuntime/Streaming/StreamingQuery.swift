@@ -114,6 +114,7 @@ package final class StreamingQuery: Sendable {
         var isIdle = false
         /// When the running commit has started, in Unix milliseconds.
         var commitStart: Int64?
+        var batchClock = BatchClock()
         var rows: RowTotals?
         var warnings: [String] = []
         var lanes: [LaneLoad] = []
@@ -265,6 +266,7 @@ package final class StreamingQuery: Sendable {
     var rows: RowTotals? { state.read(\.rows) }
     var isIdle: Bool { state.read(\.isIdle) }
     var commitStart: Int64? { state.read(\.commitStart) }
+    var batchClock: BatchClock { state.read(\.batchClock) }
     /// What each lane held and had done at the last commit.
     var laneLoads: [LaneLoad] { state.read(\.lanes) }
     /// Nil if the job has one process.
