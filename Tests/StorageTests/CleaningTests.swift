@@ -334,7 +334,7 @@ struct CleaningTests {
         config.segmentBytes = 200
         config.commitMarkerRetentionMs = 10
 
-        var fixture = try LogFixture(config: config)
+        let fixture = try LogFixture(config: config)
         try fixture.write("deleted", nil)
         let marker = TransactionMarker(
             producerID: 7, producerEpoch: 0, isCommit: isCommit, coordinatorEpoch: 0,

@@ -30,9 +30,9 @@ def lines(pattern):
 
 
 def delta_rows():
-    """The job only appends, so the table consists of all files that its log adds."""
+    """The job only appends, so the table consists of the rows that its log adds. A compaction adds none."""
     actions = map(json.loads, lines("delta/_delta_log/*.json"))
-    return parquet_rows(OUT / "delta" / action["add"]["path"] for action in actions if "add" in action)
+    return parquet_rows(OUT / "delta" / action["add"]["path"] for action in actions if action.get("add", {}).get("dataChange"))
 
 
 def iceberg_rows():

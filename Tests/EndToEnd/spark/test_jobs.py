@@ -39,7 +39,7 @@ WORDS = """import sys
 from pyspark.sql import SparkSession
 spark = SparkSession.builder.config("spark.millrace.lanes", 2).getOrCreate()
 words = spark.readStream.text(sys.argv[1])
-words.writeStream.format("text").option("checkpointLocation", "copy").start(sys.argv[2])
+words.writeStream.format("text").option("checkpointLocation", "copy").trigger(processingTime="0 seconds").start(sys.argv[2])
 counts = words.groupBy("value").count().selectExpr("value AS key", "CAST(count AS STRING) AS value")
 counts.writeStream.outputMode("update").format("kafka").option("topic", "counts").start()
 spark.streams.awaitAnyTermination()
@@ -171,7 +171,8 @@ def test_program_stays_exact_through_kills_an_upgrade_and_a_rescale(pool, direct
     pool.wait_for_job("app", "the halt", lambda job: job["state"] == "halted")
     pool.job("cancel", "app")
     deleted = json.loads(pool.job("delete", "app", "-y", "-o", "json").stdout)["topics"]
-    assert sorted(topic.split(".", 2)[-1] for topic in deleted) == ["state.1", "status", "triggers", "triggers"]
+    kinds = sorted(topic.split(".", 2)[-1] for topic in deleted)
+    assert kinds == ["job-log", "state.1", "status", "triggers", "triggers"]
 
 
 def test_savepoint_restores_state_and_source_positions(pool, directory):
@@ -218,7 +219,7 @@ def test_savepoint_restores_state_and_source_positions(pool, directory):
     for name in ("interrupted", "first"):
         savepoint("delete", name)
     deleted = json.loads(pool.job("delete", "app", "-y", "-o", "json").stdout)["topics"]
-    assert sorted(topic.split(".", 2)[-1] for topic in deleted) == ["second", "state.1", "status", "triggers", "triggers"]
+    assert sorted(topic.split(".", 2)[-1] for topic in deleted) == ["job-log", "second", "state.1", "status", "triggers", "triggers"]
 
 
 @pytest.mark.core
