@@ -203,7 +203,8 @@ package final class WorkerProcess: Sendable {
             ])
         var worker = RunningWorker(
             settings, identity: identity, user: user, poolKey: poolKey, memory: memory,
-            client: client, admin: admin, pages: pages, lanes: lanes, log: log, post: { post.yield($0) })
+            client: client, admin: admin, pages: pages, lanes: lanes, log: log,
+            post: { post.yield($0) })
         try await worker.start()
         for await event in events {
             if await worker.take(event) { break }
