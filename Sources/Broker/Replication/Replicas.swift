@@ -443,7 +443,7 @@ package final class Replicas {
         directory.takeOffline(fault)
         guard directory.claimOfflineReport() else { return }
         log.error(
-            "log directory is offline; fix the cause, then restart the node",
+            "log directory is offline; free space, or fix another cause and restart the node",
             code: "storage.offline",
             ["directory": .text(directory.path), "cause": .text(fault.description)])
         effects.append(.directoryFailed(directory.identity.directoryID))

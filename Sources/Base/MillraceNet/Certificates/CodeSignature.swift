@@ -58,7 +58,8 @@ package struct CodeSignature: Sendable, Equatable {
         defer { withExtendedLifetime(trusted) {} }
         let (links, anchors) = (chain.map(Optional.some), trusted.certificates.map(Optional.some))
         let distrust = millrace_x509_distrust(
-            links, Int32(clamping: links.count), anchors, Int32(clamping: anchors.count), acceptsExpired ? 1 : 0)
+            links, Int32(clamping: links.count), anchors, Int32(clamping: anchors.count),
+            acceptsExpired ? 1 : 0)
         let signer = CertificateDescription(leaf)
         if let distrust {
             throw .tls("\(signer.subject) is not trusted: \(String(cString: distrust))")

@@ -77,7 +77,9 @@ struct BatchCleaner {
         return .changed(try rebuilt(header, bytes, horizon: horizon))
     }
 
-    private func newHorizon(_ header: RecordBatchHeader, _ bytes: UnsafeRawBufferPointer) -> Timestamp {
+    private func newHorizon(_ header: RecordBatchHeader, _ bytes: UnsafeRawBufferPointer)
+        -> Timestamp
+    {
         let isCommit = header.attributes.isControl && ControlMarker(header, bytes)?.isCommit == true
         let retention = min(deleteRetentionMs, isCommit ? commitMarkerRetentionMs : .max)
         return Timestamp(now.rawValue + min(retention, .max - max(0, now.rawValue)))

@@ -97,7 +97,7 @@ extension ClusterState {
                 let seen = isFenced ? "" : "; the controller has not fenced it"
                 return ClusterProblem(
                     kind: .nodeDown, what: "node \(node) is down: \(error)\(seen)",
-                    remedy: "start it, or restart it if it hangs; it catches up automatically"
+                    remedy: "start it, or restart it if it hangs, or free its disk if that is full"
                         + ". If it is running, check its "
                         + (isFenced ? "log and /healthz?verbose" : "advertised.listeners"),
                     nodes: [node])

@@ -24,7 +24,7 @@ enum JobLogsCommand {
                     + "2026-01-31T12:00:00Z"),
             Flag(
                 "tail", .integer(0...JobLogs.tailMax),
-                "Show only the last N lines (default: \(JobLogs.defaultTail), or all with --since)"),
+                "Show the last N lines (default: \(JobLogs.defaultTail), or all with --since)"),
             Flag("search", .text("TEXT"), "Show only the lines with this text, in any case"),
             Flag("timestamps", "Start each line with its time"),
         ], isClient: true, run: run)
