@@ -157,7 +157,7 @@ package struct IcebergSink: SinkConnector, ColumnBatchSink {
             }
             if let problem = TableFiles.problem(withPath: value, in: key) { return problem }
             if ["-ms", "-bytes", "-max", "-to-keep", "-snapshots"].contains(where: key.hasSuffix),
-                Int(value) ?? 0 < 1
+                Int(value) ?? -1 < (key == SnapshotExpiry.ageProperty ? 0 : 1)
             {
                 return "'\(key)' must be a positive integer without a unit, not '\(value)'"
             }

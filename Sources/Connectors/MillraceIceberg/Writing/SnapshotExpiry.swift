@@ -4,7 +4,7 @@ internal import MillraceStreams
 /// Selects the snapshots that are due for removal, and deletes the files that only they use.
 package struct SnapshotExpiry {
     static let countProperty = "millrace.history.max-snapshots"
-    private static let ageProperty = "history.expire.max-snapshot-age-ms"
+    static let ageProperty = "history.expire.max-snapshot-age-ms"
     private static let stepsMax = 50
     /// About twice the snapshots of five days at the default interval.
     private static let manySnapshots = 20_000
