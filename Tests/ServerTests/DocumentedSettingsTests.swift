@@ -115,6 +115,7 @@ struct DocumentedSettingsTests {
         let view = BrokerConfigView(fixed: settings.config)
         let dynamic = [
             ".diskMinFreeBytes": "\(view.diskMinFreeBytes)",
+            ".diskDrillEndMs": "\(view.diskDrillEndMs)",
             "rules.repairDelay": String(describing: ConfigRules(view: view).repairDelay),
         ]
         return fields(of: settings, as: "settings").merging(dynamic) { $1 }
