@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 
+from Benchmarks.ageing.charts import ChartHistory
 from Benchmarks.ageing.deployment import Deployment, deployed
 from Benchmarks.ageing.disk import OWN_DATA, file_sizes
 from Benchmarks.ageing.figures import CPU, MEMORY, Figures, print_comparison
@@ -32,6 +33,7 @@ class Run:
         self.deployment = deployment
         self.retention = retention
         self.results = results
+        self.charts = ChartHistory(deployment, retention.keep)
 
     def age(self, seconds: float) -> None:
         print(f"ageing: running for {seconds:.0f} s", file=sys.stderr)
@@ -69,6 +71,7 @@ class Run:
         while (remaining := end - time.monotonic()) > 0:
             time.sleep(min(random.uniform(1, 5), remaining))
             self.results.consume()
+            self.charts.expire()
             yield
 
         self.deployment.require_no_failures()
