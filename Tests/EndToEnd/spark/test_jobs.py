@@ -219,7 +219,8 @@ def test_savepoint_restores_state_and_source_positions(pool, directory):
     for name in ("interrupted", "first"):
         savepoint("delete", name)
     deleted = json.loads(pool.job("delete", "app", "-y", "-o", "json").stdout)["topics"]
-    assert sorted(topic.split(".", 2)[-1] for topic in deleted) == ["job-log", "second", "state.1", "status", "triggers", "triggers"]
+    kinds = sorted(topic.split(".", 2)[-1] for topic in deleted)
+    assert kinds == ["job-log", "second", "state.1", "status", "triggers", "triggers"]
 
 
 @pytest.mark.core
