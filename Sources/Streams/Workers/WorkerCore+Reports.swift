@@ -11,7 +11,8 @@ extension WorkerCore {
                     wanted: 0, running: running, restarts: state.restarts, trouble: why,
                     isRefused: true)
             case .accepted(let record):
-                let (wanted, readiness) = (share(of: record), state.readiness)
+                let wanted = share(of: record)
+                let readiness = state.readiness
                 let isReported =
                     isCandidate(for: record) && (record.isBundle || readiness.obstacle != nil)
                 guard wanted > 0 || running > 0 || state.finished > 0 || isReported else {
