@@ -100,6 +100,7 @@ extension SparkMode {
             name: options.name ?? "spark", bundle: bundle, arguments: arguments, isCheck: isCheck,
             lanes: flags["--lanes"].flatMap { Int($0) },
             submitted: flags["--submitted"].flatMap { Int64($0) } ?? 0,
+            isUpgrade: flags["--upgraded"] != nil,
             processes: role.flatMap { processes($0, options, bundle: path, version: version) })
         if role?.isDriver == false { try runExecutor(options) }
         try run(options)

@@ -209,6 +209,7 @@ struct JobLauncher {
         }
         if record.isProgram {
             arguments += record.lanes.map { ["--lanes", "\($0)"] } ?? []
+            if record.previous != nil { arguments += ["--upgraded", "true"] }
             arguments += ["--submitted", "\(record.submitted)", "--"]
         }
         return ChildPlan(

@@ -97,13 +97,16 @@ class Walk:
             totals |= {(int(number), group, name): row[name] for name in AMOUNTS if name in row and number in running}
         return totals
 
-    def send_and_check(self, step):
-        self.pool.wait_for_job("app", "all queries", lambda job: len(job["queries"]) == len(self.queries) and job["caught_up"])
+    def send(self):
         for _ in range(20):
             trip = {key: self.random.choice(["Oslo", "Rome"]) for key in KEYS}
             self.trips.append(trip | {name: self.random.randrange(1000) for name in AMOUNTS} | {"id": len(self.trips)})
 
         self.pool.admin("produce", "in", text="".join(json.dumps(trip) + "\n" for trip in self.trips[-20:]))
+
+    def send_and_check(self, step):
+        self.pool.wait_for_job("app", "all queries", lambda job: len(job["queries"]) == len(self.queries) and job["caught_up"])
+        self.send()
         self.pool.wait("app", f"exact results after {step}", self.results, self.expected().__eq__)
 
 
@@ -130,3 +133,34 @@ def test_each_edit_is_refused_or_exact(pool, seed):  # noqa: F811
         walk.send_and_check(edit)
 
     assert accepted >= {("reorder", "queries"), ("remove", "queries")}
+
+
+def test_resubmitted_edit_is_refused_before_a_new_query_reads_from_an_old_checkpoint(pool):  # noqa: F811
+    pool.start(nodes=1, workers=1)
+    pool.admin("topic", "create", "in", "a", "b", "--partitions=1")
+    pool.grant("app", "--input=in", "--output=a", "--output=b")
+    walk = Walk(pool, 1)
+    old = walk.queries[1]
+    walk.queries = [old]
+    pool.job("submit", walk.write([old]), *PYTHON)
+    walk.send_and_check("the start")
+
+    def cancel():
+        pool.job("scale", "app", "0")
+        pool.wait_for_job("app", "the halt", lambda job: job["state"] == "halted")
+        pool.job("cancel", "app")
+
+    # The new query has rows waiting, and time to read them before the old one starts.
+    cancel()
+    walk.send()
+    new = dataclasses.replace(old, number=2)
+    program = pool.directory / walk.write([new, old])
+    program.write_text(program.read_text().replace("\nstart(1,", "\nimport time; time.sleep(3)\nstart(1,"))
+    pool.job("submit", "app.py", *PYTHON, "--no-wait")
+    pool.wait_for_job("app", "the refusal", lambda job: "AMBIGUOUS_CHECKPOINT" in str(job["trouble"]))
+    assert {number for number, _ in pool.records(old.topic)} == {"1"}
+
+    cancel()
+    old.suffix = "_"
+    pool.job("submit", walk.write([old]), *PYTHON)
+    walk.send_and_check("an unambiguous edit")

@@ -135,6 +135,12 @@ struct NumberedCheckpoints: Sendable {
 
     // MARK: Lookups
 
+    /// Whether a program has not run yet, and could take the checkpoint of an unnamed query.
+    func needsCheck(of program: String) -> Bool {
+        stored.values.contains { $0.name == nil }
+            && stored.values.allSatisfy { $0.program != program }
+    }
+
     func hasOwner(like query: QueryOwner) -> Bool {
         stored.values.contains { $0.hasIdentity(of: query) }
     }

@@ -2,6 +2,7 @@ internal import LaneHost
 internal import MillraceStreamCore
 internal import MillraceStreams
 package import SQLRuntime
+internal import SQLValues
 internal import SparkWire
 
 /// A program that a worker runs: it names the queries' checkpoints, reports their progress, and
@@ -39,15 +40,19 @@ package final class SubmittedJob: Sendable {
     package let processes: JobProcesses?
     private let directory: String
     private let codeDigest: String
+    /// Nil if `job upgrade` has checked this version, or is checking it.
+    private let resubmissionCheck: ResubmissionCheck?
     private let state = Monitor(State())
 
     package init(
         name: String, bundle: ProgramBundle, arguments: [String], isCheck: Bool, lanes: Int?,
-        submitted: Int64, processes: JobProcesses?
+        submitted: Int64, isUpgrade: Bool, processes: JobProcesses?
     ) {
         self.processes = processes
         (self.name, self.isCheck, self.lanes, self.submitted) = (name, isCheck, lanes, submitted)
         directory = bundle.directory
+        resubmissionCheck =
+            isCheck || isUpgrade ? nil : ResubmissionCheck(directory: bundle.directory + "-check")
         codeDigest = Manifest.hash([bundle.codeDigest] + arguments.map { "\0\($0)" })
     }
 
@@ -78,6 +83,10 @@ package final class SubmittedJob: Sendable {
             } catch { throw SparkError(running: error) }
         }
         guard recovers || number != nil else { return nil }
+
+        if number == nil, state.read(\.numbered)?.needsCheck(of: codeDigest) == true {
+            try resubmissionCheck?.requireUnambiguousQueries()
+        }
 
         var owner = query
         owner.program = codeDigest
