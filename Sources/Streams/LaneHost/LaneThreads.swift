@@ -1,5 +1,4 @@
 internal import Dispatch
-internal import MillraceNet
 internal import MillraceStreamCore
 internal import SQLValues
 internal import Synchronization
@@ -109,13 +108,12 @@ package final class LaneThreads: LaneScheduler {
         }
         // Without a helper, the caller makes all calls itself.
         for _ in 0..<max(missing, 0) {
-            try? WorkerThread.detached(name: "lane", stackBytes: SQLLimits.stackBytes, help)
+            _ = startThread("lane", stackBytes: SQLLimits.stackBytes, help)
         }
         for _ in 0..<count { requested.signal() }
     }
 
     @Sendable private static func help() {
-        ThreadStack.exemptFromDataLimit()
         while true {
             requested.wait()
             let work = helpers.withLock { $0.requests.isEmpty ? nil : $0.requests.removeFirst() }

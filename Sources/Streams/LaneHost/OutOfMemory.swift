@@ -90,9 +90,9 @@ package enum OutOfMemory {
             + "or lower it to \(limit.bytes >> 21) MiB"
     }
 
-    /// Explains the error number of `pthread_create`, which is the same for all limits.
+    /// Explains the error number of `startThread`.
     package static func describeThreadFailure(_ code: Int32) -> String {
-        guard !CrashReport.canAllocate(SQLLimits.stackBytes + (1 << 20)) else {
+        guard code == ENOMEM || !CrashReport.canAllocate(1 << 20) else {
             return "cannot start a thread: \(String(cString: strerror(code))); raise the limit of "
                 + "processes (ulimit -u, or the container's)"
         }

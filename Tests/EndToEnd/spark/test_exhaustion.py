@@ -44,18 +44,27 @@ writer = rows.selectExpr("key AS value").writeStream.format("kafka").option("top
 writer.option("checkpointLocation", "distinct").trigger(availableNow=True).start().awaitTermination()
 """
 
-# The function leaves the server too little memory for another thread, and then occupies its idle ones.
-NO_THREADS = """
+# Leaves the server less memory than one stack has, and then occupies one thread after another.
+OCCUPY_THREADS = """
 import os, pathlib, re, resource, threading, time
-def exhaust(batch, number):
+def occupy(limit, counter, threads):
     server = int(pathlib.Path(f"/proc/self/task/{os.getpid()}/children").read_text().split()[0])
-    used = int(re.search(r"VmData:\\s+(\\d+)", pathlib.Path(f"/proc/{server}/status").read_text())[1]) << 10
-    resource.prlimit(server, resource.RLIMIT_DATA, (used + (16 << 20),) * 2)
-    while True:
+    used = int(re.search(counter + r":\\s+(\\d+)", pathlib.Path(f"/proc/{server}/status").read_text())[1]) << 10
+    resource.prlimit(server, limit, (used + (48 << 20),) * 2)
+    for _ in range(threads):
         waiter = threading.Thread(target=spark.streams.awaitAnyTermination, daemon=True)
         waiter.start()
-        waiter.join(1)
+        waiter.join(0.5)
         assert waiter.is_alive()
+"""
+MANY_THREADS = OCCUPY_THREADS + """
+assert spark.range(3).count() == 3
+occupy(resource.RLIMIT_DATA, "VmData", 6)
+assert spark.range(4).count() == 4
+"""
+NO_THREADS = OCCUPY_THREADS + """
+def exhaust(batch, number):
+    occupy(resource.RLIMIT_AS, "VmSize", 100)
 spark.readStream.format("rate").load().writeStream.foreachBatch(exhaust).start()
 time.sleep(60)
 """
@@ -69,6 +78,10 @@ def submit(millrace, directory, run):
         return run(*command, env=ENVIRONMENT, cwd=directory, status=status, timeout=300).stderr
 
     return submit
+
+
+def test_thread_stacks_do_not_count_as_data(submit):
+    submit(MANY_THREADS, *NO_BROKER, status=0)
 
 
 def test_program_ends_if_a_batch_function_cannot_report_its_failure(submit):

@@ -1,3 +1,4 @@
+internal import Dispatch
 internal import Glibc
 internal import SQLLanguage
 internal import SQLValues
@@ -60,28 +61,17 @@ package enum Interrupt {
 
 /// Runs `body` on a thread whose stack is large enough for any script, and waits for it.
 package func onLargeStack(_ body: @escaping @Sendable () -> Void) {
-    final class Work {
-        let body: () -> Void
-        init(_ body: @escaping () -> Void) { self.body = body }
+    let finished = DispatchSemaphore(value: 0)
+    let status = startThread("millrace-sql", stackBytes: SQLLimits.stackBytes) {
+        body()
+        finished.signal()
     }
-    var (attributes, thread) = (pthread_attr_t(), pthread_t())
-    pthread_attr_init(&attributes)
-    defer { pthread_attr_destroy(&attributes) }
-    pthread_attr_setstacksize(&attributes, SQLLimits.stackBytes)
-    let work = Work(body)
-    let status = pthread_create(
-        &thread, &attributes,
-        { argument in
-            ThreadStack.exemptFromDataLimit()
-            if let argument { Unmanaged<Work>.fromOpaque(argument).takeUnretainedValue().body() }
-            return nil
-        }, Unmanaged.passUnretained(work).toOpaque())
     guard status == 0 else {
         errno = status
         Console.report(.system("cannot start a thread"))
         _exit(1)
     }
-    withExtendedLifetime(work) { _ = pthread_join(thread, nil) }
+    finished.wait()
 }
 
 /// A number with its noun, such as `1 row` or `2 rows`.

@@ -1,6 +1,7 @@
 internal import LaneHost
 internal import SQLLanguage
 internal import SQLRuntime
+internal import SQLValues
 internal import SparkPlans
 internal import SparkWire
 

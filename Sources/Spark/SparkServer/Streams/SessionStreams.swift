@@ -1,4 +1,5 @@
 internal import SQLRuntime
+internal import SQLValues
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire

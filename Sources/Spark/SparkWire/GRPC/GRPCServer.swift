@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import SQLValues
 internal import Synchronization
 
 /// A gRPC server on the loopback addresses that requires a bearer token on every call.

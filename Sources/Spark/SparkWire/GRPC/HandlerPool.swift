@@ -1,4 +1,3 @@
-internal import CMillrace
 internal import Glibc
 internal import SQLValues
 
@@ -71,33 +70,4 @@ final class HandlerPool: Sendable {
         }
         state.update { $0.threads -= 1 }
     }
-}
-
-/// Starts a detached thread.
-/// - Returns: 0, or the error number.
-package func startThread(
-    _ name: String, stackBytes: Int, _ body: @escaping @Sendable () -> Void
-) -> Int32 {
-    final class Start {
-        let (name, body): (String, () -> Void)
-        init(_ name: String, _ body: @escaping () -> Void) { (self.name, self.body) = (name, body) }
-    }
-    var (attributes, thread) = (pthread_attr_t(), pthread_t())
-    pthread_attr_init(&attributes)
-    defer { pthread_attr_destroy(&attributes) }
-    pthread_attr_setstacksize(&attributes, stackBytes)
-    pthread_attr_setdetachstate(&attributes, Int32(PTHREAD_CREATE_DETACHED))
-    let start = Unmanaged.passRetained(Start(name, body))
-    let error = pthread_create(
-        &thread, &attributes,
-        { argument in
-            guard let argument else { return nil }
-            let start = Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
-            ThreadStack.exemptFromDataLimit()
-            _ = millrace_name_thread(start.name)
-            start.body()
-            return nil
-        }, start.toOpaque())
-    if error != 0 { start.release() }
-    return error
 }
