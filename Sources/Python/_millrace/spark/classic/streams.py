@@ -56,6 +56,11 @@ def is_stopped(session: Any) -> bool:
     return bool(session.is_stopped or "_is_stopping" in vars(program_session(session)))
 
 
+def is_out_of_threads(error: grpc.RpcError) -> bool:
+    """A request needs one thread for its call and one for its operation. Only the first fails with a status of its own."""
+    return error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED or "cannot start a thread" in (error.details() or "")
+
+
 def run_batches(session: Any, run_id: str, function: BatchFunction) -> None:
     """Call the function for each batch until the query ends."""
     current.run_id, finished = run_id, ""
@@ -75,7 +80,7 @@ def run_batches(session: Any, run_id: str, function: BatchFunction) -> None:
     except Exception as error:
         if is_stopped(session):
             return
-        if isinstance(error, grpc.RpcError) and error.code() == grpc.StatusCode.RESOURCE_EXHAUSTED:
+        if isinstance(error, grpc.RpcError) and is_out_of_threads(error):
             # The server takes no more requests, so the query would wait for this thread forever.
             exit_now(f"\nmillrace: error: {error.details()}\n")
         raise
