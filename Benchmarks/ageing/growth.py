@@ -11,6 +11,7 @@ from Benchmarks.ageing.deployment import Deployment, deployed
 from Benchmarks.ageing.disk import OWN_DATA, file_sizes
 from Benchmarks.ageing.figures import CPU, MEMORY, Figures, print_comparison
 from Benchmarks.ageing.jobs import TEN_JOBS
+from Benchmarks.ageing.machine import MACHINE, fixed_work_milliseconds
 from Benchmarks.ageing.results import Results
 from Benchmarks.ageing.retention import Retention
 from Benchmarks.ageing.usage import Processes, commit_milliseconds, memory_mib, open_files
@@ -24,6 +25,12 @@ RESTART = "Restart time (s)"
 def summarize(samples: Sequence[dict[str, float]], average: Callable[[list[float]], float]) -> dict[str, float]:
     subjects = dict.fromkeys(subject for sample in samples for subject in sample)
     return {subject: average([sample.get(subject, 0) for sample in samples]) for subject in subjects}
+
+
+def interquartile_mean(values: list[float]) -> float:
+    """PySpark jobs report whole milliseconds, so a median of about 15 would move in steps of 7%."""
+    quarter = len(values) // 4
+    return statistics.fmean(sorted(values)[quarter:len(values) - quarter])
 
 
 class Run:
@@ -51,7 +58,7 @@ class Run:
         figures = {CPU: processes.cores_since(cpu, time.monotonic() - started)}
         for measure in samples[0]:
             values = [sample[measure] for sample in samples]
-            figures[measure] = summarize(values, statistics.median if measure == COMMIT else statistics.fmean)
+            figures[measure] = summarize(values, interquartile_mean if measure in (COMMIT, MACHINE) else statistics.fmean)
         return figures
 
     def time_restarts(self, count: int) -> Figures:
@@ -86,6 +93,7 @@ class Run:
             "Disk use (kB)": {kind: sum(each) / 1000 for kind, each in sizes.items()},
             "Files": {kind: len(each) for kind, each in sizes.items()},
             COMMIT: commits,
+            MACHINE: fixed_work_milliseconds(),
         }
 
 
@@ -100,7 +108,7 @@ def start_jobs(deployment: Deployment, retention: Retention) -> None:
 
 
 def verdict(subject: str, ratio: float) -> str:
-    if subject.startswith(OWN_DATA):
+    if subject.startswith((OWN_DATA, "machine")):
         return ""
 
     return "GREW" if ratio > GREATEST_RATIO else "steady"
