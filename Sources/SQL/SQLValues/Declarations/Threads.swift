@@ -31,6 +31,7 @@ package func startThread(
     return error
 }
 
+/// What a new thread gets through its argument.
 private final class ThreadStart {
     private typealias SetName = @convention(c) (pthread_t, UnsafePointer<CChar>) -> Int32
 
