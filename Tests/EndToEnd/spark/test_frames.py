@@ -217,3 +217,10 @@ def test_features_that_only_spark_has_are_refused(spark, people):
 def test_a_missing_library_or_format_is_named(spark):
     fails(lambda: spark.read.format("delta").load(), "-m pip install deltalake")
     fails(lambda: spark.read.format("hudi").load(), "Hudi", PySparkException)
+
+
+@pytest.mark.parametrize("kind", ["DATE", "TIMESTAMP", "TIMESTAMP_NTZ"])
+@pytest.mark.parametrize("step", ["", ", INTERVAL 1 DAY", ", INTERVAL -1 DAY", ", INTERVAL 1 MONTH"])
+def test_sequence_between_equal_times_has_one_element(spark, kind, step):
+    row = spark.sql(f"SELECT t, sequence(t, t{step}) AS s FROM (SELECT CAST('2024-03-01' AS {kind}) AS t)").first()
+    assert row.s == [row.t]

@@ -84,8 +84,10 @@ extension SparkFunctions {
                 throw DataError("sequence cannot get from its start to its stop with this step")
             }
             output.append(integer: start / unit)
+            guard start != stop else { return }
+
             let wall = zone?.wallMicros(ofInstant: start) ?? start
-            for count in 1...Int64.max where start != stop {
+            for count in 1...Int64.max {
                 guard step.magnitude < (1 << 60) / count.magnitude else { return }
                 let (days, rest) = isMonths ? (0, 0) : (step / day * count, step % day * count)
                 guard let moved = Civil.adding(months: isMonths ? step * count : 0, to: wall) else {
