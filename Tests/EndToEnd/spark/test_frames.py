@@ -224,3 +224,7 @@ def test_a_missing_library_or_format_is_named(spark):
 def test_sequence_between_equal_times_has_one_element(spark, kind, step):
     row = spark.sql(f"SELECT t, sequence(t, t{step}) AS s FROM (SELECT CAST('2024-03-01' AS {kind}) AS t)").first()
     assert row.s == [row.t]
+
+
+def test_take_of_a_huge_number_returns_all_elements(spark):
+    assert spark.range(3).rdd.take(10**21) == [(0,), (1,), (2,)]

@@ -9,6 +9,7 @@ import itertools
 import math
 import operator
 import random
+import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
@@ -39,7 +40,7 @@ def fold_elements(function: Function, zero: Any, elements: Iterator[Any]) -> Ite
 
 
 def first_elements(count: int, elements: Iterator[Any]) -> Iterator[Any]:
-    return itertools.islice(elements, count)
+    return itertools.islice(elements, min(count, sys.maxsize))
 
 
 def call_each(function: Function, elements: Iterator[Any]) -> Iterator[Any]:
