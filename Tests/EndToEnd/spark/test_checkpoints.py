@@ -294,3 +294,16 @@ def test_a_second_start_replaces_the_first_without_duplicates(topic):
     assert older.id == newer.id
     assert values(read("copy")) == list("abcdefghijkl")
     newer.stop()
+
+
+def test_only_the_ends_of_the_topic_option_are_trimmed():
+    write(" spaced\n", "a")
+    with raises("'spa ced' is not a valid topic name"):
+        write("spa ced", "b")
+    assert values(read("spaced")) == ["a"]
+
+
+def test_the_fields_of_headers_may_have_capitals(spark):
+    frame = spark.sql("SELECT 'v' AS value, array(named_struct('Key', 'a', 'Value', binary('1'))) AS headers")
+    frame.write.format("kafka").option("topic", "capitals").save()
+    assert read("capitals", includeHeaders=True).first().headers == [("a", b"1")]

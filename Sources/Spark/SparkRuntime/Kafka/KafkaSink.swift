@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
@@ -25,7 +26,7 @@ struct KafkaSinkColumns {
                 "Kafka option '\(part).serializer' is not supported; cast the column \(part) to "
                     + "string or binary")
         }
-        topic = options["topic"]?.filter { !$0.isWhitespace }
+        topic = options["topic"]?.trimmed
         if let topic { try checkTopicName(topic) } else { try add("topic", of: fields, .string) }
         guard topic != nil || positions["topic"] != nil else {
             throw SparkError(
@@ -52,7 +53,7 @@ struct KafkaSinkColumns {
     ) throws(SparkError) {
         guard let index = fields.firstIndex(where: { $0.name == name }) else { return }
         let (actual, allowed) = (fields[index].type.sparkName, types.map(\.sparkName))
-        guard allowed.contains(actual) else {
+        guard allowed.contains(actual.lowercased()) else {
             throw SparkError(
                 .analysis,
                 "\(name) attribute unsupported type \(actual). \(name) must be a(n) "
