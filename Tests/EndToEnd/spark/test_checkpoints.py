@@ -307,3 +307,15 @@ def test_the_fields_of_headers_may_have_capitals(spark):
     frame = spark.sql("SELECT 'v' AS value, array(named_struct('Key', 'a', 'Value', binary('1'))) AS headers")
     frame.write.format("kafka").option("topic", "capitals").save()
     assert read("capitals", includeHeaders=True).first().headers == [("a", b"1")]
+
+
+def test_deleted_records_of_a_new_partition_are_data_loss(topic, admin, shared_node):
+    run_available(stream(subscribe=topic, startingOffsets="earliest"), "grown")
+    admin("topic", "alter", topic, "--partitions", "9")
+    write(topic, *"xyz", partition=8)
+    for result in shared_node.admin.delete_records([TopicPartition(topic, 8, 2)]).values():
+        result.result()
+
+    with raises(f"{topic}-8 starts at offset 2 instead of 0"):
+        run_available(stream(subscribe=topic), "grown")
+    assert run_available(stream(subscribe=topic, failOnDataLoss=False), "grown") == [(1, ["z"])]

@@ -170,6 +170,7 @@ final class StreamSources {
             let new = log.sources[index].newPartitions(in: snapshot)
             let source = all[index]
             let starts = try source.client.offsets(of: new, at: .earliest, source.options.isolation)
+            try reportMissedRecords(before: starts, of: source)
             log.sources[index].follow(snapshot, starts: starts)
             ends.append(
                 limits[index].ends(from: log.sources[index].offsets, to: snapshot.ends, now: now))
@@ -181,6 +182,17 @@ final class StreamSources {
         return log.plan(
             ends: ends, positionEnds: positions, now: now, startsEmpty: !waits,
             needsData: needsData)
+    }
+
+    /// As in Structured Streaming, a partition that a query has not seen must start at offset 0.
+    private func reportMissedRecords(before starts: Offsets, of source: KafkaSource) throws {
+        guard source.options.contextSource == nil else { return }
+
+        for (partition, start) in starts.sorted(by: { $0.key < $1.key }) where start > 0 {
+            try source.client.reportDataLoss(
+                "the added partition \(partition) starts at offset \(start) instead of 0",
+                of: source.options)
+        }
     }
 
     /// Whether a limit has kept known rows out of the last trigger.
