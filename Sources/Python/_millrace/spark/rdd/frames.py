@@ -65,7 +65,8 @@ class FrameRDD(RDD):
         return super().collect() if self.is_cached else self._convert(self._frame.collect())
 
     def take(self, num: int) -> list[Any]:
-        return super().take(num) if self.is_cached else self._convert(self._frame.take(max(num, 0)))
+        # The limit of a DataFrame has 32 bits.
+        return super().take(num) if self.is_cached or num >= 1 << 31 else self._convert(self._frame.take(max(num, 0)))
 
     def count(self) -> int:
         return super().count() if self.is_cached else int(self._frame.count())
