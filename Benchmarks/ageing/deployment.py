@@ -67,9 +67,9 @@ class Deployment:
             self.feed.send()
         self.feed.flush()
 
-    def submit(self, job: str, *sink_options: str) -> None:
+    def submit(self, job: str, *sink_options: str, flags: Sequence[str] = ()) -> None:
         arguments = submit_arguments(job, self.work, self.outputs)
-        run(*self.command("job", "submit", "--name", job, "--no-wait", *arguments, *sink_options))
+        run(*self.command("job", "submit", "--name", job, "--no-wait", *flags, *arguments, *sink_options))
         self.jobs.append(job)
 
     def wait_for_batches(self, since: float = 0) -> None:

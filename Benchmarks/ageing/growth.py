@@ -10,7 +10,7 @@ from Benchmarks.ageing.charts import ChartHistory
 from Benchmarks.ageing.deployment import Deployment, deployed
 from Benchmarks.ageing.disk import OWN_DATA, file_sizes
 from Benchmarks.ageing.figures import CPU, MEMORY, Figures, print_comparison
-from Benchmarks.ageing.jobs import TEN_JOBS
+from Benchmarks.ageing.jobs import LAKE_JOBS, TEN_JOBS
 from Benchmarks.ageing.machine import MACHINE, fixed_work_milliseconds
 from Benchmarks.ageing.results import Results
 from Benchmarks.ageing.retention import Retention
@@ -18,6 +18,7 @@ from Benchmarks.ageing.usage import Processes, commit_milliseconds, memory_mib, 
 from Benchmarks.common.processes import BUILT, tree_cpu
 
 GREATEST_RATIO = 1.2
+SINK_INTERVAL_MS = 5000  # At the default of a minute, a fifth of the run has only six commits to time.
 COMMIT = "Commit time (ms per batch)"
 RESTART = "Restart time (s)"
 
@@ -100,9 +101,10 @@ class Run:
 def start_jobs(deployment: Deployment, retention: Retention) -> None:
     retention.create_delta_table(deployment.outputs / "delta")
 
-    for job in (*TEN_JOBS, "delta"):
-        deployment.submit(job)
-    deployment.submit("iceberg", *retention.iceberg_options())
+    for job in TEN_JOBS + LAKE_JOBS:
+        options = retention.iceberg_options() if job == "iceberg" else []
+        flags = ["--interval", str(SINK_INTERVAL_MS)] if job in ("parquet", *LAKE_JOBS) else []
+        deployment.submit(job, *options, flags=flags)
 
     deployment.wait_for_batches()
 

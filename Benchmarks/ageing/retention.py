@@ -66,9 +66,7 @@ class Retention:
                 admin.incremental_alter_configs([changed])[changed].result(TIMEOUT_SECONDS)
 
     def iceberg_options(self) -> list[str]:
-        """Old metadata files expire by count, at one commit a minute."""
-        versions = min(self.keep // 60_000 + 1, 20)
-        return [f"history.expire.max-snapshot-age-ms={self.keep}", f"write.metadata.previous-versions-max={versions}"]
+        return [f"history.expire.max-snapshot-age-ms={self.keep}"]
 
     def create_delta_table(self, directory: Path) -> None:
         interval = f"interval {self.keep // 1000} seconds"
