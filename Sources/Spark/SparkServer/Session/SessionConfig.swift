@@ -1,4 +1,3 @@
-internal import Glibc
 internal import LaneHost
 internal import MillraceStreams
 internal import SQLLanguage
@@ -10,101 +9,27 @@ internal import SparkWire
 /// The settings of a session. Any key is stored, unless its value would change results in a way
 /// that Millrace does not implement. An unknown `spark.sql` key gets a warning.
 struct SessionConfig: Sendable {
-    private static let timeZoneKey = "spark.sql.session.timeZone"
-    private static let ansiKey = "spark.sql.ansi.enabled"
-    private static let timeParserKey = "spark.sql.legacy.timeParserPolicy"
+    static let timeZoneKey = "spark.sql.session.timeZone"
+    static let ansiKey = "spark.sql.ansi.enabled"
+    static let timeParserKey = "spark.sql.legacy.timeParserPolicy"
     static let standbysKey = "spark.millrace.standbys"
     static let intervalKey = "spark.millrace.interval"
     static let timeAheadKey = "spark.millrace.maxEventTimeAhead"
-    /// Holds `packageANSI` in `recorded`. No program can set it.
+    /// Holds the implied ANSI mode in `recorded`. No program can set it.
     private static let packageKey = "spark.millrace.packageANSI"
     static let kafkaServersKey = "spark.millrace.kafka.servers"
     /// Only Python reads it.
     static let statePackagesKey = "spark.millrace.statePackages"
-    private static let base64Key = "spark.sql.chunkBase64String.enabled"
-
-    /// Settings that change results, with the only value that is implemented.
-    private static let fixed = [
-        "spark.sql.ansi.doubleQuotedIdentifiers": "false",
-        "spark.sql.ansi.relationPrecedence": "false",
-        "spark.sql.binaryOutputStyle": "HEX_DISCRETE",
-        "spark.sql.decimalOperations.allowPrecisionLoss": "true",
-        "spark.sql.files.archive.reader.enabled": "false",
-        "spark.sql.files.ignoredPathSegmentRegex": "^[._]",
-        "spark.sql.function.concatBinaryAsString": "false",
-        "spark.sql.function.eltOutputAsString": "false",
-        "spark.sql.groupByAliases": "true",
-        "spark.sql.groupByOrdinal": "true",
-        "spark.sql.jsonGenerator.ignoreNullFields": "true",
-        "spark.sql.json.enablePartialResults": "true",
-        "spark.sql.legacy.sizeOfNull": "true",
-        "spark.sql.mapKeyDedupPolicy": "EXCEPTION",
-        "spark.sql.columnNameOfCorruptRecord": "_corrupt_record",
-        "spark.sql.orderByOrdinal": "true",
-        "spark.sql.parser.escapedStringLiterals": "false",
-        "spark.sql.parser.quotedRegexColumnNames": "false",
-        "spark.sql.retainGroupColumns": "true",
-        "spark.sql.parquet.fieldId.read.enabled": "false",
-        "spark.sql.parquet.int96AsTimestamp": "true",
-        "spark.sql.parquet.int96TimestampConversion": "false",
-        "spark.sql.sources.validatePartitionColumns": "true",
-        "spark.sql.streaming.fileSource.schema.forceNullable": "true",
-        "spark.sql.streaming.fileStreamSink.ignoreMetadata": "false",
-        "spark.sql.streaming.statefulOperator.allowMultiple": "true",
-        "spark.sql.timestampType": "TIMESTAMP_LTZ",
-        "spark.connect.session.planCompression.threshold": "-1",
-        "spark.sql.execution.arrow.useLargeVarTypes": "false",
-    ]
-
-    /// The defaults that the client or programs read.
-    private static let defaults = fixed.merging([
-        timeZoneKey: hostTimeZone, ansiKey: "true",
-        "spark.connect.session.planCompression.defaultAlgorithm": "NONE",
-        timeParserKey: "CORRECTED", base64Key: "true", kafkaServersKey: "auto", standbysKey: "0",
-        "spark.sql.adaptive.enabled": "true",
-        "spark.sql.autoBroadcastJoinThreshold": "10485760b",
-        "spark.sql.caseSensitive": "false",
-        "spark.sql.catalogImplementation": "in-memory",
-        "spark.sql.connect.serverStacktrace.enabled": "false",
-        "spark.sql.execution.arrow.maxRecordsPerBatch": "10000",
-        "spark.sql.execution.arrow.pyspark.enabled": "true",
-        "spark.sql.execution.arrow.pyspark.fallback.enabled": "true",
-        "spark.sql.execution.arrow.pyspark.selfDestruct.enabled": "false",
-        "spark.sql.execution.pandas.convertToArrowArraySafely": "true",
-        "spark.sql.execution.pandas.inferPandasDictAsMap": "false",
-        "spark.sql.execution.pandas.structHandlingMode": "legacy",
-        "spark.sql.execution.pyspark.binaryAsBytes": "true",
-        "spark.sql.execution.pythonUDF.arrow.enabled": "true",
-        "spark.sql.execution.pythonUDTF.arrow.enabled": "false",
-        "spark.sql.pyspark.inferNestedDictAsStruct.enabled": "false",
-        "spark.sql.pyspark.jvmStacktrace.enabled": "false",
-        "spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled": "false",
-        "spark.sql.pyspark.legacy.inferMapTypeFromFirstPair.enabled": "false",
-        "spark.sql.repl.eagerEval.enabled": "false",
-        "spark.sql.repl.eagerEval.maxNumRows": "20",
-        "spark.sql.repl.eagerEval.truncate": "20",
-        "spark.sql.session.localRelationBatchOfChunksSizeBytes": "1073741824",
-        // Smaller data travels in each plan, so the server need not keep it between requests.
-        "spark.sql.session.localRelationCacheThreshold": "8388608",
-        "spark.sql.session.localRelationChunkSizeBytes": "16777216",
-        "spark.sql.session.localRelationChunkSizeRows": "10000",
-        "spark.sql.session.localRelationSizeLimit": "3221225472",
-        "spark.sql.shuffle.partitions": "200",
-        "spark.sql.sources.default": "parquet",
-        "spark.sql.streaming.multipleWatermarkPolicy": "min",
-        "spark.sql.streaming.noDataMicroBatches.enabled": "true",
-        "spark.sql.streaming.numRecentProgressUpdates": "100",
-        "spark.sql.variable.substitute": "true",
-    ]) { first, _ in first }
+    static let base64Key = "spark.sql.chunkBase64String.enabled"
 
     /// The settings that were set explicitly.
     private(set) var values: [String: String]
 
-    /// Whether a package of Spark 2 or 3 selects the ANSI default. It does not in a job that 0.3.0
+    /// Whether a package of Spark 2 or 3 selects defaults. It does not in a job that 0.3.0
     /// has submitted.
     var followsPackages = true
-    /// The default that such a package or a checkpoint has selected.
-    private var packageANSI: Bool?
+    /// The defaults that such a package or a checkpoint has selected.
+    private var implied: [String: String] = [:]
     /// Lines for standard error.
     private var messages: [String] = []
 
@@ -113,29 +38,34 @@ struct SessionConfig: Sendable {
     /// Takes the settings of the driver's `recorded`.
     init(recorded: [String: String]) {
         values = recorded
-        packageANSI = values.removeValue(forKey: Self.packageKey).flatMap { Bool($0) }
+        implied[Self.ansiKey] = values.removeValue(forKey: Self.packageKey)
     }
 
     /// What an executor needs to arrive at the same `querySettings`.
     var recorded: [String: String] {
-        var all = values
-        (all[Self.packageKey], all[Self.timeZoneKey]) = (
-            packageANSI?.description, self[Self.timeZoneKey]
-        )
+        var all = chosen
+        all[Self.ansiKey] = values[Self.ansiKey]
+        all[Self.packageKey] = implied[Self.ansiKey]
+        all[Self.timeZoneKey] = self[Self.timeZoneKey]
         return all
     }
 
+    /// The settings that the program has set or implied.
+    var chosen: [String: String] { values.merging(implied) { own, _ in own } }
+
     subscript(key: String) -> String? {
-        values[key] ?? (key == Self.ansiKey ? packageANSI?.description : nil) ?? Self.defaults[key]
+        values[key] ?? implied[key] ?? KnownSettings.defaultValue(of: key)
             ?? ResourceSettings.Key(rawValue: key).map(resources.text)
     }
 
     /// The ANSI mode, if it comes from a package and not from a setting.
-    var impliedANSI: Bool? { values[Self.ansiKey] == nil ? packageANSI : nil }
+    var impliedANSI: Bool? {
+        values[Self.ansiKey] == nil ? implied[Self.ansiKey].flatMap { Bool($0) } : nil
+    }
 
     /// Replaces the default of a package with the mode of a checkpoint.
     mutating func keepANSI(_ isANSI: Bool) {
-        packageANSI = isANSI
+        implied[Self.ansiKey] = String(isANSI)
         messages.append(
             "millrace: note: the checkpoint keeps \(Self.ansiKey)=\(isANSI); set it to change the "
                 + "mode")
@@ -176,16 +106,20 @@ struct SessionConfig: Sendable {
     mutating func set(_ key: String, to value: String) throws(SparkError) {
         try Self.check(key, value)
         values[key] = value
-        if followsPackages, packageANSI == nil,
+        if followsPackages, implied.isEmpty,
             ["spark.jars.packages", "spark.jars"].contains(key),
             let package = Self.packageBeforeSpark4(in: value)
         {
-            packageANSI = false
+            let isOfSpark2 = package.contains(
+                /_2\.1[01](\D|$)|spark-(sql|streaming|avro)[a-z\d-]*_2\.12[:-]2\./)
+            implied = KnownSettings.earlierDefaults[isOfSpark2 ? 2 : 3] ?? [:]
             messages.append(
                 "millrace: note: \(package) is for Spark 2 or 3, so \(Self.ansiKey) defaults to "
                     + "false")
         }
-        if key.hasPrefix("spark.sql."), Self.defaults[key] == nil, !KnownSettings.contains(key) {
+        if key.hasPrefix("spark.sql."), !KnownSettings.contains(key),
+            value != KnownSettings.defaultValue(of: key)
+        {
             messages.append(
                 "millrace: warning: \(key) is unknown to Millrace and has no effect; remove it, or "
                     + "check its spelling")
@@ -215,7 +149,7 @@ struct SessionConfig: Sendable {
                     + advice)
         }
         let word = value.lowercased()
-        if let required = fixed[key] {
+        if let required = KnownSettings.fixed[key] {
             guard word != required.lowercased() else { return }
             throw .unsupported("\(key)=\(value)", instead: "remove it or set it to \(required)")
         } else if key == timeParserKey {
@@ -245,30 +179,11 @@ struct SessionConfig: Sendable {
             let known = try ResourceSettings.Key(named: key)
             guard !resources.set(known, to: word) else { return }
             throw invalid("OUT_OF_RANGE", "use \(known.validValues)")
-        } else if Bool(defaults[key] ?? "") != nil, Bool(word) == nil {
+        } else if Bool(KnownSettings.defaults[key] ?? "") != nil, Bool(word) == nil {
             throw invalid("TYPE_MISMATCH", "use true or false")
-        } else if Int(defaults[key] ?? "") != nil, Int(value) == nil, word != "auto" {
+        } else if Int(KnownSettings.defaults[key] ?? "") != nil, Int(value) == nil, word != "auto" {
             throw invalid("TYPE_MISMATCH", "use an integer")
         }
-    }
-
-    // MARK: Time zones
-
-    /// The zone of `TZ` or /etc/localtime. A zone without a name becomes its current offset.
-    private static var hostTimeZone: String {
-        var target = [UInt8](repeating: 0, count: 1024)
-        let length = readlink("/etc/localtime", &target, target.count)
-        let path =
-            environmentVariable("TZ")?.trimmingPrefix(":")
-            ?? String(decoding: target.prefix(max(length, 0)), as: UTF8.self)[...]
-        let name = String(path.firstRange(of: "zoneinfo/").map { path[$0.upperBound...] } ?? path)
-        if (try? ZoneRules.named(name)) != nil { return name }
-        var (now, local) = (time(nil), tm())
-        localtime_r(&now, &local)
-        let minutes = abs(local.tm_gmtoff) / 60
-        let digits = [minutes / 60, minutes % 60].map { ($0 < 10 ? "0" : "") + String($0) }
-        let sign = local.tm_gmtoff < 0 ? "-" : "+"
-        return minutes == 0 ? "UTC" : sign + digits.joined(separator: ":")
     }
 
     // MARK: The Config call
@@ -305,8 +220,9 @@ struct SessionConfig: Sendable {
         case .unset: for key in choice.body(as: Request.Unset.self).strings(.keys) { reset(key) }
         case .isModifiable:
             pairs = choice.body(as: Request.IsModifiable.self).strings(.keys).map {
-                let isKnown = Self.defaults[$0] != nil || ResourceSettings.Key(rawValue: $0) != nil
-                return ($0, String(isKnown && Self.fixed[$0] == nil))
+                let isKnown =
+                    KnownSettings.defaults[$0] != nil || ResourceSettings.Key(rawValue: $0) != nil
+                return ($0, String(isKnown && KnownSettings.fixed[$0] == nil))
             }
         case nil: throw SparkError(.illegalArgument, "the Config request has no known operation")
         }
