@@ -7,7 +7,8 @@ package enum KafkaOptions {
     package static let topics = ConnectorOption(
         spark: ["subscribe"], .text, "The topics to read, between commas.")
     package static let topicPattern = ConnectorOption(
-        spark: ["subscribePattern"], .text, "An RE2 pattern for the topics to read.")
+        spark: ["subscribePattern"], .text,
+        "A Java regular expression that occurs in the names of the topics to read.")
     package static let partitions = ConnectorOption(
         spark: ["assign"], .text, #"The partitions to read, such as `{"a":[0,1]}`."#)
     package static let servers = ConnectorOption(

@@ -17,8 +17,10 @@ final class JavaRegex {
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
 
-    init(_ pattern: Bytes) throws(ScriptError) {
-        var parser = JavaRegexParser(pattern.decoded)
+    convenience init(_ pattern: Bytes) throws(ScriptError) { try self.init(text: pattern.decoded) }
+
+    init(text pattern: String) throws(ScriptError) {
+        var parser = JavaRegexParser(pattern)
         tree = try parser.parse()
         (source, limits) = (parser.source, parser.limits)
         (groupCount, groupNames) = (parser.groupCount, parser.groupNames)

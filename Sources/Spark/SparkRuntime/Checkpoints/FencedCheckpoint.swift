@@ -26,7 +26,7 @@ final class FencedCheckpoint {
 
     init(_ topics: QueryTopics, client: TopicClient) throws {
         (self.topics, self.client) = (topics, client)
-        writer = try TransactionWriter(topics, batchBytes: 512 << 10, client: client)
+        writer = try TransactionWriter(topics, options: .ofState, client: client)
     }
 
     /// Returns nil if the query has never started.

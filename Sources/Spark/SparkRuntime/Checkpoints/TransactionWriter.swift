@@ -21,38 +21,40 @@ final class TransactionWriter {
 
     private let client: TopicClient
     private let settings: ProducerSettings
+    private let connection: ClientSettings
     private(set) var producer: Producer
     /// The log of triggers.
     private let log: NamedPartition
     private var machine = TransactionMachine()
     private var timeoutMs = usualTimeoutMs
 
-    init(_ topics: QueryTopics, batchBytes: Int, client: TopicClient) throws {
-        var settings = ProducerSettings.forQuery(batchBytes: batchBytes)
+    init(_ topics: QueryTopics, options: ProducerOptions, client: TopicClient) throws {
+        var settings = options.settings
         TransactionMachine.configure(&settings, id: topics.job)
 
         self.client = client
         self.settings = settings
+        connection = try options.connection(to: client.cluster)
         log = NamedPartition(topics.triggers, 0)
-        producer = try Self.open(settings, timeoutMs: Self.usualTimeoutMs, client)
+        producer = try Self.open(connection, settings, timeoutMs: Self.usualTimeoutMs, client)
     }
 
     deinit { Task.detached { [producer] in await producer.close() } }
 
     /// Uses a shorter timeout if the brokers require it.
     private static func open(
-        _ settings: ProducerSettings, timeoutMs: Int32, _ client: TopicClient
+        _ connection: ClientSettings, _ settings: ProducerSettings, timeoutMs: Int32,
+        _ client: TopicClient
     ) throws -> Producer {
         var settings = settings
         settings.transactionTimeoutMs = timeoutMs
-        let connection = try client.cluster.connect().settings
         let id = settings.transactionalID ?? ""
         do {
             return try wait(unless: client.watching { obstacle(to: id, client) }) { [settings] in
                 try await Producer.open(connection, settings)
             }
         } catch ClientError.refused(.invalidTransactionTimeout, _) where timeoutMs > 1000 {
-            return try open(settings, timeoutMs: timeoutMs / 2, client)
+            return try open(connection, settings, timeoutMs: timeoutMs / 2, client)
         }
     }
 
@@ -149,7 +151,7 @@ final class TransactionWriter {
 
     private func replaceProducer() throws {
         let old = producer
-        producer = try Self.open(settings, timeoutMs: timeoutMs, client)
+        producer = try Self.open(connection, settings, timeoutMs: timeoutMs, client)
         Task.detached { await old.close() }
     }
 

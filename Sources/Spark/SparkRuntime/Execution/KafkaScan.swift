@@ -9,7 +9,7 @@ internal import SQLValues
 /// The lanes read it as one virtual topic with a partition for each lane, so its real topics and
 /// partitions can change while they run.
 final class KafkaSource {
-    let options: KafkaSourceOptions
+    var options: KafkaSourceOptions
     let client: TopicClient
     let virtualTopic: String
     /// The planner sets these two.

@@ -15,6 +15,8 @@ final class ClusterChoice: Sendable {
         var replacedServers: String?
         /// Whether a flag or a variable names the cluster.
         var isNamed = false
+        /// Explains why the query needs the cluster, if it is unavailable.
+        var purpose: String?
     }
 
     private struct State {
@@ -40,6 +42,9 @@ final class ClusterChoice: Sendable {
         (self.command, self.programSettings) = (command, programSettings)
     }
 
+    /// Whether a job, a flag or a variable names the command's cluster.
+    var isCommandNamed: Bool { programSettings == nil }
+
     func close() {
         let opened = state.withLock { Array($0.clusters.values) + $0.ownClusters.values }
         for cluster in opened + [command] { cluster.close() }
@@ -57,7 +62,7 @@ final class ClusterChoice: Sendable {
 
     private func checked(_ chosen: Route, for checkpoint: CheckpointLocation?) throws -> Route {
         var route = chosen
-        route.isNamed = programSettings == nil
+        route.isNamed = isCommandNamed
         if let checkpoint, let home = checkpoint.home, let servers = home.servers,
             !KafkaEndpoint.overlap(servers, route.cluster.address),
             // A checkpoint that was deleted from the default cluster can start anywhere.

@@ -69,8 +69,7 @@ final class KafkaSink {
     private static let runBytes = 1 << 20
     private static let metadataAge = Duration.seconds(10)
 
-    /// The producer's batch size, which the topic must accept.
-    var batchBytes = ProducerSettings().batchBytes
+    var producerOptions: ProducerOptions
     /// The rows that are not sent yet. A large trigger keeps them on disk until it commits.
     let pending: StoredRows.Builder
     /// The types of the rows that `route` returns.
@@ -79,6 +78,8 @@ final class KafkaSink {
     /// When `route` last requested the partitions of each topic.
     private var describedAt: [String: ContinuousClock.Instant] = [:]
     private var turn = 0
+    /// The partition of each topic's last record, if they take turns.
+    private var lastPartitions: [String: Int32] = [:]
     /// Whether the checkpoint's transaction writes the records. Otherwise they are flushed before
     /// it commits, and a restart can write them again.
     private(set) var isTransactional = false
@@ -98,8 +99,10 @@ final class KafkaSink {
         let types = columns.selected.map { fields[$0].type }
         (pending, routedTypes) = (StoredRows.Builder(types: types), types + [.int])
         routed = StoredRows.Builder(types: routedTypes)
-        environment.review(
-            options, known: ["topic", "checkpointlocation", "queryname", "includeheaders"])
+        producerOptions = try ProducerOptions(ofSink: options)
+
+        let own = ["topic", "checkpointlocation", "queryname", "includeheaders"]
+        environment.review(options, known: ProducerOptions.keys.union(own))
     }
 
     deinit { if let producer { Task.detached { await producer.close() } } }
@@ -121,7 +124,7 @@ final class KafkaSink {
         let limits = try client.call { try await LocalSinks.limits(of: [topic], admin: $0) }
         // Without the permission to describe the topic, its limit is unknown.
         if let limit = limits[topic]?.batchBytes, limit < .max {
-            batchBytes = min(limit, 512 << 10)
+            producerOptions.batchBytes = min(limit, 512 << 10)
         }
     }
 
@@ -170,7 +173,7 @@ final class KafkaSink {
             let hashed = key.flatMap(row.bytes).map {
                 Hashes.partition(forKey: UnsafeRawBufferPointer($0), count: Int32(writers.count))
             }
-            let index = given ?? hashed ?? keyless
+            let index = try given ?? partitionInTurn(of: topic) ?? hashed ?? keyless
             let writer =
                 index < writers.count
                 ? writers[Int(index)] : lanes.writer(ofPartition: index, of: topic)
@@ -180,6 +183,16 @@ final class KafkaSink {
             }
         }
         return try parts.map { try $0.take() }
+    }
+
+    /// Nil unless the partitions take turns. A random start spreads small writes too.
+    private func partitionInTurn(of topic: String) throws -> Int32? {
+        guard producerOptions.isRoundRobin else { return nil }
+
+        let all = try partitions(of: topic)
+        let next = ((lastPartitions[topic] ?? .random(in: all)) + 1) % all.upperBound
+        lastPartitions[topic] = next
+        return next
     }
 
     private func partitions(of topic: String) throws -> Range<Int32> {
@@ -199,7 +212,7 @@ final class KafkaSink {
         guard pending.count + routed.count > 0 else { return }
         let producer =
             try producer
-            ?? client.cluster.producer(batchBytes: batchBytes, unless: client.watchingResponse())
+            ?? client.cluster.producer(producerOptions, unless: client.watchingResponse())
         self.producer = producer
         try send(try takePending(), with: producer)
     }
@@ -215,7 +228,7 @@ final class KafkaSink {
                 "cannot write \(counted(summary.failed, "record")) to Kafka at "
                     + "\(client.cluster.address): \(error)")
         }
-        client.cluster.reuse(producer, batchBytes: batchBytes)
+        client.cluster.reuse(producer, producerOptions)
         self.producer = nil
     }
 
@@ -224,7 +237,8 @@ final class KafkaSink {
         let (headers, topicColumn) = (columns.positions["headers"], columns.positions["topic"])
         let isRouted = rows.types.count == routedTypes.count
         let partition = isRouted ? columns.selected.count : columns.positions["partition"]
-        if headers == nil, isRouted || partition == nil, var runs = try runs(for: rows) {
+        let isByKey = partition == nil && !producerOptions.isRoundRobin
+        if headers == nil, isRouted || isByKey, var runs = try runs(for: rows) {
             let row = StoredRows.Cursor(rows)
             var hasRow = row.advance()
             while hasRow {
@@ -245,7 +259,8 @@ final class KafkaSink {
             let index = partition.flatMap(row.integer).map { Int32(clamping: $0) }
             if let index, !isRouted { try check(partition: index, of: topic) }
             return ProducerRecord(
-                topic: topic, partition: index, key: key.flatMap(row.bytes).map { Array($0) },
+                topic: topic, partition: try index ?? partitionInTurn(of: topic),
+                key: key.flatMap(row.bytes).map { Array($0) },
                 value: value.flatMap(row.bytes).map { Array($0) },
                 headers: try headers.flatMap(row.bytes).map(Self.headers) ?? [])
         }

@@ -14,7 +14,7 @@ package struct KafkaSourceOptions: Sendable {
     /// The partitions that a source reads.
     enum Subscription: Sendable {
         case topics([String])
-        case pattern(String, LinearRegex)
+        case pattern(TopicPattern)
         case partitions([NamedPartition])
     }
 
@@ -101,7 +101,7 @@ package struct KafkaSourceOptions: Sendable {
     var summary: String {
         switch subscription {
         case .topics(let names): "Subscribe[\(names.joined(separator: ", "))]"
-        case .pattern(let text, _): "SubscribePattern[\(text)]"
+        case .pattern(let pattern): "SubscribePattern[\(pattern.text)]"
         case .partitions(let all): "Assign[\(all.map(\.description).joined(separator: ", "))]"
         }
     }
@@ -115,10 +115,15 @@ package struct KafkaSourceOptions: Sendable {
         }
     }
 
-    func includes(_ partition: NamedPartition) -> Bool {
+    var pattern: TopicPattern? {
+        get { if case .pattern(let pattern) = subscription { pattern } else { nil } }
+        set { if let newValue { subscription = .pattern(newValue) } }
+    }
+
+    func includes(_ partition: NamedPartition) throws -> Bool {
         switch subscription {
         case .topics(let names): names.contains(partition.topic)
-        case .pattern(_, let pattern): pattern.matches(partition.topic)
+        case .pattern(let pattern): try pattern.matches(partition.topic)
         case .partitions(let all): all.contains(partition)
         }
     }
@@ -147,13 +152,7 @@ package struct KafkaSourceOptions: Sendable {
             }
             for name in names { try checkTopicName(name) }
             return .topics(names)
-        case Options.topicPattern:
-            guard !text.isEmpty, let pattern = LinearRegex(text) else {
-                throw Self.invalid(
-                    "subscribePattern '\(text)' is not a valid regular expression; use RE2 syntax, "
-                        + "which has no backreferences or lookaround")
-            }
-            return .pattern(text, pattern)
+        case Options.topicPattern: return .pattern(try TopicPattern(text))
         default: return .partitions(try Self.assignment(text))
         }
     }

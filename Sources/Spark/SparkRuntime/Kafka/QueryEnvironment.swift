@@ -44,7 +44,7 @@ package final class QueryEnvironment: Sendable {
         for key in options.keys.sorted() where !KafkaEndpoint.reads(key) && !known.contains(key) {
             let reason =
                 key.hasPrefix("kafka.")
-                ? "only the client's address, TLS and SASL options apply" : "it is unknown"
+                ? "Millrace's client does not use it" : "it is unknown"
             cluster.warn("the Kafka option '\(key.escapedForDisplay())' is ignored: \(reason)")
         }
     }

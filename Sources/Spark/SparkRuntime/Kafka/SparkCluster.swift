@@ -1,5 +1,6 @@
 package import MillraceClient
 internal import MillraceClientCore
+internal import MillraceNet
 internal import SQLPython
 internal import SQLRuntime
 internal import SparkWire
@@ -9,15 +10,15 @@ internal import Synchronization
 package final class SparkCluster: Sendable {
     private struct State {
         var connection: (admin: Admin, settings: ClientSettings)?
-        /// Producers without a transactional id that no query is using, by their batch size.
-        var idleProducers: [Int: [Producer]] = [:]
+        /// Producers without a transactional id that no query is using.
+        var idleProducers: [ProducerOptions: [Producer]] = [:]
         var hasResponded = false
         var warnings: Set<String> = []
         /// When each message about a wait was last reported.
         var notices: [String: ContinuousClock.Instant] = [:]
     }
 
-    private static let idleProducersMax = 4
+    private static let idleProducersMax = 8
     private static let warningsMax = 1000
 
     /// The prefix of the topics of new checkpoints.
@@ -52,7 +53,15 @@ package final class SparkCluster: Sendable {
     /// How a user selects another cluster.
     var howToChange: String {
         isOfProgram
-            ? "change the option \(KafkaEndpoint.addressKey)" : "pass another address with -b"
+            ? "change the option \(KafkaEndpoint.addressKey)"
+            : "pass another address with -b or MILLRACE_BOOTSTRAP_SERVER"
+    }
+
+    /// Whether a worker runs the program, and it logs in with SASL or a certificate.
+    package func runsSecureJob() throws -> Bool {
+        guard job != nil else { return false }
+        let settings = try loadSettings()
+        return settings.sasl != nil || settings.tls?.certificateChain != nil
     }
 
     /// Reports a wait, unless it has just been reported.
@@ -91,19 +100,19 @@ package final class SparkCluster: Sendable {
     }
 
     /// Returns a producer for the caller alone. Pass it to `reuse`, or close it.
-    func producer(batchBytes: Int, unless isCancelled: () -> Bool) throws -> Producer {
-        if let idle = state.withLock({ $0.idleProducers[batchBytes]?.popLast() }) { return idle }
-        let client = try connect().settings
+    func producer(_ options: ProducerOptions, unless isCancelled: () -> Bool) throws -> Producer {
+        if let idle = state.withLock({ $0.idleProducers[options]?.popLast() }) { return idle }
+        let client = try options.connection(to: self)
         return try wait(unless: isCancelled) {
-            try await Producer.open(client, .forQuery(batchBytes: batchBytes))
+            try await Producer.open(client, options.settings)
         }
     }
 
     /// Keeps a producer whose records are all delivered.
-    func reuse(_ producer: Producer, batchBytes: Int) {
+    func reuse(_ producer: Producer, _ options: ProducerOptions) {
         state.withLock {
-            if $0.idleProducers[batchBytes, default: []].count < Self.idleProducersMax {
-                $0.idleProducers[batchBytes, default: []].append(producer)
+            if $0.idleProducers.values.joined().count < Self.idleProducersMax {
+                $0.idleProducers[options, default: []].append(producer)
             } else {
                 Task.detached { await producer.close() }
             }

@@ -70,7 +70,8 @@ final class TopicClient {
             throw SparkError(
                 .runtime,
                 "the cluster at \(cluster.address) is unavailable: \(error); check that it is "
-                    + "running, or \(cluster.howToChange)")
+                    + "running, or \(cluster.howToChange)" + (route.purpose.map { ". \($0)" } ?? "")
+            )
         }
         if .now - start > SparkCluster.quietTime {
             cluster.notice("a Kafka request failed: \(error); retrying")
@@ -166,7 +167,7 @@ final class TopicClient {
     private func knownEnds(of source: KafkaSourceOptions) throws -> Offsets? {
         let names = source.topics ?? []
         let known = metadata.filter { names.contains($0.key) }
-        let partitions = Self.partitions(of: Array(known.values)).filter(source.includes)
+        let partitions = try Self.partitions(of: Array(known.values)).filter(source.includes)
         guard !partitions.isEmpty else { return nil }
 
         let topics = PendingValue<Result<[MetadataResponse.Topic], ClientError>>()
@@ -188,19 +189,13 @@ final class TopicClient {
     }
 
     private func partitions(of source: KafkaSourceOptions) throws -> [NamedPartition] {
-        if let topics = source.topics { return try describe(topics).filter(source.includes) }
-        // A query that read checkpoints would trigger itself forever.
-        let all = try call { try await $0.listTopics() }
-        let programs = all.compactMap { QueryTopics(owning: $0.name ?? "")?.name } + [cluster.name]
-        let exchanges = Set(programs.map { "\($0).exchange" })
-        let topics = all.filter { topic in
-            let name = topic.name ?? ""
-            return !topic.isInternal && !name.hasPrefix("__") && QueryTopics(owning: name) == nil
-                && !name.hasPrefix(ProgramSavepoint.topicPrefix(of: cluster.name))
-                && !name.hasSuffix(JobTopics.logSuffix) && !exchanges.contains(name)
-                && source.includes(NamedPartition(name, 0))
+        guard let pattern = source.pattern else {
+            return try describe(source.topics ?? []).filter(source.includes)
         }
-        return note(topics)
+
+        let all = try call { try await $0.listTopics() }.filter { !$0.isInternal }
+        let names = try pattern.select(from: all.compactMap(\.name), program: cluster.name)
+        return note(all.filter { names.contains($0.name ?? "") })
     }
 
     /// Finds the offsets of a source's start or end in all partitions of a snapshot.

@@ -10,7 +10,6 @@ internal import SparkWire
 final class ExecutorWriter {
     let sink: KafkaSink?
     private let isSinkTransactional: Bool
-    private let batchBytes: Int
     private let states: LaneStates?
     /// It lives for one attempt, so no record of a failed write can reach a later transaction.
     private var borrower: Producer?
@@ -25,15 +24,16 @@ final class ExecutorWriter {
     {
         self.states = states
         guard case .kafka(let options, let isTransactional, let bytes) = task.sink else {
-            (sink, isSinkTransactional, batchBytes) = (nil, false, 512 << 10)
+            sink = nil
+            isSinkTransactional = false
             return
         }
         let client = try TopicClient(
             for: options, settings: context.settings, in: context.environment,
             isCancelled: context.isCancelled)
         sink = try KafkaSink(fields, options: options, in: context.environment, client: client)
-        sink?.batchBytes = bytes
-        (isSinkTransactional, batchBytes) = (isTransactional, bytes)
+        sink?.producerOptions.batchBytes = bytes
+        isSinkTransactional = isTransactional
     }
 
     deinit { if let borrower { Task.detached { await borrower.close() } } }
@@ -93,9 +93,10 @@ final class ExecutorWriter {
     }
 
     private func open(as id: String, _ client: TopicClient) throws -> Producer {
-        var settings = ProducerSettings.forQuery(batchBytes: batchBytes)
+        let options = sink?.producerOptions ?? .ofState
+        var settings = options.settings
         settings.transactionalID = id
-        let connection = try client.cluster.connect().settings
+        let connection = try options.connection(to: client.cluster)
         return try wait { [settings] in try await Producer.openIdle(connection, settings) }
     }
 

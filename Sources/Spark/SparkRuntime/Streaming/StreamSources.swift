@@ -49,7 +49,7 @@ final class StreamSources {
         return try all.indices.map { index in
             let (source, cluster) = (all[index], clusters[index])
             guard let stored = found[index], stored.cluster != cluster,
-                stored.offsets.keys.contains(where: source.options.includes)
+                try stored.offsets.keys.contains(where: source.options.includes)
             else { return (cluster, found[index]) }
             let own = try queryClient.clusterIdentity()
             throw SparkError(
@@ -65,14 +65,23 @@ final class StreamSources {
     /// Gives every source its position: the stored one, or that of its starting options.
     func open(_ log: inout TriggerLog) throws {
         log.sources = try zip(all, positions(in: log)).map { member, position in
+            if let stored = position.stored, stored.searchesNames != true,
+                stored.name.hasPrefix("SubscribePattern[")
+            {
+                try keepWholeNames(of: member)
+            }
+
             let (source, client) = (member.options, member.client)
             if var stored = position.stored {
-                if let partition = stored.offsets.keys.filter({ !source.includes($0) }).min() {
+                if let partition = try stored.offsets.keys.filter({ try !source.includes($0) })
+                    .min()
+                {
                     try client.reportDataLoss(
                         "the checkpoint has an offset for \(partition), which the source no "
                             + "longer reads", of: source)
                 }
-                stored.keep(source.includes)
+                try stored.keep(source.includes)
+                stored.searchesNames = source.pattern?.searchesNames
                 stored.cluster = position.cluster
                 return stored
             }
@@ -88,8 +97,24 @@ final class StreamSources {
             }
             var new = SourceLog(name: source.summary, offsets: offsets, topicIDs: snapshot.topicIDs)
             new.cluster = position.cluster
+            new.searchesNames = source.pattern?.searchesNames
             return new
         }
+    }
+
+    /// A running query must not start to read further topics, such as its own output.
+    private func keepWholeNames(of source: KafkaSource) throws {
+        guard source.options.pattern != nil else { return }
+
+        let inSpark = try source.client.snapshot(of: source.options).ends.keys
+        source.options.pattern?.keepWholeNames()
+
+        guard let other = try inSpark.filter({ try !source.options.includes($0) }).min() else {
+            return
+        }
+        source.client.cluster.warn(
+            "the checkpoint is from before Millrace 0.5.0, so subscribePattern must match a whole "
+                + "name, and skips topic \(other.topic); to read it, extend the pattern with .*")
     }
 
     /// Opens the sources other than Kafka. Each continues its stored position.

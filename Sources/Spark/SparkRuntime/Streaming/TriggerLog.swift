@@ -9,6 +9,8 @@ struct SourceLog: Codable, Equatable, Sendable {
     var name: String
     /// The id of the cluster that the offsets belong to; nil for that of the checkpoint.
     var cluster: String?
+    /// As in `TopicPattern`. Nil without a pattern, and in versions before 0.5.0.
+    var searchesNames: Bool?
     private var committed: Stored = [:]
     private var planned: Stored?
     private var topicIDs: [String: String] = [:]
@@ -35,9 +37,9 @@ struct SourceLog: Codable, Equatable, Sendable {
     mutating func commit() { (committed, planned) = (planned ?? committed, nil) }
 
     /// Forgets the partitions that a changed subscription does not have.
-    mutating func keep(_ isIncluded: (NamedPartition) -> Bool) {
-        committed = Self.stored(offsets.filter { isIncluded($0.key) })
-        plannedEnds = plannedEnds?.filter { isIncluded($0.key) }
+    mutating func keep(_ isIncluded: (NamedPartition) throws -> Bool) rethrows {
+        committed = Self.stored(try offsets.filter { try isIncluded($0.key) })
+        plannedEnds = try plannedEnds?.filter { try isIncluded($0.key) }
     }
 
     /// Describes the records that are gone in a snapshot.

@@ -76,7 +76,8 @@ final class TriggerOutput {
     var task: QueryTask.Sink? {
         sharedSink.map {
             .kafka(
-                options: $0.options, isTransactional: $0.isTransactional, batchBytes: $0.batchBytes)
+                options: $0.options, isTransactional: $0.isTransactional,
+                batchBytes: $0.producerOptions.batchBytes)
         } ?? panel
     }
 
