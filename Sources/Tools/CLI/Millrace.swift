@@ -19,6 +19,7 @@ enum Millrace {
         SimulateCommand.command,
         CompletionCommand.command,
         DocsCommand.command,
+        CheckpointLogCommand.command,
     ]
 
     static let nouns: [Noun] = [

@@ -5,6 +5,7 @@ import re
 import pytest
 from harness import ROOT
 from harness.markdown import code_blocks
+from spark.test_starting import Environment
 
 
 @pytest.fixture
@@ -24,8 +25,17 @@ def follow(millrace, directory, run):
 
 
 @pytest.mark.core
-def test_pyspark_quick_start(follow):
-    result = follow("Quick start: PySpark", "/tmp/try", python="cat > delays.py")
+def test_pyspark_quick_start(follow, millrace, directory):
+    python = Environment(directory, millrace).prefix / "bin/python"
+    result = follow("Quick start: PySpark", "/tmp/try", lambda commands: commands.replace("&& python", f"&& {python}"),
+                    python="cat > count.py")
+    assert re.findall(r"Batch: (\d).*?JFK\| +(\d)", result.stdout, re.S) == [("0", "1"), ("1", "2")]
+    assert result.stderr == ""
+
+
+@pytest.mark.core
+def test_pyspark_job_quick_start(follow):
+    result = follow("Quick start: a job on a cluster", "/tmp/try", python="cat > delays.py")
     assert sorted(result.stdout.splitlines()[-2:]) == ['{"origin":"EWR","delay":50.0}', '{"origin":"JFK","delay":39.0}']
 
 

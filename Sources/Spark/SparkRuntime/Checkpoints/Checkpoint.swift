@@ -17,7 +17,7 @@ extension TriggerLog: StatusRecord {}
 ///
 /// The triggers topic has two keys: `query` for the `QueryClaim` and `trigger` for the
 /// `TriggerLog`. Keys that start with `source/` hold the entries of `StreamSource`s, and
-/// `SourceJournal`, `SinkNote` and `ContextState` have further keys.
+/// `SourceJournal`, `SinkNote`, `StateStamps` and `ContextState` have further keys.
 /// The state topic is the operators' changelog. A trigger's state changes and Kafka
 /// output are kept back until it has ended, and are then written in one transaction with its log.
 final class Checkpoint {
@@ -46,6 +46,8 @@ final class Checkpoint {
     /// What `restoreContext` needs of the triggers topic.
     private var contextValues: [[UInt8]: [UInt8]] = [:]
     let contextState: ContextState
+    /// Nil unless the log is embedded.
+    private var stamps: StateStamps?
     private(set) lazy var journal = SourceJournal(topic: topics.triggers)
 
     var lanes: Int32 { rescale?.lanes ?? claim.lanes }
@@ -55,7 +57,8 @@ final class Checkpoint {
         StateHome(
             job: topics.job, name: location.name, advice: location.howToStartOver,
             topic: stateTopic,
-            topicID: claim.stateTopicID, hasState: claim.hasState, lanes: lanes)
+            topicID: claim.stateTopicID, hasState: claim.hasState, lanes: lanes,
+            logIdentity: location.isEmbedded ? EmbeddedLog.identity(in: location.name) : nil)
     }
 
     /// Whether the cluster lets executors write in the query's transactions.
@@ -73,7 +76,7 @@ final class Checkpoint {
         do {
             try Self.prepareTriggersTopic(location, clusterID: clusterID, client)
             writer = try TransactionWriter(
-                topics, batchBytes: sink?.batchBytes ?? 512 << 10, client: client)
+                topics, options: sink?.producerOptions ?? .ofState, client: client)
         } catch let error as ClientError { throw Self.explain(error, location, client) }
     }
 
@@ -94,6 +97,11 @@ final class Checkpoint {
         let next = try stored.continued(by: query, lanes: lanes, at: location, settings: settings)
         claim = next.claim
         try prepareStateTopic(exists: stored.hasState)
+        if stored.hasState, claim.hasState, try stamps?.match(statePartitions, of: self) == false {
+            throw Self.lost(
+                "its files are of different batches; stop the original query, and copy the whole "
+                    + "directory again", location)
+        }
 
         let target = rescales ? lanes : claim.lanes
         if claim.hasState, target != claim.lanes || next.dropsState {
@@ -184,6 +192,7 @@ final class Checkpoint {
                 return true
             }
         }
+        if location.isEmbedded { stamps = StateStamps(values[StateStamps.key] ?? []) }
         guard let claimJSON = values[Self.claimKey] else { return nil }
         try Self.checkVersion(of: claimJSON, in: "topic \(topics.triggers)")
         guard let claim = try? QueryClaim.read(claimJSON), (1...256).contains(claim.lanes),
@@ -255,7 +264,9 @@ final class Checkpoint {
     func claim(with log: TriggerLog) throws -> [Int64] {
         if let rescale { try copyState(to: rescale.lanes, rescale.compatibility) }
         let partitions = statePartitions
-        let own = [record(Self.claimKey, try claim.json), record(Self.logKey, try log.json)]
+        let stamped = stamps?.stamp(partitions, batchID: log.batchID, log: logPartition) ?? []
+        let own =
+            stamped + [record(Self.claimKey, try claim.json), record(Self.logKey, try log.json)]
         let offsets = try commit(partitions.map { .changelogMarker(in: $0) } + own)
         storedLog = log
         try location.bind(
@@ -317,9 +328,15 @@ final class Checkpoint {
                 [context], to: topics.triggers, with: writer.producer, for: client)
         }
         let noted = note?.records(replacing: sinkNote).map { record($0.key, $0.value) } ?? []
-        let last = markers.records + noted + (try records(of: log))
+        var nextStamps = stamps
+        let stamped = nextStamps?.stamp(
+            zip(statePartitions, state).filter { $1.count > 0 }.map(\.0), batchID: log.batchID,
+            log: logPartition)
+        var last = markers.records + noted
+        last += (stamped ?? []) + (try records(of: log))
         let offsets = try commit(last, bytes: bytes, with: group, after: writeOwn)
         (storedLog, newEntries, sinkNote) = (log, [], note ?? sinkNote)
+        stamps = nextStamps
         hasRecentOutput = (output?.count ?? 0) + (group?.outputRows ?? 0) > 0
         return markers.offsets(in: offsets)
     }

@@ -20,6 +20,8 @@ package struct CheckpointFile: StatusRecord, Equatable {
     /// The program's `kafka.bootstrap.servers`, if that has led to the cluster. Otherwise later
     /// runs also use the command's cluster.
     var servers: String?
+    /// Set if the cluster is an `EmbeddedLog`.
+    var isEmbedded: Bool?
 }
 
 /// What a `checkpointLocation` identifies: the topics of one query.
@@ -33,9 +35,13 @@ struct CheckpointLocation {
     private(set) var home: CheckpointHome?
     /// Set for a numbered checkpoint of a job.
     var owner: QueryOwner?
+    /// Whether the topics are, or will be, in an `EmbeddedLog`.
+    var isEmbedded = false
 
     var id: String { file.id }
     var isOnlyName: Bool { directory == nil }
+    /// Whether it is a directory whose query has never started.
+    var isNewDirectory: Bool { directory != nil && file.cluster == nil }
     var topics: QueryTopics { QueryTopics(name: file.name, query: file.query) }
 
     /// A location that is only a name, so that every machine finds the same topics.
@@ -53,6 +59,7 @@ struct CheckpointLocation {
 
     private init(name: String, file: CheckpointFile) {
         (self.name, self.file, directory) = (name, file, name)
+        isEmbedded = file.isEmbedded == true
     }
 
     /// Reads the file of a local directory, or creates both.
@@ -81,6 +88,7 @@ struct CheckpointLocation {
         guard let directory, file.cluster == nil else { return }
         var bound = file
         (bound.cluster, bound.topicID, bound.servers) = (cluster, topicID, servers)
+        bound.isEmbedded = isEmbedded ? true : nil
         try Self.write(bound, in: directory, replaces: true)
     }
 
@@ -136,11 +144,10 @@ struct CheckpointLocation {
         _ file: some StatusRecord, in directory: String, replaces: Bool
     ) throws(SparkError) {
         for end in directory.indices.dropFirst() where directory[end] == "/" {
-            mkdir(String(directory[..<end]), 0o777)
+            _ = create(String(directory[..<end]))
         }
-        guard mkdir(directory, 0o777) == 0 || errno == EEXIST else {
-            throw failure("create", directory)
-        }
+        guard create(directory) else { throw failure("create", directory) }
+
         let path = "\(directory)/\(CheckpointFile.fileName)"
         let (draft, bytes) = ("\(path).\(Uuid.random().low.paddedHexText)", (try? file.json) ?? [])
         let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o666)
@@ -152,8 +159,22 @@ struct CheckpointLocation {
         // Some file systems have no hard links.
         guard !replaces && (link(draft, path) == 0 || errno == EEXIST) || rename(draft, path) == 0
         else { throw failure("write", path) }
-        let parent = open(directory, O_RDONLY | O_CLOEXEC)
-        if parent >= 0 { _ = (fsync(parent), close(parent)) }
+        sync(directory)
+    }
+
+    /// Creates a directory that survives a power cut, unless it exists.
+    private static func create(_ directory: String) -> Bool {
+        guard mkdir(directory, 0o777) == 0 else { return errno == EEXIST }
+        sync("\(directory)/..")
+        return true
+    }
+
+    /// Some file systems cannot sync a directory.
+    private static func sync(_ directory: String) {
+        let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return }
+        fsync(descriptor)
+        close(descriptor)
     }
 
     private static func failure(_ action: String, _ path: String) -> SparkError {

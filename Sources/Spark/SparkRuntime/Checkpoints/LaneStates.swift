@@ -21,6 +21,8 @@ struct StateHome: Codable {
     var topicID: String?
     var hasState: Bool
     var lanes: Int32
+    /// Separates the local state of the copies of an `EmbeddedLog`, whose topics have equal ids.
+    var logIdentity: String?
 
     func lost(_ cause: String) -> SparkError {
         SparkError(
@@ -122,7 +124,11 @@ final class LaneStates {
         return copies
     }
 
-    private var directory: String { "\(StateCopyLocation.defaultRoot)/\(home.job).state" }
+    private var directory: String {
+        let name = home.logIdentity.map { "\(home.job.suffix(100)).\($0)" } ?? home.job
+        return "\(StateCopyLocation.defaultRoot)/\(name).state"
+    }
+
     private var hasDirectory: Bool { usesCopies && access(directory + "/.", F_OK) == 0 }
 
     private func location() throws -> StateCopyLocation {

@@ -34,6 +34,7 @@ final class QueryRun {
     let identity: QueryIdentity
     let settings: StreamingSettings
     let location: CheckpointLocation?
+    let embeddedLog: EmbeddedLog?
     let options: StreamingQuery.Options
     let state: Monitor<StreamingQuery.State>
     private let onEvent: (StreamingQuery.Event) -> Void
@@ -98,6 +99,7 @@ final class QueryRun {
                 "the query has no name, so a restart gets a new checkpoint and writes all rows "
                     + "again; set queryName or checkpointLocation")
         }
+        var location: CheckpointLocation?
         if let known {
             location = known
         } else if let job {
@@ -114,11 +116,12 @@ final class QueryRun {
         identity = QueryIdentity(id: location?.id ?? Uuid.random().standardText, name: options.name)
         compiled.query.warnings.forEach(environment.cluster.warn)
         do {
-            client.route = try environment.clusters.route(
-                compiled.sources, sink: output.dashboard == nil ? output.kafka : nil,
-                settings: querySettings, checkpoint: location)
-            if location != nil { try output.kafka?.join(checkpointOf: client) }
+            embeddedLog = try Self.chooseClusters(
+                for: compiled, output, at: &location, client: client, in: environment
+            ) { state.update { $0.stopRequestedAt = .now - QueryRun.commitGrace } }
         } catch { throw SparkError(running: error) }
+        self.location = location
+
         let context = ScanContext(
             settings: querySettings, environment: environment, isCancelled: cancellation.isDue)
         statics = StaticTables(
@@ -139,7 +142,15 @@ final class QueryRun {
         do {
             let claim = try location.flatMap { try Checkpoint.storedClaim(at: $0, client: client) }
             return claim.map { $0.isANSI ?? true }
-        } catch { throw SparkError(running: error) }
+        } catch { throw abandon(after: error) }
+    }
+
+    /// Closes a run that could not start.
+    /// - Returns: the error for the program.
+    func abandon(after error: any Error) -> SparkError {
+        closeConnectors()
+        closeCheckpoint()
+        return embeddedLog?.failure ?? SparkError(running: error)
     }
 
     /// Describes how the query would continue from its checkpoint, and changes nothing.
@@ -171,10 +182,11 @@ final class QueryRun {
     /// Runs triggers until the query ends, and closes its connections.
     /// - Returns: why it failed.
     func runToEnd() -> SparkError? {
-        defer { checkpoint?.close() }
+        defer { closeCheckpoint() }
         defer { closeConnectors() }
         var failure: SparkError?
         do { try runTriggers() } catch { failure = SparkError(running: error) }
+        if let failure = embeddedLog?.failure { return failure }
         // A stop interrupts the trigger and its sink, which is not a failure.
         let isStopping = state.read { $0.stopRequestedAt != nil }
         guard failure == nil else { return isStopping ? nil : failure }

@@ -168,14 +168,15 @@ package final class StreamingQuery: Sendable {
         nonisolated(unsafe) var run: QueryRun?
         var (relation, settings, options) = definition
         var prepared = try QueryRun(relation, settings, options, environment, state, onEvent)
+        let job = prepared.location?.topics.job
+        if let job { try replaceActiveRun(of: job, prepared.settings, environment.cluster) }
         if let inMode, let stored = try prepared.storedANSI(), stored != settings.isANSI {
             prepared.closeConnectors()
+            prepared.closeCheckpoint()
             (relation, settings, options) = try inMode(stored)
             prepared = try QueryRun(
                 relation, settings, options, environment, state, onEvent, at: prepared.location)
         }
-        let job = prepared.location?.topics.job
-        if let job { try replaceActiveRun(of: job, prepared.settings, environment.cluster) }
         if let report { submitted?.add(report, of: prepared, cluster: environment.cluster) }
         let isCheck = submitted?.isCheck == true
         let label = prepared.identity.name ?? prepared.location?.name ?? prepared.identity.id
@@ -185,8 +186,7 @@ package final class StreamingQuery: Sendable {
             if !isCheck { try prepared.open() }
         } catch {
             activity.end()
-            prepared.closeConnectors()
-            let failure = SparkError(running: error)
+            let failure = prepared.abandon(after: error)
             report?.fail(failure.message)
             throw failure
         }
@@ -210,6 +210,7 @@ package final class StreamingQuery: Sendable {
         }
         guard code != 0 else { return query }
         let failure = SparkError(.runtime, OutOfMemory.describeThreadFailure(code))
+        _ = run.take()?.abandon(after: failure)
         activity.end()
         query.terminate(job: job, failure, onEvent)
         throw failure
