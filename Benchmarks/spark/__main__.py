@@ -13,6 +13,7 @@ threads                         The speedup of a second thread, and the cores th
 lanes                           The triggers of 100 records with the default lanes.
 restart                         The time of a restart with a local copy of the state, over that of a full restore.
 processes                       The CPU time, small triggers and recovery of a job in 1, 2, 4 and 8 processes.
+embedded                        The start time and memory that a checkpoint in a directory adds to one in a cluster.
 
 Millrace reads and writes topics, and Spark reads and writes files with the same records. All runs have checkpoints. Up to
 `chain`, they have one lane or shuffle partition; the later sections use the default lanes, and only `dstreams` runs Spark.
@@ -41,6 +42,7 @@ from Benchmarks.common.targets import Row, print_table
 from Benchmarks.spark import scaling
 from Benchmarks.spark.bench import CLIENT, ONE_LANE, PROGRAM, Bench
 from Benchmarks.spark.dstreams import dstreams
+from Benchmarks.spark.embedded import embedded_log
 from Benchmarks.common.instructions import Profiles, compare
 from Benchmarks.spark.ml_runs import machine_learning
 from Benchmarks.spark.processes import processes
@@ -53,7 +55,7 @@ GOAL, MEAN_GOAL = 5, 7
 QUERIES = ["join", "sessions", "words", "windows"]
 OTHER_BUILD = "baseline"
 SCALING = ["baseline", "disk", "threads", "lanes", "restart", "processes"]
-SECTIONS = [*QUERIES, "triggers", "start", "udf", "chain", "dstreams", "ml", *SCALING]
+SECTIONS = [*QUERIES, "triggers", "start", "udf", "chain", "dstreams", "ml", *SCALING, "embedded"]
 SMALL_TRIGGER, SMALL_TRIGGERS = 100, 200
 
 
@@ -183,7 +185,7 @@ def instructions(bench: Bench, section: str, records: int, baseline: Path) -> li
 
     if section == "udf":
         return compare(SECTIONS.index(section) + 1, section, baseline, count_udf)
-    if section in ("chain", "dstreams", "ml", *SCALING):
+    if section in ("chain", "dstreams", "ml", *SCALING, "embedded"):
         return []
     small = dict.fromkeys(("stateless", "windows"), SMALL_TRIGGER * SMALL_TRIGGERS)
     queries = {"start": {"stateless": FIXED_COST_RECORDS}, "triggers": small}.get(section, {section: records})
@@ -223,6 +225,8 @@ def main() -> None:
                 rows += chain(bench)
             elif name == "dstreams":
                 rows += dstreams(bench, SECTIONS.index(name) + 1)
+            elif name == "embedded":
+                rows += embedded_log(bench, SECTIONS.index(name) + 1)
             elif name == "ml":
                 rows += machine_learning(bench, SECTIONS.index(name) + 1, options.records)
             elif name == "udf":
