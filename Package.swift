@@ -59,7 +59,7 @@ let targets: [Target] = [
     library("Connectors/MillraceSQLite", "CMillraceSQLite MillraceStreams MillraceConnectors"),
     library("Connectors/MillraceSchemaFormats", "MillraceNet MillraceSchemas MillraceSchemaClient MillraceStreams"),
     library("Connectors/MillraceAWS", "CMillraceCurl CMillraceTLS AWSWire MillraceStreams MillraceConnectors"),
-    library("Connectors/MillraceIceberg", "CMillraceCodecs MillraceNet MillraceHTTP MillraceRecords MillraceSchemas MillraceStreams MillraceConnectors MillraceAWS"),
+    library("Connectors/MillraceIceberg", "MillraceNet MillraceHTTP MillraceSchemas MillraceStreams MillraceConnectors MillraceAWS"),
     library("Streams/Millrace", "@client MillraceStreams MillraceConnectors MillraceRuntime"),
     library("Streams/MillraceML", "CMillraceKernels MillraceStreams"),
     library("Streams/MillraceGraph", "CMillraceKernels MillraceStreams"),
@@ -91,10 +91,10 @@ let targets: [Target] = [
     library("Spark/SparkWire", "CMillrace CMillraceHTTP2 MillraceSchemas SQLValues", .directMetadata),
     library("Spark/SparkPlans", "MillraceStreams @sql SparkWire", .unoptimized, .directMetadata),
     library("Spark/SparkRuntime", "CMillrace CMillraceTLS @client @lanes LaneHost MillraceGraph MillraceConnectors @sql SQLConnectors SQLPython SQLRuntime SparkWire SparkPlans", .testable, .directMetadata),
-    library("Spark/SparkConnectors", "CMillrace CMillraceTLS @client @lanes LaneHost MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg @sql SQLConnectors SQLPython SQLRuntime @spark", .directMetadata),
+    library("Spark/SparkConnectors", "CMillrace CMillraceTLS @client @lanes LaneHost MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg MillraceSchemas @sql SQLConnectors SQLPython SQLRuntime @spark", .directMetadata),
     library("Spark/SparkKernels", "CMillraceKernels CMillraceLBFGS MillraceStreams MillraceML SQLValues SQLEngine", .uncheckedExclusivity),
     library("Spark/SparkML", "MillraceStreams @sql @spark SparkConnectors SparkKernels", .assets, .unoptimized),
-    library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceStreams MillraceStreamCore MillraceML @sql SQLPython LaneHost SQLRuntime SparkKernels SparkML @spark SparkConnectors", .unoptimized, .directMetadata),
+    library("Spark/SparkServer", "CMillrace CMillraceCodecs @client MillraceFormats MillraceStreams MillraceStreamCore MillraceML @sql SQLPython LaneHost SQLRuntime SparkKernels SparkML @spark SparkConnectors", .unoptimized, .directMetadata),
     program("Tools/SQLShell", named: "millrace-sql", "CMillraceEdit @client @sql LaneHost SQLRuntime SparkServer", .version, .unoptimized, .directMetadata, .exportsSymbols),
 
     // Schema registry

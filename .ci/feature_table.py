@@ -111,6 +111,7 @@ FEATURES: dict[str, tuple[Cell, Cell, Cell, Cell]] = {
         NO,
         Yes("connectors/files.md", f"{SQL}/test_sql_parquet.py"),
         Yes("swift/file-connectors.md", "MillraceConnectorsTests/ParquetSinkTests.swift", "Writes")),
+    "Avro files": (Yes("connectors/files.md", f"{SPARK}/test_avro_files.py"), NO, NO, NO),
     "Files in S3": (
         Yes("connectors/s3.md", f"{SPARK}/test_file_sources.py"),
         "Not tested",

@@ -97,7 +97,7 @@ struct BinderTests {
     @Test(arguments: [
         ("SELECT x + 1 AS x FROM @", 1100, "limit of 1000 operators"),
         ("SELECT x FROM @ UNION ALL SELECT x FROM @", 40, "limit of 20000 operators"),
-        ("SELECT * FROM @ a, @ b", 12, "limit of 1000 columns"),
+        ("SELECT *, * FROM @ a, @ b", 8, "limit of 10000 columns"),
         ("SELECT ROW(x, x) AS x FROM @", 40, "100000 fields"),
         ("SELECT x + x AS x FROM @", 60, nil), ("SELECT x + 1 AS x FROM @", 900, nil),
     ])

@@ -114,6 +114,7 @@ final class ReplaySession: FrameEnvironment, PythonInterpreter {
     }
 
     var defaultFormat: String { "parquet" }
+    func warn(_ text: String) {}
 
     private var fileSession: FileSession {
         FileSession(configuration: [:], timeZone: settings.timeZone, cluster: queries.cluster)

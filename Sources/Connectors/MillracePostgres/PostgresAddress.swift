@@ -73,6 +73,12 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         return all
     }
 
+    /// Whether the URL or the environment names a root certificate, or a service that can have one.
+    package var hasRootCertificate: Bool {
+        given["sslrootcert"] != nil || Self.userHasCertificates || given["service"] != nil
+            || getenv("PGSERVICE") != nil
+    }
+
     /// The same address for a logical replication session.
     var replicating: Self {
         var address = self
@@ -109,7 +115,7 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
 
     /// Without a host in the URL, the environment can name a remote one. That default is safe for
     /// Unix sockets too, because libpq ignores `sslmode` for them.
-    private var isLocal: Bool {
+    package var isLocal: Bool {
         !hosts.isEmpty
             && (list("host") + list("hostaddr")).allSatisfy { host in
                 var address = in_addr()

@@ -55,6 +55,8 @@ public struct RowSchema: Hashable, Sendable {
         package var databaseType: String?
         /// Identifies the column in an Iceberg table.
         package var fieldID: Int32?
+        /// 8 or 16 for an `.int32` whose values have only that many bits.
+        package var integerBits: UInt8?
 
         /// Creates a column.
         public init(_ name: String, _ type: ColumnType, isOptional: Bool = false) {

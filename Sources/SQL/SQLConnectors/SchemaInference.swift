@@ -20,9 +20,9 @@ package enum SchemaInference {
                     + "it with CREATE TABLE")
         }
         var (fields, isText) = sampledFields(in: values)
-        guard fields.count < SQLLimits.columns else {
+        guard fields.count < SQLLimits.inferredFields else {
             throw ScriptError(
-                "the records of topic '\(topic)' have more than \(SQLLimits.columns - 1) fields; "
+                "the records of topic '\(topic)' have more than \(SQLLimits.inferredFields - 1) fields; "
                     + "declare those that you need with CREATE TABLE")
         }
         let format = fields.isEmpty ? "raw" : "json"
@@ -123,7 +123,7 @@ private final class InferredType {
 
     private func member(_ bytes: Bytes) -> InferredType? {
         guard let name = String(validating: bytes, as: UTF8.self), !name.isEmpty else { return nil }
-        if members[name] == nil, names.count <= SQLLimits.columns {
+        if members[name] == nil, names.count <= SQLLimits.inferredFields {
             names.append(name)
             members[name] = InferredType()
         }
@@ -142,7 +142,8 @@ private final class InferredType {
         case [.timestamp]: return .timestamp(precision: precision)
         case [.instant]: return .timestampLTZ(precision: precision)
         case [.array]: return .array(element?.type ?? .string)
-        case [.object] where (1..<SQLLimits.columns).contains(names.count): return .row(fields)
+        case [.object] where (1..<SQLLimits.inferredFields).contains(names.count):
+            return .row(fields)
         default:
             return kinds.isSubset(of: [.integer, .wideInteger, .real, .nonFinite])
                 ? .double : .string

@@ -75,6 +75,8 @@ private struct ColumnReferences {
     var names: [String] = []
     /// The columns that are read by their index.
     var indices: [Int] = []
+    /// The inverse of `indices`.
+    var places: [Int: Int] = [:]
 
     /// The expressions over a frame that starts with the columns at `indices`.
     /// - Returns: nil for a form that can read other columns, such as a star or a subquery.
@@ -91,8 +93,11 @@ private struct ColumnReferences {
             names += parts.map { settings.folded($0.text) }
             return expression
         case .column(let index):
-            if !indices.contains(index) { indices.append(index) }
-            kind = indices.firstIndex(of: index).map { .column($0) }
+            if places[index] == nil {
+                places[index] = indices.count
+                indices.append(index)
+            }
+            kind = places[index].map { .column($0) }
         case .operation(let name, let operands):
             kind = renumbered(operands).map { .operation(name, $0) }
         case .cast(let value, let type, let orNull):

@@ -1,3 +1,4 @@
+internal import MillraceStreams
 internal import SQLLanguage
 internal import SparkWire
 
@@ -40,8 +41,9 @@ extension Analysis {
             let replaced = names.map { input.indices(named: $0, settings) }
             let visible = input.visible
             var items = visible.map { input.reference($0) }
+            let places = NameIndex(visible)
             for (value, columns) in zip(values, replaced) {
-                for place in columns.compactMap(visible.firstIndex) { items[place] = value }
+                for place in columns.flatMap({ places[$0] }) { items[place] = value }
                 if columns.isEmpty { items.append(value) }
             }
             return try select(SelectSyntax(items), over: input, metadata: metadata)
@@ -51,11 +53,12 @@ extension Analysis {
     /// Spark ignores the columns that the input does not have.
     func drop(_ body: ProtoMessage<Proto.Drop>, _ input: Frame) throws -> Frame {
         var dropped = Set(body.strings(.columnNames).flatMap { input.indices(named: $0, settings) })
+        let bind = binder.expressionBinder(over: input.input)
         for column in try body.messages(.columns, as: Proto.Expression.self) {
             do {
                 let syntax = try translator(input).expression(column)
                 if case .alias = syntax.kind { continue }
-                if let index = try binder.bind(syntax, over: input.input).columnIndex {
+                if let index = try bind(syntax).columnIndex {
                     dropped.insert(index)
                 }
             } catch {
@@ -73,9 +76,11 @@ extension Analysis {
         let renames = try body.messages(.renames, as: Proto.WithColumnsRenamed.Rename.self).map {
             (key: $0.string(.colName) ?? "", value: $0.string(.newColName) ?? "")
         }
+        var places = Dictionary(grouping: names.indices) { settings.folded(names[$0]) }
         for (old, new) in try body.pairs(.renameColumnsMap) + renames {
-            let old = settings.folded(old)
-            names = names.map { settings.folded($0) == old ? new : $0 }
+            let renamed = places.removeValue(forKey: settings.folded(old)) ?? []
+            for index in renamed { names[index] = new }
+            places[settings.folded(new), default: []] += renamed
         }
         return try copy(input.visible, of: input, names: names)
     }
@@ -97,7 +102,11 @@ extension Analysis {
     func alias(_ body: ProtoMessage<Proto.SubqueryAlias>, _ input: Frame) throws -> Frame {
         let rows = try copy(input.visible, of: input)
         var columns = rows.columns
-        for index in columns.indices { columns[index].name.qualifier = body.string(.alias) }
+        let namespace = body.strings(.qualifier)
+        for index in columns.indices {
+            columns[index].name.qualifier = body.string(.alias)
+            columns[index].name.namespace = namespace
+        }
         return Frame(rows.relation, columns: columns, inputs: [input])
     }
 

@@ -20,7 +20,9 @@ extension Analysis {
     func files(
         _ source: ProtoMessage<Proto.Read.DataSource>, format: String, isStream: Bool
     ) throws -> Frame? {
-        guard ["csv", "json", "parquet", "text"].contains(format.lowercased()) else { return nil }
+        guard ["avro", "csv", "json", "parquet", "text"].contains(format.lowercased()) else {
+            return nil
+        }
         let options = try source.options(.options)
         var request = FileRequest(
             format: format.lowercased(), paths: source.strings(.paths), options: options,

@@ -61,8 +61,10 @@ extension Analysis {
                 ExpressionSyntax.call("coalesce", pair.map { joined.reference($0) })
                     .named(joined.name(pair[0]))
             } : shown.map { joined.reference($0) }
-        let others = joined.visible.filter { !pairs.joined().contains($0) }
-        let hidden = joined.columns.indices.filter { !shown.contains($0) && !others.contains($0) }
+        let paired = Set(pairs.joined())
+        let others = joined.visible.filter { !paired.contains($0) }
+        let listed = Set(shown + others)
+        let hidden = joined.columns.indices.filter { !listed.contains($0) }
         let result = try select(
             merged + (others + hidden).map { joined.reference($0) }, over: joined)
         var columns = result.columns
@@ -154,8 +156,10 @@ extension Analysis {
             default: first
             }
         }
-        let added = right.filter { left.field(named: $0.name, settings) == nil }
-        let missing = left.first { right.field(named: $0.name, settings) == nil }
+        let inLeft = left.finder(settings)
+        let inRight = right.finder(settings)
+        let added = right.filter { inLeft($0.name) == nil }
+        let missing = left.first { inRight($0.name) == nil }
         if !allowsMissing, let field = missing ?? added.first {
             let names = (missing == nil ? left : right).map(\.name).joined(separator: ", ")
             throw SparkError(
@@ -165,7 +169,7 @@ extension Analysis {
                     + "it with NULL.")
         }
         return try left.map {
-            SQLField($0.name, try merged($0.type, right.field(named: $0.name, settings)?.type))
+            SQLField($0.name, try merged($0.type, inRight($0.name)?.type))
         } + added
     }
 }

@@ -31,15 +31,14 @@ extension Analysis {
             ExpressionSyntax(.name(try Parser.sparkName($0)))
         }
         let values = named.isEmpty ? input.visible.map { input.reference($0) } : named
+        let bind = binder.expressionBinder(over: input.input)
         let tests = try values.map { value in
-            let type = try binder.bind(value, over: input.input).type
+            let type = try bind(value).type
             return ExpressionSyntax.call("isnotnull", [Self.withoutNaN(value, type)])
         }
         var condition = ExpressionSyntax.all(tests) ?? .literal(.boolean(true), .boolean)
         if let least = body.int(.minNonNulls) {
-            let count = tests.reduce(.number(0)) {
-                ExpressionSyntax.call("+", [$0, $1.cast(to: .int)])
-            }
+            let count = Self.sum(tests.map { $0.cast(to: .int) }[...])
             condition = .call(">=", [count, .literal(.integer(least), .bigint)])
         }
         // Spark infers nothing about single columns from this filter.
@@ -56,7 +55,7 @@ extension Analysis {
             throw SparkError.unsupported(
                 "replace on the nested field '\(name)'", instead: "use withField and when")
         }
-        let targets = try columns(body.strings(.cols), of: input, like: type)
+        let targets = Set(try columns(body.strings(.cols), of: input, like: type))
         return try replacing(input) { column in
             guard targets.contains(column) else { return nil }
             let value = input.reference(column)
@@ -80,6 +79,13 @@ extension Analysis {
         try select(
             input.visible.map { value($0)?.named(input.name($0)) ?? input.reference($0) },
             over: input)
+    }
+
+    /// Many terms are added in halves, which limits the expression's depth.
+    private static func sum(_ terms: ArraySlice<ExpressionSyntax>) -> ExpressionSyntax {
+        guard terms.count > 100 else { return terms.reduce(.number(0)) { .call("+", [$0, $1]) } }
+        let half = terms.count / 2
+        return .call("+", [sum(terms.prefix(half)), sum(terms.dropFirst(half))])
     }
 
     private static func withoutNaN(_ value: ExpressionSyntax, _ type: SQLType) -> ExpressionSyntax {

@@ -25,6 +25,7 @@ extension PythonFunction {
             evaluation, code: udf.bytes(.command) ?? [], version: udf.string(.pythonVer) ?? "",
             paths: environment.pythonPaths, interpreter: environment.python)
         pickled?.nullability = result.nullability
+        pickled?.isDeterministic = message.bool(.deterministic) ?? false
     }
 
     /// Reads a function that returns a column.
@@ -87,6 +88,8 @@ extension ExpressionTranslator {
 // Registered functions, and the steps that pass groups of rows to pandas functions.
 extension Analysis {
     func function(named name: String) -> PythonFunction? {
+        // The binder looks up the name of every call here first.
+        if name.lowercased() == "spark_partition_id" { readsPartitionIDs = true }
         guard let registered = context.functions[name.lowercased()] else { return nil }
         (readsSession, usedFunctions[name.lowercased()]) = (true, registered)
         return registered.function
@@ -95,11 +98,23 @@ extension Analysis {
     func mapInPandas(_ body: ProtoMessage<Proto.MapPartitions>, _ input: Frame) throws -> Frame {
         let function = try PythonFunction(
             try body.child(.func), accepting: [.frameIterator], in: environment)
-        let parts = partitions(of: input)
-        let result = try apply(
-            function, to: parts?.rows ?? input, keys: parts.map { [$0.number] } ?? [])
-        // The results do not show the keys of their partition.
-        return input.partitioning.key == nil ? result.with(input.partitioning) : result
+        let parts = try partitioned(input.dataFrame, parallelism: 1)
+        guard parts.count > 1, !input.relation.isStreaming else {
+            return try apply(function, to: input, keys: [])
+        }
+        guard parts.key == .number else {
+            let turn = ExpressionSyntax(.operation("ROUND_ROBIN", []))
+            return try apply(
+                function, to: input, keys: [.call("pmod", [turn, .long(parts.count)])],
+                partitioning: Partitioning(.even, count: parts.count))
+        }
+
+        var columns = Frame(parts.rows).columns
+        columns[columns.count - 1].name.isHidden = true
+        let rows = Frame(parts.rows.relation, columns: columns)
+        return try apply(
+            function, to: rows, keys: [rows.reference(columns.count - 1)],
+            partitioning: Partitioning(.numbered, count: parts.count, columns: [0]))
     }
 
     func applyInPandas(_ body: ProtoMessage<Proto.GroupMap>, _ input: Frame) throws -> Frame {
@@ -149,6 +164,7 @@ extension Analysis {
 
     private func apply(
         _ function: PythonFunction, to input: Frame, keys: [ExpressionSyntax],
+        partitioning: Partitioning? = nil,
         state: (Relation) throws -> PythonGroupCall.State? = { _ in nil }
     ) throws -> Frame {
         var function = function
@@ -158,15 +174,16 @@ extension Analysis {
         try Functions.refuseCalendarInterval(
             among: rows.fields.map(\.type), "in the input of a pandas function")
         let keyCount = rows.fields.count - input.visible.count
+        let names = input.names
         let columns = rows.fields.enumerated().map { index, field in
-            SQLField(index < keyCount ? "key" : input.names[index - keyCount], field.type)
+            SQLField(index < keyCount ? "key" : names[index - keyCount], field.type)
         }
         let call = PythonGroupCall(
             function, input: columns, keyCount: keyCount, state: try state(rows))
         let all = Relation(
             .spark(.python(call)), inputs: [rows], fields: rows.fields + function.results)
         let results = try binder.project(
-            all, columns: Array(columns.count..<all.fields.count),
+            partitioning.map(all.marked) ?? all, columns: Array(columns.count..<all.fields.count),
             names: function.results.map(\.name))
         var declared = function.pickled?.nullability ?? Nullability()
         if call.state != nil { declared = declared.allNullable }

@@ -2,10 +2,33 @@ internal import SQLLanguage
 internal import SparkWire
 
 // SQL, views and subqueries.
-extension Analysis: SparkCatalog {
-    func view(named name: String) throws(ScriptError) -> Relation? {
+extension Analysis: SparkCatalog, SparkEvaluator {
+    /// The rows of a table, and the parts of its complete name that precede its own.
+    typealias NamedTable = (rows: DataFrame, namespace: [String])
+
+    func table(named name: String, version: SQLOption?) throws(ScriptError) -> (
+        relation: Relation, namespace: [String]
+    )? {
         do throws(SparkError) {
-            return try reportingErrors { try table(named: name)?.relation }
+            let table = try reportingErrors { try findTable(named: name, version: version) }
+            return table.map { ($0.rows.relation, $0.namespace) }
+        } catch { throw ScriptError(error.message) }
+    }
+
+    func evaluate(_ expression: ExpressionSyntax) throws(ScriptError) -> SparkConstant {
+        do throws(SparkError) {
+            return try reportingErrors { () throws -> SparkConstant in
+                let row = try select([expression.named("value")], over: .singleRow)
+                let type = row.relation.fields[0].type
+                if case .project(let values) = row.relation.kind,
+                    let value = Functions.constant(values[0], in: settings)
+                {
+                    return SparkConstant(value, type)
+                }
+                // It has a subquery, or reads the clock.
+                return SparkConstant(
+                    try collect(row, for: "A constant").first?.first ?? .null, type)
+            }
         } catch { throw ScriptError(error.message) }
     }
 
@@ -24,8 +47,8 @@ extension Analysis: SparkCatalog {
     }
 
     func requiredTable(named name: String) throws -> DataFrame {
-        guard let table = try table(named: name) else { throw missingTable(named: name) }
-        return table
+        guard let table = try findTable(named: name) else { throw missingTable(named: name) }
+        return table.rows
     }
 
     func missingTable(named name: String) -> SparkError {
@@ -38,17 +61,29 @@ extension Analysis: SparkCatalog {
         )
     }
 
-    private func table(named name: String) throws -> DataFrame? {
+    private func findTable(named name: String, version: SQLOption? = nil) throws -> NamedTable? {
+        if let view = try temporaryTable(named: name) {
+            guard version == nil else { throw ScriptError.timeTravel(on: name) }
+            return (view, name.split(separator: ".").dropLast().map(String.init))
+        }
+
         // The name can have a path, whose letter case matters.
-        let key = "\0table \(name)"
-        if let table = try tables[key] ?? temporaryTable(named: name) { return table }
-        let read = MessageWriter<Proto.Read> {
-            $0.add(.namedTable, as: Proto.Read.NamedTable.self) {
-                $0.add(.unparsedIdentifier, string: name)
+        let key = "\0table \(name)" + (version.map { "\0\($0.key) \($0.value)" } ?? "")
+        if let known = tables[key] { return (known, namespaces[key] ?? []) }
+
+        var named = MessageWriter<Proto.Read.NamedTable>()
+        named.add(.unparsedIdentifier, string: name)
+        if let version {
+            named.add(.options, as: ProtoMapEntry.self) {
+                $0.add(.key, string: version.key)
+                $0.add(.value, string: version.value)
             }
         }
-        let table = try permanentTable(try ProtoMessage(read.bytes[...]), named: name)
-        if let table { define(key, as: table) }
+        let read = MessageWriter<Proto.Read> { $0.add(.namedTable, bytes: named.bytes) }
+        guard let table = try permanentTable(try ProtoMessage(read.bytes[...])) else { return nil }
+
+        define(key, as: table.rows)
+        namespaces[key] = table.namespace
         return table
     }
 
@@ -66,11 +101,20 @@ extension Analysis: SparkCatalog {
     }
 
     /// A table or a view of a catalog.
-    func permanentTable(_ read: ProtoMessage<Proto.Read>, named name: String) throws -> DataFrame? {
-        guard let relation = try environment.permanentTable(read) else { return nil }
-        return try opening(view: name.lowercased()) {
-            try frame(try ProtoMessage(relation[...])).dataFrame
-        }
+    func permanentTable(_ read: ProtoMessage<Proto.Read>) throws -> NamedTable? {
+        guard let bytes = try environment.permanentTable(read) else { return nil }
+        let relation = try ProtoMessage<Proto.Relation>(bytes[...])
+        let entry = try relation.child(.subqueryAlias, as: Proto.SubqueryAlias.self)
+        let rows = try opening(entry: entry) { try frame(try entry.child(.input)).dataFrame }
+        return (rows, entry.strings(.qualifier))
+    }
+
+    /// Resolves a table or a view. The catalog sends its complete name as a qualified alias.
+    func opening<Rows>(entry: ProtoMessage<Proto.SubqueryAlias>, _ resolve: () throws -> Rows)
+        throws -> Rows
+    {
+        let parts = entry.strings(.qualifier) + [entry.string(.alias) ?? ""]
+        return try opening(view: parts.joined(separator: "."), resolve)
     }
 
     private func define(_ key: String, as table: DataFrame) {
@@ -78,7 +122,7 @@ extension Analysis: SparkCatalog {
         nullability.assume(table.schema.map(\.nullability), for: table.relation)
     }
 
-    private func opening(view key: String, _ resolve: () throws -> DataFrame) throws -> DataFrame {
+    private func opening<Rows>(view key: String, _ resolve: () throws -> Rows) throws -> Rows {
         guard openViews.count < SQLLimits.nesting, openViews.insert(key).inserted else {
             throw SparkError(
                 .analysis,
@@ -92,7 +136,11 @@ extension Analysis: SparkCatalog {
     private func resolve(_ view: FramePlanner.View, named key: String) throws -> DataFrame {
         try opening(view: key) {
             switch view {
-            case .frame(let bound): return try current(bound).dataFrame
+            case .frame(let bound):
+                let step = try current(bound)
+                let rows = step.dataFrame
+                viewFrames[rows.relation] = step
+                return rows
             case .query(let syntax, _):
                 let rows = try frame(of: syntax.query)
                 guard !syntax.columns.isEmpty else { return rows.dataFrame }
@@ -128,7 +176,7 @@ extension Analysis: SparkCatalog {
 
     func frame(of query: QuerySyntax) throws -> Frame {
         let bound = try Catalog(spark: self, settings: settings).relation(of: query)
-        let relation = try nullability.derivingAvroSchemas(in: bound)
+        let relation = try nullability.derivingAvroSchemas(in: bound, warn: environment.warn)
         let schema = zip(relation.fields, nullability.columns(of: relation)).map {
             SparkField($0.name, $0.type, $1)
         }
@@ -155,14 +203,14 @@ extension Analysis: SparkCatalog {
             parameters.named[entry.string(.key) ?? ""] = try translator.operand(entry, .value)
         }
         let text = try context.variables.substitute(in: sql.string(.query) ?? "")
-        return try Parser.sparkStatement(text, parameters: parameters)
+        return try Parser.sparkStatement(text, parameters: parameters, evaluator: self)
     }
 
     func sql(_ body: ProtoMessage<Proto.SQL>) throws -> Frame {
         guard case .query(let query) = try statement(body) else {
             throw SparkError(.analysis, "the statement is not a query; run it with spark.sql")
         }
-        return try frame(of: query)
+        return followingHints(in: body.string(.query) ?? "", try frame(of: query))
     }
 
     /// A relation with the DataFrames of its subqueries, or with those that its SQL text names.

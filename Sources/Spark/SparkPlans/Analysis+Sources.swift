@@ -9,20 +9,21 @@ extension Analysis {
     func read(_ body: ProtoMessage<Proto.Read>) throws -> Frame {
         let isStream = body.bool(.isStreaming) ?? false
         guard let named = try body.message(.namedTable, as: Proto.Read.NamedTable.self) else {
-            return try source(try body.child(.dataSource), isStream: isStream)
+            let rows = try source(try body.child(.dataSource), isStream: isStream)
+            return try paddingCharColumns(of: rows)
         }
         let parts = try Parser.sparkName(named.string(.unparsedIdentifier) ?? "").map(\.text)
         let name = parts.joined(separator: ".")
         guard let table = try temporaryTable(named: name) else {
-            guard let table = try permanentTable(body, named: name) else {
+            guard let table = try permanentTable(body) else {
                 throw missingTable(named: name)
             }
-            return Frame(table, qualifier: parts.last)
+            return Frame(table.rows, qualifier: parts.last, namespace: table.namespace)
         }
         guard table.isStreaming || !isStream else {
             throw SparkError(.analysis, "'\(name)' is not a streaming view; use spark.table")
         }
-        return Frame(table, qualifier: parts.last)
+        return Frame(table, qualifier: parts.last, namespace: parts.dropLast())
     }
 
     private func source(
@@ -51,8 +52,9 @@ extension Analysis {
                 "reading the format '\(format)'",
                 instead: (isStream
                     ? "use kafka, kinesis, postgres-cdc, delta, iceberg, json, csv, text, parquet, "
-                        + "socket or rate"
-                    : "use kafka, jdbc, delta, iceberg, mongodb, es, json, csv, text or parquet")
+                        + "avro, socket or rate"
+                    : "use kafka, jdbc, delta, iceberg, mongodb, es, json, csv, text, parquet or "
+                        + "avro")
                     + ", or register a class with spark.dataSource.register")
         }
         guard (source.string(.schema) ?? "").isEmpty, !source.has(.paths), !source.has(.predicates)
@@ -83,7 +85,8 @@ extension Analysis {
     func range(_ body: ProtoMessage<Proto.Range>) throws -> Frame {
         let rows = try range(
             start: body.int(.start) ?? 0, end: body.int(.end) ?? 0, step: body.int(.step) ?? 0)
-        return Frame(rows, schema: [SparkField("id", .bigint, Nullability(false))])
+        return Frame(
+            try slicing(rows, as: body), schema: [SparkField("id", .bigint, Nullability(false))])
     }
 
     func localRelation(_ body: ProtoMessage<Proto.LocalRelation>) throws -> Frame {

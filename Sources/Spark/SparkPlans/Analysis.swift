@@ -24,6 +24,10 @@ final class Analysis {
     var usedFunctions: [String: FramePlanner.Function] = [:]
     /// The tables that were resolved, so that each use gets the same rows.
     var tables: [String: DataFrame] = [:]
+    /// The DataFrames of the resolved views, by the relation that a query reads.
+    var viewFrames: [Relation: Frame] = [:]
+    /// The catalog and the database of each permanent table in `tables`.
+    var namespaces: [String: [String]] = [:]
     /// The views that are being resolved.
     var openViews: Set<String> = []
     /// The DataFrames that the enclosing `WithRelations` messages define, by plan id.
@@ -40,6 +44,10 @@ final class Analysis {
     var copiesBoundFrames = false
     /// Whether the frame depends on views or stored rows, so that it cannot be cached.
     var readsSession = false
+    /// Whether a step of the request has called `spark_partition_id`.
+    var readsPartitionIDs = false
+    /// What `start()` reports about a stream.
+    var warnings: Set<String> = []
 
     init(_ environment: any FrameEnvironment, _ context: Context, cache: PlanCache) {
         (self.environment, self.context, self.cache) = (environment, context, cache)
@@ -68,8 +76,11 @@ final class Analysis {
             return try frame(boundAs: id, message, planID: planID)
         }
         if let known = cachedFrame(for: message, planID: planID) { return known }
-        let frame = try (deltaFrame(message, choice) ?? step(choice, planID: planID))
+        var frame = try (deltaFrame(message, choice) ?? step(choice, planID: planID))
             .identified(as: planID)
+        if readsPartitionIDs {
+            frame = frame.replacing(try resolvingPartitionIDs(in: frame.relation))
+        }
         guard frame.relation.depth <= SQLLimits.planDepth,
             frame.relation.expandedSize <= SQLLimits.planSize
         else {
@@ -94,12 +105,14 @@ final class Analysis {
 
     private func step(_ choice: ProtoChoice<Proto.Relation>, planID: Int64?) throws -> Frame {
         switch choice.field {
-        case .read: return try read(choice.body())
+        case .read: return linkedToViews(try read(choice.body()))
         case .project where !choice.body(as: Proto.Project.self).has(.input):
             return try project(choice.body(), .singleRow)
         case .join: return try join(choice.body())
         case .setOp: return try setOperation(choice.body())
-        case .sql: return try sql(choice.body())
+        case .subqueryAlias where choice.body(as: Proto.SubqueryAlias.self).has(.qualifier):
+            return try opening(entry: choice.body()) { try unary(alias)(choice) }
+        case .sql: return linkedToViews(try sql(choice.body()))
         case .localRelation: return try localRelation(choice.body())
         case .range: return try range(choice.body())
         case .collectMetrics: return try observe(choice.body(), planID: planID)
@@ -110,7 +123,7 @@ final class Analysis {
         case .cachedRemoteRelation:
             readsSession = true
             let id = choice.body(as: Proto.CachedRemoteRelation.self).string(.relationID) ?? ""
-            return Frame(try environment.remoteRelation(id: id))
+            return try storedFrame(id: id)
         case .withRelations: return try withRelations(choice.body())
         case .unresolvedTableValuedFunction:
             let body = choice.body(as: Proto.UnresolvedTableValuedFunction.self)
@@ -141,7 +154,7 @@ final class Analysis {
         case .offset: unary(offset)
         case .deduplicate: unary(deduplicate)
         case .subqueryAlias: unary(alias)
-        case .repartition: unary(repartition, keepsPartitions: false)
+        case .repartition: unary(repartition)
         case .hint: unary(hint)
         case .toDF: unary(renameAll)
         case .withColumnsRenamed: unary(rename)
@@ -150,7 +163,7 @@ final class Analysis {
         case .withColumns: unary(withColumns)
         case .unpivot: unary(unpivot)
         case .toSchema: unary(toSchema)
-        case .repartitionByExpression: unary(repartitionByKeys, keepsPartitions: false)
+        case .repartitionByExpression: unary(repartitionByKeys)
         case .mapPartitions: unary(mapInPandas)
         case .groupMap: unary(applyInPandas)
         case .withWatermark: unary(withWatermark)
@@ -170,18 +183,13 @@ final class Analysis {
         }
     }
 
-    /// - Parameter keepsPartitions: Whether the input's partitioning applies, where the step's
-    ///   operators allow it.
     private func unary<Body: UnaryRelation>(
-        _ apply: @escaping (ProtoMessage<Body>, _ input: Frame) throws -> Frame,
-        keepsPartitions: Bool = true
+        _ apply: @escaping (ProtoMessage<Body>, _ input: Frame) throws -> Frame
     ) -> Step {
         { [self] choice in
             let body = choice.body(as: Body.self)
             let input = try frame(try body.child(.input))
-            let result = try apply(body, input)
-            guard keepsPartitions else { return result }
-            return try resolvingPartitionIDs(in: result, of: input) ?? result.following(input)
+            return try apply(body, input)
         }
     }
 
@@ -228,7 +236,7 @@ final class Analysis {
             if let name = item.castName { casts.insert(name) }
         }
         nullability.assume(input.columns.map(\.nullability), for: input.relation)
-        let relation = try nullability.derivingAvroSchemas(in: bound)
+        let relation = try nullability.derivingAvroSchemas(in: bound, warn: environment.warn)
         let found = nullability.columns(of: relation)
         let columns = relation.fields.enumerated().map { index, field in
             var column = Frame.Column(name: .init(field.name), nullability: found[index])
@@ -239,6 +247,7 @@ final class Analysis {
             }
             guard let source, !aliases.contains(field.name) else { return column }
             (column.source, column.name.qualifier) = (source, input.columns[source].name.qualifier)
+            column.name.namespace = input.columns[source].name.namespace
             return column
         }
         return Frame(

@@ -10,7 +10,8 @@ package struct DataFrame: Sendable {
     package internal(set) var extended: Relation?
     /// Set if the analysis of this DataFrame was recorded.
     package internal(set) var origin: PlanOrigin?
-    var partitioning = Partitioning()
+    /// What `start()` reports about a stream.
+    package internal(set) var warnings: [String] = []
 
     init(_ relation: Relation, schema: [SparkField]) {
         (self.relation, self.schema) = (relation, schema)
@@ -86,6 +87,8 @@ package protocol FrameEnvironment: AnyObject, Sendable {
     func deltaResult(_ relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> [UInt8]?
     /// The setting `spark.sql.sources.default`.
     var defaultFormat: String { get }
+    /// Prints each distinct warning once.
+    func warn(_ text: String)
     /// Parses the one string column of a batch as JSON or CSV records.
     func parse(_ strings: DataFrame, as request: FileRequest) throws(SparkError) -> DataFrame
     /// Runs a batch query whose result decides a plan.
@@ -154,10 +157,13 @@ extension Relation {
     /// `LIMIT` and `OFFSET`. They join a sort directly below, which then keeps fewer rows.
     func slice(limit: Int64?, offset: Int64 = 0) -> Relation {
         let plain = fields.map { SQLField($0.name, $0.type) }
-        guard case .sort(let keys, nil, let skipped) = kind, skipped < .max - offset else {
+        var source = self
+        while source.isPartitioningMark { source = source.inputs[0] }
+        guard case .sort(let keys, nil, let skipped) = source.kind, skipped < .max - offset else {
             return Relation(.sort([], limit: limit, offset: offset), inputs: [self], fields: plain)
         }
         return Relation(
-            .sort(keys, limit: limit, offset: skipped + offset), inputs: inputs, fields: plain)
+            .sort(keys, limit: limit, offset: skipped + offset), inputs: source.inputs,
+            fields: plain)
     }
 }

@@ -1,5 +1,7 @@
+internal import MillraceStreams
 internal import SQLLanguage
 internal import SparkWire
+internal import Synchronization
 
 /// One step of a DataFrame. It records where its columns come from, so that a reference such as
 /// `df["a"]` can be followed from `df` to a later step.
@@ -10,10 +12,23 @@ final class Frame: Sendable {
         var nullability: Nullability
         /// The column that it copies. Those of the second input follow those of the first.
         var source: Int?
+        /// The column of a view's DataFrame that it copies. Only a step without inputs uses it.
+        var viewSource: Place?
 
         var isVisible: Bool { !name.needsQualifier && !name.isHidden }
     }
 
+    /// Indexes of the columns. Most steps are searched too rarely to need them.
+    private struct Lookup {
+        static let plainSearchesMax = 32
+
+        var searches = 0
+        /// In lower case.
+        var names: NameIndex<String>?
+        var sources: NameIndex<Int?>?
+    }
+
+    private let lookup = Mutex(Lookup())
     let relation: Relation
     /// The visible columns, then the keys that a join with `USING` has merged.
     let columns: [Column]
@@ -26,23 +41,23 @@ final class Frame: Sendable {
     let aggregation: SelectSyntax?
     /// Whether all columns are known to be visible, and to have the names of the relation's fields.
     let hasFieldNames: Bool
-    let partitioning: Partitioning
 
     init(
         _ relation: Relation, columns: [Column], inputs: [Frame] = [], planID: Int64? = nil,
-        isTransparent: Bool = false, aggregation: SelectSyntax? = nil, hasFieldNames: Bool = false,
-        partitioning: Partitioning = Partitioning()
+        isTransparent: Bool = false, aggregation: SelectSyntax? = nil, hasFieldNames: Bool = false
     ) {
         (self.relation, self.columns, self.inputs, self.planID) = (
             relation, columns, inputs, planID
         )
         (self.isTransparent, self.aggregation) = (isTransparent, aggregation)
-        (self.hasFieldNames, self.partitioning) = (hasFieldNames, partitioning)
+        self.hasFieldNames = hasFieldNames
     }
 
-    convenience init(_ frame: DataFrame, qualifier: String? = nil) {
+    convenience init(_ frame: DataFrame, qualifier: String? = nil, namespace: [String] = []) {
         let columns = frame.schema.map {
-            Column(name: .init($0.name, qualifier: qualifier), nullability: $0.nullability)
+            Column(
+                name: .init($0.name, qualifier: qualifier, namespace: namespace),
+                nullability: $0.nullability)
         }
         self.init(frame.relation, columns: columns)
     }
@@ -54,7 +69,15 @@ final class Frame: Sendable {
     /// One row without columns.
     static var singleRow: Frame { Frame(Relation(rows: [[]], schema: []), schema: []) }
 
-    var input: FrameBinder.Input { (relation, columns.map(\.name)) }
+    var input: FrameBinder.Input {
+        let names = columns.map { column in
+            var name = column.name
+            name.charLength = column.nullability.charLength
+            return name
+        }
+        return (relation, names)
+    }
+
     var visible: [Int] { columns.indices.filter { columns[$0].isVisible } }
     var names: [String] {
         hasFieldNames ? relation.names : columns.filter { $0.isVisible }.map { $0.name.text }
@@ -78,32 +101,40 @@ final class Frame: Sendable {
 
     /// The visible columns with a name.
     func indices(named name: String, _ settings: QuerySettings) -> [Int] {
+        allIndices(named: name, settings).filter { columns[$0].isVisible }
+    }
+
+    private func allIndices(named name: String, _ settings: QuerySettings) -> [Int] {
         let name = settings.folded(name)
-        if hasFieldNames { return settings.indices(of: [name], among: relation.names)[name] ?? [] }
-        return columns.indices.filter {
-            settings.folded(columns[$0].name.text) == name && columns[$0].isVisible
+        let known = lookup.withLock { lookup -> [Int]? in
+            lookup.searches += 1
+            if lookup.names == nil, lookup.searches > Lookup.plainSearchesMax {
+                lookup.names = NameIndex(columns.map { $0.name.text.lowercased() })
+            }
+            return lookup.names?[name.lowercased()]
+        }
+        if let known { return known.filter { settings.folded(self.name($0)) == name } }
+
+        let all = hasFieldNames ? relation.names : columns.map { $0.name.text }
+        return settings.indices(of: [name], among: all)[name] ?? []
+    }
+
+    /// The first column that copies a column of the inputs.
+    private func firstCopy(of source: Int) -> Int? {
+        lookup.withLock { lookup in
+            lookup.searches += 1
+            guard lookup.searches > Lookup.plainSearchesMax else {
+                return columns.firstIndex { $0.source == source }
+            }
+            if lookup.sources == nil { lookup.sources = NameIndex(columns.map { $0.source }) }
+            return lookup.sources?[source].first
         }
     }
 
     /// The same step with another relation for its rows.
     func replacing(_ other: Relation) -> Frame {
         guard other !== relation else { return self }
-        return Frame(
-            other, columns: columns, inputs: inputs, planID: planID, partitioning: partitioning)
-    }
-
-    func with(_ partitioning: Partitioning) -> Frame {
-        Frame(
-            relation, columns: columns, inputs: inputs, planID: planID,
-            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames,
-            partitioning: partitioning)
-    }
-
-    /// The step with the partitioning that it keeps of its input.
-    func following(_ input: Frame, sortsWithin: Bool = false) -> Frame {
-        let kept = input.partitioning.passed(
-            from: input.relation, to: relation, sortsWithin: sortsWithin)
-        return kept.count > 1 ? with(kept) : self
+        return Frame(other, columns: columns, inputs: inputs, planID: planID)
     }
 
     /// The input and the column of it that a column copies.
@@ -134,12 +165,11 @@ final class Frame: Sendable {
     /// The step with the client's number.
     func identified(as planID: Int64?) -> Frame {
         guard self.planID == nil else {
-            return keepingColumns(relation).following(self).identified(as: planID)
+            return keepingColumns(relation).identified(as: planID)
         }
         return Frame(
             relation, columns: columns, inputs: inputs, planID: planID,
-            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames,
-            partitioning: partitioning)
+            isTransparent: isTransparent, aggregation: aggregation, hasFieldNames: hasFieldNames)
     }
 
     var dataFrame: DataFrame {
@@ -155,7 +185,6 @@ final class Frame: Sendable {
         var frame = DataFrame(
             rows, schema: visible.map { SparkField(name($0), type($0), columns[$0].nullability) })
         if rows !== relation { frame.extended = relation }
-        frame.partitioning = partitioning.passed(from: relation, to: rows)
         return frame
     }
 }
@@ -174,11 +203,20 @@ extension Frame {
     func find(_ parts: [Identifier], _ settings: QuerySettings) throws -> Match? {
         let words = parts.map { settings.folded($0.text) }
         guard let first = words.first else { return nil }
-        var found = (words.count > 1 ? columns.indices : 0..<0).filter {
-            columns[$0].name.qualifier.map(settings.folded) == first
-                && settings.folded(name($0)) == words[1]
+
+        // The longest qualifier wins.
+        var length = words.count
+        var found: [Int] = []
+        while length > 1 {
+            let namespace = Array(words.prefix(length - 2))
+            found = allIndices(named: words[length - 1], settings).filter { index in
+                let name = columns[index].name
+                return name.qualifier.map(settings.folded) == words[length - 2]
+                    && name.namespace.suffix(length - 2).map(settings.folded) == namespace
+            }
+            if !found.isEmpty { break }
+            length -= 1
         }
-        let length = found.isEmpty ? 1 : 2
         if found.isEmpty { found = indices(named: first, settings) }
         guard found.count <= 1 else {
             throw SparkError(
@@ -201,8 +239,7 @@ extension Frame {
                 found = try find(frame).map { [$0] } ?? []
             } else {
                 for match in try Self.matches(in: frame.inputs, planID: planID, find) {
-                    guard let index = frame.columns.firstIndex(where: { $0.source == match.column })
-                    else { continue }
+                    guard let index = frame.firstCopy(of: match.column) else { continue }
                     found.append(Match(column: index, fields: match.fields, depth: match.depth + 1))
                 }
             }

@@ -10,8 +10,9 @@ extension ExpressionSyntax {
         guard type.shape(settings) != target.shape(settings) else { return self }
         switch (type, target) {
         case (.row(let own), .row(let wanted)):
+            let find = own.finder(settings)
             let parts = try wanted.flatMap { field -> [Self] in
-                guard let found = own.field(named: field.name, settings) else {
+                guard let found = find(field.name) else {
                     return [.text(field.name), .literal(.null, field.type)]
                 }
                 let value = Self(.field(self, Identifier(found.name)))
@@ -48,7 +49,9 @@ extension SQLType {
 }
 
 extension [SQLField] {
-    func field(named name: String, _ settings: QuerySettings) -> SQLField? {
-        first { settings.folded($0.name) == settings.folded(name) }
+    /// Returns a function that finds the first field with a name.
+    func finder(_ settings: QuerySettings) -> (String) -> SQLField? {
+        let known = Dictionary(map { (settings.folded($0.name), $0) }) { first, _ in first }
+        return { known[settings.folded($0)] }
     }
 }

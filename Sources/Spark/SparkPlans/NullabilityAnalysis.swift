@@ -29,22 +29,24 @@ struct NullabilityAnalysis {
 
     /// Gives each new `to_avro` without a schema the one that Spark derives, in which only the
     /// values that can be NULL are unions.
-    mutating func derivingAvroSchemas(in relation: Relation) throws -> Relation {
+    mutating func derivingAvroSchemas(
+        in relation: Relation, warn: (String) -> Void
+    ) throws -> Relation {
         var results: [Relation: Relation] = [:]
-        return try derivingAvroSchemas(in: relation, &results)
+        return try derivingAvroSchemas(in: relation, &results, warn)
     }
 
     private mutating func derivingAvroSchemas(
-        in relation: Relation, _ results: inout [Relation: Relation]
+        in relation: Relation, _ results: inout [Relation: Relation], _ warn: (String) -> Void
     ) throws -> Relation {
         guard known[relation] == nil else { return relation }
         if let result = results[relation] { return result }
-        let inputs = try relation.inputs.map { try derivingAvroSchemas(in: $0, &results) }
+        let inputs = try relation.inputs.map { try derivingAvroSchemas(in: $0, &results, warn) }
         var result = relation.replacingInputs(inputs)
         var isChanged = false
         let kind = try relation.kind.replacingCalls { call in
             guard call.callName == "TO_AVRO", call.operands.count == 1 else { return nil }
-            let schema = try avroSchema(of: call.operands[0], over: inputs)
+            let schema = try avroSchema(of: call.operands[0], over: inputs, warn)
             isChanged = true
             return BoundExpression(
                 call.kind, call.operands + [.literal(.string(schema), .string)], type: call.type)
@@ -57,7 +59,7 @@ struct NullabilityAnalysis {
     }
 
     private mutating func avroSchema(
-        of operand: BoundExpression, over inputs: [Relation]
+        of operand: BoundExpression, over inputs: [Relation], _ warn: (String) -> Void
     ) throws -> String {
         let value = ValueNullability(input: inputs.flatMap { columns(of: $0) }).of(operand)
         let optimized = OptimizedNullability.of(operand, over: inputs)
@@ -81,9 +83,26 @@ struct NullabilityAnalysis {
             ? "whose nullable flag in Spark is not known"
             : "which Spark's optimizer can make non-nullable (a constant, or a column that a "
                 + "filter or a join tests)"
-        throw SparkError.unsupported(
-            "to_avro without a schema for \(subject), \(cause)",
-            instead: "pass the Avro schema that the consumers use as the second argument")
+
+        let fallback = try SparkAvroSchema.text(of: operand.type, style: .fallback) {
+            Self.isUnionInFallback(operand, at: $0[...])
+        }
+        warn(
+            "to_avro without a schema may not write Spark's bytes because of \(subject), \(cause); "
+                + "pass the Avro schema that the consumers use as the second argument. It now "
+                + "writes \(fallback)")
+        return fallback
+    }
+
+    /// As in Millrace 0.3.0, only a literal and a struct that the argument builds are not unions.
+    private static func isUnionInFallback(_ value: BoundExpression, at path: ArraySlice<Int>)
+        -> Bool
+    {
+        guard value.callName == "ROW" else {
+            return !path.isEmpty || value.literalValue ?? .null == .null
+        }
+        guard let index = path.first else { return false }
+        return isUnionInFallback(value.operands[index], at: path.dropFirst())
     }
 
     /// The result for a relation whose inputs have these columns.

@@ -188,8 +188,8 @@ extension Nullability {
         result.children = new.children.indices.map { index in
             // The children of a NULL do not count when it is merged with a value.
             old.isNested
-                ? self[child: index].cast(from: old.children[index], to: new.children[index])
-                : .present(new.children[index])
+                ? self[child: index].cast(from: old[child: index], to: new[child: index])
+                : .present(new[child: index])
         }
         return result
     }

@@ -1,7 +1,9 @@
 """PySpark's Avro and Protobuf functions, on bytes from the Avro specification and from Google's library."""
+import io
 import json
 import re
 
+import fastavro
 import pytest
 from google.protobuf import descriptor_pb2, type_pb2
 from pyspark.errors import PySparkException
@@ -111,12 +113,20 @@ def test_counts_and_ranges_are_not_nullable(spark, base):
     assert spark.sql("select to_avro(id) from range(1, 2)").first()[0] == b"\x02"
 
 
-def test_to_avro_does_not_guess_nullability(base):
+def test_uncertain_nullability_gives_the_bytes_of_0_3_0_and_their_schema(base, spark_server):
     # Spark derives the schema when the query runs. Its physical plan then has no NULL in `s`, nor in the folded constant.
-    for frame in base.where("s > ''"), base.join(base.select("s"), "s"), base.withColumn("s", F.lit("1").cast("int")):
-        with pytest.raises(PySparkException, match="the field `s`") as refusal:
-            frame.select(to_avro(F.struct("n", "s")))
-        assert "pass the Avro schema" in str(refusal.value)
+    for frame, expected in ((base.where("s > ''"), "0002000278"), (base.join(base.select("s"), "s"), "0002000278"),
+                            (base.withColumn("s", F.lit("1").cast("int")), "00020002")):
+        assert frame.select(to_avro(F.struct("n", "s"))).first()[0].hex() == expected
+
+    record = F.expr("struct(s, 7 as k, cast(n as decimal(9, 2)) as d, struct(a, null as z) as r)")
+    data = base.where("s > ''").select(to_avro(record)).first()[0]
+    assert data.hex() == "0002780e000264000200040002"
+
+    warnings = re.findall(r"because of the field `s`.*pass the Avro schema.*It now writes (.*)", spark_server.output())
+    assert len(warnings) == 3
+    decoded = fastavro.schemaless_reader(io.BytesIO(data), json.loads(warnings[-1]))
+    assert decoded == {"s": "x", "k": 7, "d": 1, "r": {"a": [2], "z": None}}
 
 
 def test_columns_that_stay_nullable_become_unions(spark, base):

@@ -206,17 +206,31 @@ def test_streams_write_to_tables(spark, url, load, save):
     assert rows(load(dbtable="batches").selectExpr("value", "unix_millis(timestamp)")) == [(0, 0), (1, 0), (2, 10), (3, 10)]
 
 
+def test_a_remote_server_is_verified_only_on_request(url, load, spark_server):
+    remote = url.replace("127.0.0.1", "0.0.0.0")
+    for options in {"url": url}, {"url": remote, "sslmode": "prefer"}:
+        assert rows(load(query="SELECT 1", **options)) == [(1,)]
+    for name, value in ("sslrootcert", "ca.pem"), ("sslmode", "verify-full"), ("ssl", "true"):
+        for options in {"url": f"{remote}?{name}={value}"}, {"url": remote, name: value}:
+            refused(lambda options=options: load(query="SELECT 1", **options).collect(), "SSL was required")
+    assert "is not verified" not in spark_server.output()
+
+    for number in 1, 2:
+        assert rows(load(url=remote, query=f"SELECT {number}")) == [(number,)]
+    assert spark_server.output().count("is not verified") == 1
+
+
 def test_a_server_without_tls_and_a_lock_are_reported(directory, postgres, submit):
     """0.0.0.0 reaches the server, which has no TLS, but does not count as a loopback address."""
     program = directory / "count.py"
     program.write_text(
         "import sys\nfrom pyspark.sql import SparkSession\nreader = SparkSession.builder.getOrCreate().read.format('jdbc')\n"
         "try:\n    print(reader.options(url=sys.argv[1], query='SELECT * FROM locked').load().count())\n"
-        "except Exception:\n    print('caught')\n")
+        "except Exception as error:\n    print(error)\n")
     command = submit(program, f"jdbc:postgresql://0.0.0.0:{postgres.port}/postgres?user=millrace&password={quote(PASSWORD)}")
-    variables = {name: value for name, value in os.environ.items() if name != "PGSSLMODE"}
-    result = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
-    assert result.stdout == "caught\n" and "sslmode=verify-full" in result.stderr and "PGSSLMODE=prefer" in result.stderr, result
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
+    result = subprocess.run(command, env={**variables, "PGSSLROOTCERT": "ca.pem"}, capture_output=True, text=True, check=False)
+    assert "SSL was required" in result.stdout and "not verified" not in result.stderr, result
 
     postgres.execute("CREATE TABLE locked AS SELECT 1")
     with postgres.connect() as holder:
@@ -226,7 +240,7 @@ def test_a_server_without_tls_and_a_lock_are_reported(directory, postgres, submi
             notice = next(line for line in waiting.stderr if line.startswith("millrace:"))
             holder.execute("COMMIT")
             assert waiting.communicate()[0] == "1\n" and "waits for a lock" in notice, notice
-    assert "horse" not in result.stderr + notice
+    assert "horse" not in result.stdout + result.stderr + notice
 
 
 def kill_during_commit(postgres, command):

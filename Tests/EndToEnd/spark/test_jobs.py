@@ -6,6 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from harness.postgres_server import PostgresServer
 from harness import ROOT
 from harness.waiting import wait_for_value
 
@@ -259,6 +260,19 @@ def test_failures_are_named_and_lose_nothing(pool, directory):
     finished = pool.wait_for_job("app", "the end", lambda job: job["state"] == "finished")
     assert "app.py:6" in finished["queries"][0]["last_error"]
     pool.wait("app", "the output", lambda: pool.job("logs", "app").stdout, lambda logs: "saved hello 0 [b'a', b'b']" in logs)
+
+
+@pytest.mark.slow
+def test_job_on_a_secure_cluster_verifies_postgresql(pool, directory):
+    """0.0.0.0 reaches the server, which has no TLS, but does not count as a loopback address."""
+    pool.start(nodes=1, workers=1)
+    pool.grant("app")
+    with PostgresServer() as server:
+        url = f"jdbc:postgresql://0.0.0.0:{server.port}/postgres?user=millrace"
+        (directory / "app.py").write_text(RELATIVE.replace('json("out")', f'jdbc("{url}", "numbers")'))
+        pool.job("submit", "app.py", "--name=app", *PYTHON, status=None)
+        pool.wait("app", "the refusal", lambda: pool.job("logs", "app", status=None).stdout,
+                  lambda log: "SSL was required" in log)
 
 
 @pytest.mark.slow

@@ -112,22 +112,30 @@ struct ParquetFooter {
         }
         if let type = column.logicalType { return annotate(type, to: &out) }
         switch column.type {
-        case .bool, .int32, .int64, .float, .double: break
+        case .bool, .int64, .float, .double: break
         case .string, .decimal:
             out.int32(6, 0)
             out.structure(10) { $0.structure(1) }
         case .json:
             out.int32(6, 19)
             out.structure(10) { $0.structure(12) }
-        case .uint64:
-            out.int32(6, 14)
-            out.structure(10) { logical in
-                logical.structure(10) { integer in
-                    integer.byte(1, 64)
-                    integer.bool(2, false)  // isSigned
-                }
-            }
+        case .uint64: annotateInteger(bits: 64, isSigned: false, to: &out)
+        case .int32:
+            // Iceberg has no smaller integers.
+            guard let bits = column.integerBits, column.fieldID == nil else { break }
+            annotateInteger(bits: bits, isSigned: true, to: &out)
         case .timestamp: annotate(.timestamp(.milliseconds, isUTC: true), to: &out)
+        }
+    }
+
+    private static func annotateInteger(bits: UInt8, isSigned: Bool, to out: inout ThriftWriter) {
+        // The converted types count from INT_8 and UINT_8.
+        out.int32(6, (isSigned ? 15 : 11) + (bits / 8).trailingZeroBitCount)
+        out.structure(10) { logical in
+            logical.structure(10) { integer in
+                integer.byte(1, bits)
+                integer.bool(2, isSigned)
+            }
         }
     }
 

@@ -11,11 +11,23 @@ extension WireSchema {
         }
         self = parser.schema
     }
+
+    /// Parses the schema of an Avro file. As in Java's library, it can have any size and any names.
+    package init(avroOfFile text: String) throws(SchemaError) {
+        var parser = AvroParser()
+        parser.checksNames = false
+        parser.schema.root = try parser.type(try JSONTree(schemaOfAnySize: text), in: "", depth: 0)
+        self = parser.schema
+    }
 }
 
 extension JSONTree {
     init(schema text: String) throws(SchemaError) {
         try SchemaLimits.check(size: text.utf8.count)
+        try self.init(schemaOfAnySize: text)
+    }
+
+    fileprivate init(schemaOfAnySize text: String) throws(SchemaError) {
         let bytes = Array(text.utf8).dropFirst(text.utf8.starts(with: "\u{FEFF}".utf8) ? 3 : 0)
         guard
             let tree = JSONTree(
@@ -55,6 +67,7 @@ struct AvroParser {
     var schema = WireSchema(isProtobuf: false)
     /// The number of types from earlier texts, which this text may define again.
     var earlier = 0
+    var checksNames = true
     private var named: [String: Int] = [:]
 
     mutating func type(_ json: JSONTree, in space: String, depth: Int) throws(SchemaError) -> Int {
@@ -101,8 +114,10 @@ struct AvroParser {
     }
 
     /// Java's library also accepts letters outside ASCII.
-    private static func check(name: String) throws(SchemaError) {
-        guard !name.isSchemaName, !String(name.map { $0.isLetter ? "a" : $0 }).isSchemaName else {
+    private func check(name: String) throws(SchemaError) {
+        guard checksNames, !name.isSchemaName,
+            !String(name.map { $0.isLetter ? "a" : $0 }).isSchemaName
+        else {
             return
         }
         throw SchemaError(
@@ -115,7 +130,7 @@ struct AvroParser {
         guard let name = json["name"]?.text, Self.primitives[name] == nil else {
             throw SchemaError("each \(node.kind) type requires a \"name\" of its own")
         }
-        try Self.check(name: String(name.reversed().prefix { $0 != "." }.reversed()))
+        try check(name: String(name.reversed().prefix { $0 != "." }.reversed()))
         var node = node
         node.attributes = json.members ?? []
         node.name = Self.fullName(name, in: json["namespace"]?.text ?? space)
@@ -149,7 +164,7 @@ struct AvroParser {
             guard let name = field["name"]?.text, let part = field["type"] else {
                 throw SchemaError("each field of '\(own)' requires a \"name\" and a \"type\"")
             }
-            try Self.check(name: name)
+            try check(name: name)
             guard names.insert(name).inserted else {
                 throw SchemaError("the record '\(own)' has two fields named '\(name)'")
             }
@@ -171,7 +186,7 @@ struct AvroParser {
         guard Set(node.symbols).count == json["symbols"]?.elements?.count else {
             throw SchemaError("an enum requires \"symbols\", a list of different names")
         }
-        for symbol in node.symbols { try Self.check(name: symbol) }
+        for symbol in node.symbols { try check(name: symbol) }
         node.defaultSymbol = json["default"]?.text
         if let symbol = node.defaultSymbol, !node.symbols.contains(symbol) {
             throw SchemaError("the default '\(symbol)' is not one of the enum's symbols")

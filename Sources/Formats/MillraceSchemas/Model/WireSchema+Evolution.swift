@@ -19,8 +19,9 @@ extension WireSchema {
                 }
                 let stored = nodes[mine].fields
                 let names = Set(result.nodes[mine].fields.map(\.name))
+                let places = NameIndex(stored.map(\.name))
                 for var field in other.nodes[theirs].fields {
-                    let match = counterpart(of: field, among: stored)
+                    let match = places[field.name].first ?? renamed(field, among: stored)
                     if let match { pairs.append((stored[match].type, field.type)) }
                     guard !names.contains(field.name) else { continue }
                     if let match {
@@ -84,13 +85,12 @@ extension WireSchema {
         return missing.sorted()
     }
 
-    private func counterpart(of field: Field, among stored: [Field]) -> Int? {
-        stored.firstIndex { $0.name == field.name }
-            ?? stored.firstIndex {
-                isProtobuf
-                    ? $0.number == field.number
-                    : field.aliases.contains($0.name) || $0.aliases.contains(field.name)
-            }
+    private func renamed(_ field: Field, among stored: [Field]) -> Int? {
+        stored.firstIndex {
+            isProtobuf
+                ? $0.number == field.number
+                : field.aliases.contains($0.name) || $0.aliases.contains(field.name)
+        }
     }
 
     /// Pairs the elements of two collections, or the branches of unions.

@@ -61,7 +61,7 @@ package struct WireSchema: Sendable {
         var numbers: [Int64] = []
         package var defaultSymbol: String?
         /// The members of an Avro type's object, which include those that have no effect here.
-        var attributes: [JSONTree.Member] = []
+        package var attributes: [JSONTree.Member] = []
 
         init(_ kind: Kind, children: [Int] = []) {
             (scalar, self.children) = (Scalar(kind: kind), children)
@@ -84,19 +84,19 @@ package struct WireSchema: Sendable {
         var hasPresence = false
         var isRequired = false
         var oneof: Int?
-        var source = Source.stored
+        package var source = Source.stored
         /// The members of an Avro field's object.
         var attributes: [JSONTree.Member] = []
     }
 
     /// Where a field's value comes from. Only `extended(by:)` adds fields that are not stored.
-    enum Source: Equatable {
+    package enum Source: Equatable, Sendable {
         case stored, defaultValue
         case field(Int)
     }
 
     package let isProtobuf: Bool
-    package internal(set) var nodes: [Node] = []
+    package var nodes: [Node] = []
     package internal(set) var root = 0
 
     init(isProtobuf: Bool) { self.isProtobuf = isProtobuf }
@@ -111,7 +111,7 @@ package struct WireSchema: Sendable {
         isProtobuf ? !field.isRequired : field.defaultValue != nil || isNullable(field.type)
     }
 
-    func isNullable(_ type: Int) -> Bool {
+    package func isNullable(_ type: Int) -> Bool {
         let branches = nodes[type].kind == .union ? nodes[type].children : [type]
         return branches.contains { nodes[$0].kind == .null }
     }

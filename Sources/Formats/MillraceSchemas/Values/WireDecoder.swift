@@ -43,6 +43,20 @@ package final class WireDecoder {
         return UnsafePointer(plan.pointee.data)
     }
 
+    /// Decodes the first of several Avro values, and removes its bytes from `rest`.
+    package func decodeNext(
+        _ rest: inout UnsafeBufferPointer<UInt8>
+    ) throws(SchemaError) -> UnsafePointer<Datum> {
+        plan.pointee.reset(payloadBytes: rest.count)
+        var reader = WireReader(rest)
+        do throws(DecodingFault) {
+            try plan.pointee.avro(root, &reader, into: 0, depth: 0)
+        } catch { throw SchemaError(error.cause) }
+
+        rest = UnsafeBufferPointer(rebasing: rest[reader.position...])
+        return UnsafePointer(plan.pointee.data)
+    }
+
     /// Lets the decoder leave out the other fields of a Protobuf message. Letter case is ignored.
     package func useOnly(fields names: [String]) {
         let (fields, wanted) = (schema.nodes[root].fields, Set(names.map { $0.lowercased() }))

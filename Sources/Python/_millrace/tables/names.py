@@ -8,7 +8,7 @@ from typing import NamedTuple
 from _millrace.stores.errors import StoreError
 
 SESSION_CATALOG = "spark_catalog"
-FILE_FORMATS = ("parquet", "csv", "json", "text")
+FILE_FORMATS = ("parquet", "avro", "csv", "json", "text")
 # These keep their schema and their properties themselves.
 LAKE_FORMATS = ("delta", "iceberg")
 # As in Spark. Such a name is also safe as the name of a file.

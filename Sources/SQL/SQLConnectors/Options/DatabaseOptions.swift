@@ -25,7 +25,11 @@ package enum DatabaseOptions {
     /// PySpark passes them on as parameters of a PostgreSQL URL.
     package static let connection = [
         ("ssl", "`true` means `sslmode=require`."),
-        ("sslmode", "As in libpq. The default for a remote host is `verify-full`."),
+        (
+            "sslmode",
+            "As in libpq. The default is `prefer`, or `verify-full` for a remote host with a "
+                + "root certificate or in a job on a secure cluster."
+        ),
         ("sslrootcert", "A PEM file with the server's CA."),
         ("sslcert", "A PEM file with the client's certificate."),
         ("sslkey", "A PEM file with the client's key."),

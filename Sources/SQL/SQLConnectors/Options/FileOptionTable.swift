@@ -4,7 +4,7 @@ package enum FileOptionTable {
     package static let table = OptionTable(
         "Files",
         [path, encoding, compression] + common.options + parquet.options + csv.options
-            + sparkSources + sparkFormats + sparkSinks,
+            + sparkSources + sparkFormats + sparkAvro + sparkSinks,
         ignoredInSQL: common.ignoredInSQL,
         ignoredInSpark: [
             "samplingRatio", "maxColumns", "retention", "maxCharsPerColumn", "inputBufferSize",
@@ -25,7 +25,8 @@ package enum FileOptionTable {
     static let compression = ConnectorOption(
         sql: ["sink.compression", "parquet.compression"], spark: ["compression", "codec"], .text,
         "The codec of written files: `none` or `gzip`. Parquet also has `zstd`, and `snappy`, "
-            + "which is its default.")
+            + "which is its default. Avro has `snappy` (the default), `deflate`, `zstandard` and "
+            + "`uncompressed`.")
     static let header = ConnectorOption(
         sql: ["csv.header"], spark: ["header"], .flag,
         "Whether CSV files start with the column names. Without it, only a SQL source detects them."
@@ -100,7 +101,8 @@ package enum FileOptionTable {
         spark("recursiveFileLookup", .flag, "Reads all subdirectories, without partition columns."),
         spark("inferPartitionTypes", .flag, "With `false`, partition columns are strings."),
         spark("ignoreMissingFiles", .flag, "Skips files that were removed after the listing."),
-        spark("ignoreCorruptFiles", .flag, "Skips the rest of a damaged gzip or Parquet file."),
+        spark(
+            "ignoreCorruptFiles", .flag, "Skips the rest of a damaged gzip, Parquet or Avro file."),
         spark("caseSensitive", .flag, "Compares the letter case of column names."),
         spark("maxFilesPerTrigger", .number(1...Int.max), "The most files in a trigger."),
         spark("maxBytesPerTrigger", .number(1...Int.max), "The most bytes in a trigger."),
@@ -131,6 +133,22 @@ package enum FileOptionTable {
         spark("binaryAsString", .choice(["false"]), "Parquet's binary columns stay binary."),
         spark("datetimeRebaseMode", rebaseModes, "With `legacy`, reading ancient dates fails."),
         spark("int96RebaseMode", rebaseModes, "With `legacy`, reading ancient timestamps fails."),
+    ]
+
+    private static let sparkAvro: [ConnectorOption] = [
+        spark("avroSchema", .text, "The Avro schema to read or write with, as JSON."),
+        spark("recordName", .text, "The name of written Avro records, or `topLevelRecord`."),
+        spark("recordNamespace", .text, "The namespace of written Avro records."),
+        spark(
+            "recursiveFieldMaxDepth", .number(-1...15),
+            "The levels of a recursive Avro record that are read."),
+        spark(
+            "enableStableIdentifiersForUnionType", .flag,
+            "Names the fields of an Avro union after their types."),
+        spark(
+            "stableIdentifierPrefixForUnionType", .text, "Replaces `member_` in those names."),
+        spark("positionalFieldMatching", .choice(["false"]), "Avro fields match by name."),
+        spark("ignoreExtension", .choice(["true"]), "Avro files can have any name."),
     ]
 
     private static let sparkSinks: [ConnectorOption] = [

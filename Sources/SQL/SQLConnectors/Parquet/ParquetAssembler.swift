@@ -53,8 +53,9 @@ final class ParquetAssembler {
         switch (field.column.logicalType, type) {
         case (.row, .row(let declared)):
             kind = .row
+            let level = binder.level(declared, among: field.children, in: field.path)
             parts = try declared.indices.map { index in
-                try binder.find(declared, index, among: field.children, in: field.path).map {
+                try binder.find(index, in: level).map {
                     try ParquetAssembler($0, as: declared[index].type, binder)
                 }
             }

@@ -13,6 +13,8 @@ struct ParquetBinder {
     /// Whether names may differ only in letter case, and a missing column is always NULL.
     var isLiteral = false
     var isCaseSensitive = false
+    /// Decides the range of dates and timestamps.
+    var dialect = SQLDialect.flink
 
     private var directories: FilePath { FilePath(file.entry.path, of: table) }
 
@@ -30,21 +32,35 @@ struct ParquetBinder {
         return value
     }
 
+    /// The declared and the stored fields of the file, or of one of its ROWs.
+    struct Level {
+        let declared: [SQLField]
+        fileprivate let stored: [ParquetField]
+        fileprivate let parent: String
+        fileprivate let exact: NameIndex<String>
+        /// Without the names that are declared exactly.
+        fileprivate let alike: NameIndex<String?>
+    }
+
+    func level(_ declared: [SQLField], among stored: [ParquetField], in parent: String) -> Level {
+        let names = stored.map(\.column.name)
+        let taken = Set(declared.map(\.name))
+        return Level(
+            declared: declared, stored: stored, parent: parent, exact: NameIndex(names),
+            alike: NameIndex(names.map { taken.contains($0) ? nil : folded($0) }))
+    }
+
     /// Finds a field by its name, or else by a name that differs only in letter case, spaces, `_`
     /// and `-`.
-    func find(
-        _ declared: [SQLField], _ index: Int, among fields: [ParquetField], in parent: String
-    ) throws -> ParquetField? {
-        let name = declared[index].name
+    func find(_ index: Int, in level: Level) throws -> ParquetField? {
+        let name = level.declared[index].name
+        let fields = level.stored
+        let parent = level.parent
         let path = parent.isEmpty ? name : "\(parent).\(name)"
-        var found = fields.filter { $0.column.name == name }
-        if found.isEmpty, !isCaseSensitive {
-            let wanted = folded(name)
-            found = fields.filter { field in
-                folded(field.column.name) == wanted
-                    && !declared.contains { $0.name == field.column.name }
-            }
-        }
+
+        var places = level.exact[name]
+        if places.isEmpty, !isCaseSensitive { places = level.alike[folded(name)] }
+        let found = places.map { fields[$0] }
         guard found.count <= 1 else {
             throw BadFile(
                 "the column '\(path)' matches both '\(found[0].path)' and '\(found[1].path)'; "
@@ -79,6 +95,8 @@ final class ParquetRows {
     let file: ParquetFile
     private let arena = Arena()
     private let value = ValueWriter()
+    /// By the path of their ROW.
+    private var levels: [ArraySlice<Int>: ParquetBinder.Level] = [:]
     private var flat: [ParquetLeaf] = []
     private var nested: [(assembler: ParquetAssembler, column: Column)] = []
     private var missing: [(column: Column, directoryValue: Column?)] = []
@@ -89,17 +107,19 @@ final class ParquetRows {
         file = binder.file
         columns = paths.map { [arena] path in
             let type = path.dropFirst().reduce(binder.table.columns[path[0]].type) {
-                $0.children[$1]
+                $0[child: $1]
             }
             return Column(type, arena: arena)
         }
+        levels[[]] = binder.level(binder.table.columns, among: file.fields, in: "")
         for (path, column) in zip(paths, columns) { try bind(path, to: column, binder) }
     }
 
     private func bind(_ path: [Int], to column: Column, _ binder: ParquetBinder) throws {
-        var (declared, fields, parent, rest) = (binder.table.columns, file.fields, "", path[...])
-        while let index = rest.popFirst() {
-            guard let field = try binder.find(declared, index, among: fields, in: parent) else {
+        var rest = path[...]
+        while let level = levels[path[..<rest.startIndex]], let index = rest.popFirst() {
+            let declared = level.declared
+            guard let field = try binder.find(index, in: level) else {
                 let value = path.count == 1 ? try binder.directoryValue(of: declared[index]) : nil
                 return missing.append((column, value))
             }
@@ -113,7 +133,10 @@ final class ParquetRows {
                 return flat.append(
                     try ParquetLeaf(field, as: type, path: Array(rest), into: column, binder))
             }
-            (declared, fields, parent) = (inner, field.children, field.path)
+            let prefix = path[..<rest.startIndex]
+            if levels[prefix] == nil {
+                levels[prefix] = binder.level(inner, among: field.children, in: field.path)
+            }
         }
     }
 

@@ -104,13 +104,14 @@ final class RecordScan: WarningScan {
         of columns: [ScanColumn], in outputs: [Column], _ layout: RecordLayout
     ) -> (keys: [FieldTarget], values: [FieldTarget], others: [(ScanColumn, Column)]) {
         var (keys, values, others) = ([FieldTarget](), [FieldTarget](), [(ScanColumn, Column)]())
+        let places = NameIndex(layout.value.columns)
         for (scanned, column) in zip(columns, outputs) {
             guard case .path(let path) = scanned else {
                 others.append((scanned, column))
                 continue
             }
             let inKey = layout.key?.columns.firstIndex(of: path[0])
-            let inValue = layout.value.columns.firstIndex(of: path[0])
+            let inValue = places[path[0]].first
             if let inKey, layout.isUpsert || inValue == nil {
                 keys.append(FieldTarget(path: [inKey] + path.dropFirst(), column: column))
             } else if let inValue {

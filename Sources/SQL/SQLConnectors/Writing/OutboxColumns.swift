@@ -63,6 +63,7 @@ struct OutboxColumns: Sendable {
                 }
             case .parquet:
                 (column.type, column.logicalType, encoding) = Self.parquetType(field.type)
+                column.integerBits = field.type == .tinyint ? 8 : field.type == .smallint ? 16 : nil
             }
             schema.columns.append(column)
             encodings.append(encoding)

@@ -7,6 +7,7 @@ final class ParsedJSONFields {
     private let call: BoundExpression
     private let frame: EvaluationFrame
     private var targets: [FieldTarget] = []
+    private var columns: [[Int]: Column] = [:]
     /// Created at the first batch, when all targets are known.
     private var decoder: SparkJSONDecoder?
     /// For each row, the `frame.batchNumber` in which it was last parsed.
@@ -20,9 +21,10 @@ final class ParsedJSONFields {
     deinit { parsedIn.deallocate() }
 
     func column(at path: [Int], type: SQLType) -> Column {
-        if let target = targets.first(where: { $0.path == path }) { return target.column }
+        if let known = columns[path] { return known }
         let column = Column(type, arena: frame.arena)
         targets.append(FieldTarget(path: path, column: column))
+        columns[path] = column
         decoder = nil
         parsedIn.update(repeating: -1, count: Batch.capacity)
         return column

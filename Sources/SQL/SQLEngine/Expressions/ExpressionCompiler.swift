@@ -19,6 +19,8 @@ final class ExpressionCompiler {
     let frame: EvaluationFrame
     /// By `from_json` call.
     var parsedJSON: [BoundExpression: ParsedJSONFields] = [:]
+    /// By ROW.
+    var fieldPositions: [BoundExpression: FieldPositions] = [:]
     private var spare: [SQLType: [Column]] = [:]
     private var constants: [BoundExpression: Column] = [:]
     private var bindings: [Binding] = []
@@ -40,7 +42,7 @@ final class ExpressionCompiler {
         case .literal(let value): return constant(expression, value)
         case .python(let function): return python(function, operands, type: type)
         case .field(let index):
-            if let step = parsedField(expression) { return step }
+            if let step = parsedField(expression) ?? distantField(index, expression) { return step }
             let storage = type.storage
             return apply(operands, type: type) { call in
                 var reader = ValueReader(call.text(0))
@@ -83,8 +85,12 @@ final class ExpressionCompiler {
     }
 
     private func constant(_ expression: BoundExpression, _ value: SQLValue) -> Step {
-        if let column = constants[expression] { return Step { _ in column } }
-        guard constants.count < Self.constantsMax else {
+        // A negative zero equals zero, so it must not share that column.
+        var isShared = true
+        if case .real(let number) = value, number == 0 { isShared = number.sign == .plus }
+
+        if isShared, let column = constants[expression] { return Step { _ in column } }
+        guard !isShared || constants.count < Self.constantsMax else {
             let (result, stored) = (takeRegister(expression.type), ValueWriter())
             stored.append(value)
             return Step(register: result) { rows in
@@ -98,7 +104,7 @@ final class ExpressionCompiler {
         let column = Column(expression.type)
         column[0] = value
         for row in 1..<Batch.capacity { column.set(row, from: column, at: 0, borrows: true) }
-        constants[expression] = column
+        if isShared { constants[expression] = column }
         return Step { _ in column }
     }
 

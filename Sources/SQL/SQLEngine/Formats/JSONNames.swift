@@ -29,11 +29,19 @@ final class JSONNames {
 
     init(_ tree: JSONFieldTree, newFields: NewFields?) {
         (self.tree, self.newFields) = (tree, newFields)
+        // Adjacent fields share one list of siblings, which is compared by its address.
+        var indexed: [String] = []
+        var alike = NameIndex<[UInt8]>([])
         entries = .allocate(capacity: tree.labels.count)
         _ = entries.initialize(
             fromContentsOf: tree.declarations.map { name, siblings in
                 let folded = Self.folded(name)
-                let rivals = siblings.filter { $0 != name && Self.isAlike($0.utf8, folded) }
+                if !siblings.isEmpty, siblings != indexed {
+                    indexed = siblings
+                    alike = NameIndex(siblings.map { Self.folded($0) })
+                }
+                let rivals =
+                    siblings.isEmpty ? [] : alike[folded].map { siblings[$0] }.filter { $0 != name }
                 return Entry(
                     folded: folded, rivals: rivals.map { Array($0.utf8) },
                     bit: folded.withUnsafeBufferPointer(Self.bits))

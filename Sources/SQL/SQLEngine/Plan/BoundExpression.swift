@@ -40,7 +40,8 @@ package struct BoundExpression: Hashable, Sendable {
     package func hash(into hasher: inout Hasher) {
         hasher.combine(kind)
         hasher.combine(operands)
-        hasher.combine(type)
+        // The hash of a wide ROW would be computed again for each of its fields.
+        if !type.isNested { hasher.combine(type) }
     }
 
     package static func column(_ index: Int, _ type: SQLType) -> BoundExpression {

@@ -12,6 +12,7 @@ extension QueryBuilder {
         case .deduplicate(let spec): return addDeduplication(relation, inputs[0], spec)
         case .python(let call): return addPythonGroups(relation, inputs[0], call)
         case .observe(let observation): return addObservation(relation, inputs[0], observation)
+        case .partitioning: return inputs[0]
         case .staticRows(let rows): return addStaticRows(relation, rows)
         case .aggregate(let keys, let calls, let timeKey):
             let spec = AggregationSpec(calls, of: relation.inputs[0])
@@ -88,9 +89,11 @@ extension QueryBuilder {
             name: spec.lifetime == nil ? "dedupe" : "dedupeWithinWatermark", lag: relation.inputLag,
             followsWatermark: true)
         // Only the keys are stored, so the other columns may change between runs.
-        let keys = zip(relation.describe(spec.keys), spec.keys).map { "\($0) \(input.types[$1])" }
+        let keys = zip(relation.describe(spec.keys), spec.keys).map {
+            "\($0) \(input.fields[$1].type)"
+        }
         stateLayouts[state] =
-            trigger.name + OperatorText.list(spec.keys.map { input.types[$0].layout })
+            trigger.name + OperatorText.list(spec.keys.map { input.fields[$0].type.layout })
         return addKeyed(
             "deduplicate", "\(trigger.name) \(OperatorText.list(keys))", state: state,
             exchange: [sender], fields: relation.fields,

@@ -142,9 +142,10 @@ final class PatternScope {
         _ kind: MatchSpec.Term.Kind, of variables: Set<Int>, _ type: SQLType
     ) throws(ScriptError) -> BoundExpression {
         let index = terms.index(adding: MatchSpec.Term(kind, of: variables, type: type))
-        guard index < SQLLimits.columns else {
+        guard index < SQLLimits.patternValues else {
             throw ScriptError(
-                "the clause reads more than the limit of \(SQLLimits.columns) different values")
+                "the clause reads more than the limit of \(SQLLimits.patternValues) different values"
+            )
         }
         return .column(firstTermColumn + index, type)
     }

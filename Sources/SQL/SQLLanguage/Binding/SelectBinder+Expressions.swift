@@ -60,7 +60,7 @@ extension SelectBinder {
     /// Views can nest `ROW(r, r)` to any depth, which doubles the size of the type each time.
     private func checkSize(_ value: BoundExpression, _ syntax: ExpressionSyntax) throws(ScriptError)
     {
-        var remaining = 100 * SQLLimits.columns
+        var remaining = SQLLimits.nestedFields
         func fits(_ type: SQLType, depth: Int) -> Bool {
             remaining -= 1
             guard remaining >= 0, depth <= SQLLimits.nesting else { return false }
@@ -75,7 +75,7 @@ extension SelectBinder {
         guard dialect.canGrowType(syntax), !fits(value.type, depth: 0) else { return }
         throw ScriptError(
             "the type of the expression exceeds the limit of \(SQLLimits.nesting) levels or "
-                + "\(100 * SQLLimits.columns) fields", at: syntax.position)
+                + "\(SQLLimits.nestedFields) fields", at: syntax.position)
     }
 
     private func unchecked(_ syntax: ExpressionSyntax) throws(ScriptError) -> BoundExpression {
@@ -84,8 +84,7 @@ extension SelectBinder {
         switch syntax.kind {
         case .literal(let value, let type): return .literal(value, type)
         case .operation(let name, let operands):
-            let values = try operands.map(expression)
-            return try Functions.resolve(name, values, in: binder.catalog.settings)
+            return try scalarCall(name, operands)
         case .call(let call):
             let earlier = parameters
             return try liftingOuterAggregate(try self.call(call), earlier: earlier)
@@ -117,6 +116,15 @@ extension SelectBinder {
     }
 
     // MARK: Calls
+
+    /// Binds an operator or a built-in scalar function.
+    func scalarCall(
+        _ name: String, _ operands: [ExpressionSyntax]
+    ) throws(ScriptError) -> BoundExpression {
+        var values = try operands.map(expression)
+        if binder.isSpark { try padCompared(&values, written: operands, in: name) }
+        return try Functions.resolve(name, values, in: settings)
+    }
 
     func call(_ call: CallSyntax) throws(ScriptError) -> BoundExpression {
         let (name, python) = (
@@ -157,10 +165,7 @@ extension SelectBinder {
             return .literal(.string(value), .string)
         }
         if name == "CURRENT_WATERMARK" { return try currentWatermark(call) }
-        guard name == "PROCTIME" else {
-            let values = try call.arguments.map(expression)
-            return try Functions.resolve(name, values, in: binder.catalog.settings)
-        }
+        guard name == "PROCTIME" else { return try scalarCall(name, call.arguments) }
         guard call.arguments.isEmpty else { throw ScriptError("PROCTIME takes no arguments") }
         try require(clause.allowsRelations, "an expression with PROCTIME()", "use NOW()")
         return deferring(.processingTime, [], type: .timestampLTZ(precision: 3), at: nil)

@@ -20,7 +20,7 @@ final class SelectBinder {
         case computedColumn = "a computed column"
 
         var allowsAggregates: Bool { [.select, .having, .qualify, .orderBy, .over].contains(self) }
-        var allowsOver: Bool { [.select, .qualify, .orderBy].contains(self) }
+        var allowsOver: Bool { [.select, .qualify, .orderBy, .over].contains(self) }
         /// Whether relations can be added for subqueries and `PROCTIME()`.
         var allowsRelations: Bool {
             ![.outerOn, .outerUnnest, .values, .computedColumn, .pattern].contains(self)
@@ -58,7 +58,9 @@ final class SelectBinder {
     var having: [BoundExpression] = []
     var qualify: [BoundExpression] = []
     var outputs: [BoundExpression] = []
-    var names: [String] = []
+    private(set) var names: [String] = []
+    /// The indices into `names`, by the folded name.
+    private(set) var outputsByName: [String: [Int]] = [:]
     var isDistinct = false
     var ordering = Ordering()
 
@@ -116,6 +118,7 @@ final class SelectBinder {
 
     private func resolve(_ item: SelectSyntax.Item) throws(ScriptError) {
         for (name, value) in try dialect.columns(of: item, in: self) {
+            outputsByName[dialect.folded(name), default: []].append(names.count)
             names.append(name)
             outputs.append(value)
         }

@@ -15,11 +15,14 @@ extension Catalog {
             + table.metadata.indices.map(ScanColumn.metadata)
         let scan = Relation(.scan(table, scanned), fields: stored, at: table.name.position)
         let timed = syntax.columns.filter { !Self.isProcessingTime($0.definition) }
+        let places = Dictionary(grouping: stored.indices) { stored[$0].name }
         let expressions = try timed.map { name, definition throws(ScriptError) in
             if case .computed(let expression) = definition {
                 return try QueryBinder(catalog: self).bind(expression, over: stored)
             }
-            let index = try Self.index(of: name, in: stored)
+            guard let index = places[name.text]?.first else {
+                throw .unknown("column", name.text, among: stored.map(\.name), at: name.position)
+            }
             return BoundExpression.column(index, stored[index].type)
         }
         var relation = Relation(

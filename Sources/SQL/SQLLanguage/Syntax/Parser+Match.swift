@@ -122,9 +122,9 @@ extension Parser {
                 "a pattern that can match no rows is not supported; require a row, as with A+ "
                     + "instead of A*", at: position)
         }
-        guard match.variables.count <= SQLLimits.columns else {
+        guard match.variables.count <= SQLLimits.patternValues else {
             throw ScriptError(
-                "the pattern has more than the limit of \(SQLLimits.columns) different variables; "
+                "the pattern has more than the limit of \(SQLLimits.patternValues) different variables; "
                     + "repeat a variable with a quantifier", at: position)
         }
         guard match.pattern.expandedSize <= Self.patternSizeMax else {

@@ -25,9 +25,13 @@ package final class Parser {
     var appliedHints: Set<Int> = []
     /// `MEASURES` or `DEFINE` while one of them is parsed.
     var patternClause: String?
-    var parameterValues = SparkParameters()
-    /// How many `?` markers were parsed.
-    var usedParameters = 0
+    /// The values of Spark's parameter markers, in the order of the text.
+    var boundArguments: [ExpressionSyntax] = []
+    var evaluator: (any SparkEvaluator)?
+    /// The items of `WITH` that the current query can read, in lower case.
+    var commonTableNames: [String] = []
+    /// The names of the other tables that Spark's queries read.
+    var tableReferences: [(tokens: Range<Int>, value: [String])] = []
     private var depth = 0
     /// The greatest depth of what was parsed since the innermost `chain` began.
     private var deepest = 0
@@ -199,7 +203,8 @@ package final class Parser {
     func checkColumnCount(_ count: Int, at position: SourcePosition?) throws(ScriptError) {
         guard count > SQLLimits.columns else { return }
         throw ScriptError(
-            "\(count) columns are more than the limit of \(SQLLimits.columns)", at: position)
+            "\(count) columns are more than the limit of \(SQLLimits.columns); declare fewer, or "
+                + "use an array or a map", at: position)
     }
 
     /// Parses something one level deeper.

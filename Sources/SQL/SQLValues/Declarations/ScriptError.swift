@@ -72,7 +72,14 @@ package enum SQLLimits {
     package static let scriptBytes = 1 << 20
     /// The depth of expressions, types, queries and joins.
     package static let nesting = 200
-    package static let columns = 1000
+    /// The columns of a query or a table, the fields of a ROW, and the arguments of a function.
+    package static let columns = 10_000
+    /// The fields of a type on all its levels.
+    package static let nestedFields = 100_000
+    /// The members of a JSON object for which a topic's schema is still inferred.
+    package static let inferredFields = 1000
+    /// The variables of a row pattern, and the values that one of its clauses reads.
+    package static let patternValues = 1000
     package static let windowsPerRow = 10_000
     /// The nodes of one expression after views and abbreviations are expanded.
     package static let expressionSize = 200_000

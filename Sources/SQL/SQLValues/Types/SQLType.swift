@@ -101,6 +101,11 @@ package indirect enum SQLType: Hashable, Sendable {
         }
     }
 
+    /// One of `children`, in constant time.
+    package subscript(child index: Int) -> SQLType {
+        if case .row(let fields) = self { fields[index].type } else { children[index] }
+    }
+
     /// Whether the type is TIMESTAMP_LTZ.
     package var isInstant: Bool { if case .timestampLTZ = self { true } else { false } }
     /// Whether the type is TIME.

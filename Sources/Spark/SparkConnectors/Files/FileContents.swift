@@ -13,12 +13,13 @@ final class FileContents {
     /// The end of the files' names, such as `.csv.gz`.
     let suffix: String
     private var parquet: ParquetRowWriter?
+    private var avro: AvroRowWriter?
     private let footer: [String: String]
     private var calendar: LegacyCalendar?
     private var records: SparkRecordEncoder?
     private var header: [UInt8] = []
-    private let ending: [UInt8]
-    private let isGzip: Bool
+    private var ending: [UInt8] = []
+    private var isGzip = false
     private var reader: SpanReader
     /// The latest piece, and the description of its row groups.
     private let buffer = ValueWriter()
@@ -55,6 +56,15 @@ final class FileContents {
                 .append(names.bytes, to: buffer)
         }
         header = Array(buffer.bytes) + ending
+    }
+
+    init(_ layout: AvroLayout, options: FileOptions) {
+        suffix = layout.suffix
+        footer = [:]
+        reader = SpanReader(columnCount: layout.type.children.count)
+        header = layout.blocks.header
+        avro = AvroRowWriter(layout)
+        calendar = LegacyCalendar(layout.type.children, options: options, isRead: false)
     }
 
     /// Writes one file. Its bytes do not depend on the number of encoders.
@@ -96,6 +106,15 @@ final class FileContents {
             return
         }
         if isFirst { try header.withUnsafeBytes(output) }
+        if let avro {
+            for span in piece {
+                try reader.forEachRow(in: span) { row in
+                    try calendar?.check(row: row)
+                    try avro.add(row, to: output)
+                }
+            }
+            return try avro.finishBlock(to: output)
+        }
         for span in piece {
             try reader.forEachRow(in: span) { row in
                 if let records {

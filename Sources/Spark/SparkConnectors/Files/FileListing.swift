@@ -20,7 +20,7 @@ struct ListedFile {
 
     /// An estimate of the size without compression.
     func estimatedBytes(as format: FileFormat) -> Int {
-        Int(min(entry.size, 1 << 44)) * (format == .parquet || entry.path.hasSuffix(".gz") ? 4 : 1)
+        Int(min(entry.size, 1 << 44)) * (format.isBinary || entry.path.hasSuffix(".gz") ? 4 : 1)
     }
 
     /// The time to open the file, as the bytes that can be decoded in that time.
@@ -40,7 +40,8 @@ struct ListedFile {
     ) throws(SparkError) {
         let signs = [
             "the Parquet file is damaged", "the Parquet file ends", "the file is not Parquet",
-            "the gzip file is", "the name ends in .gz",
+            "the gzip file is", "the name ends in .gz", "the Avro file is damaged",
+            "the file is not Avro",
         ]
         guard options.flag("ignorecorruptfiles"), let cause = (error as? BadFile)?.text,
             signs.contains(where: cause.hasPrefix)

@@ -8,7 +8,10 @@ internal import SparkWire
 
 /// The formats of files.
 package enum FileFormat: String, Sendable {
-    case csv, json, parquet, text
+    case avro, csv, json, parquet, text
+
+    /// Whether its files have a schema, and compress their own blocks.
+    var isBinary: Bool { self == .avro || self == .parquet }
 }
 
 /// The checked options of a file source or sink. Names are in lower case.
@@ -37,10 +40,14 @@ struct FileOptions: Hashable, Sendable {
                 "writeNonAsciiCharacterAsCodePoint", "writeNullIfWithDefaultValue",
             ], "remove it"
         ),
+        (["avroSchemaUrl"], "pass the schema's text as the option avroSchema"),
     ]
 
     /// The session's settings that are the defaults of options.
     fileprivate static let settings = [
+        "spark.sql.avro.compression.codec": "compression",
+        "spark.sql.avro.datetimeRebaseModeInRead": "datetimerebasemode",
+        "spark.sql.avro.datetimeRebaseModeInWrite": "datetimerebasemodeinwrite",
         "spark.sql.caseSensitive": "casesensitive",
         "spark.sql.csv.parser.columnPruning.enabled": "columnpruning",
         "spark.sql.files.ignoreCorruptFiles": "ignorecorruptfiles",
@@ -87,7 +94,9 @@ struct FileOptions: Hashable, Sendable {
         if format == .csv, flag("multiline"), self["columnpruning"] == nil {
             values["columnpruning"] = "false"
         }
-        for (setting, name) in Self.settings where values[name] == nil {
+        let foreign = format == .avro ? "spark.sql.parquet." : "spark.sql.avro."
+        for (setting, name) in Self.settings
+        where values[name] == nil && !setting.hasPrefix(foreign) {
             values[name] = session.configuration[setting]
         }
         if format == .parquet, values["compression"] == nil {
@@ -108,6 +117,7 @@ struct FileOptions: Hashable, Sendable {
                 "the option lineSep must not be empty, and comment must be one ASCII character")
         }
         _ = try encoding(isRead: isRead)
+        _ = try avroSchema()
         if format == .parquet, !isRead,
             session.configuration[Self.timestampTypeKey]?.uppercased() == "TIMESTAMP_MILLIS"
         {
@@ -129,8 +139,10 @@ struct FileOptions: Hashable, Sendable {
         }
         switch option.kind {
         case .flag where Bool(value.lowercased()) == nil: throw invalid("true or false")
-        case .number(let range) where !range.contains(Int(value) ?? -1):
-            throw invalid("a positive integer")
+        case .number(let range) where !range.contains(Int(value) ?? .min):
+            throw invalid(
+                range.upperBound == .max
+                    ? "a positive integer" : "from \(range.lowerBound) to \(range.upperBound)")
         case .text where option == FileOptionTable.maxFileAge && milliseconds(in: value) == nil:
             throw invalid("a number with the unit ms, s, min, h or d, such as 7d")
         case .text
@@ -222,7 +234,7 @@ struct FileOptions: Hashable, Sendable {
 package struct FileSession: Sendable {
     /// The settings that apply to files.
     package static let settingKeys =
-        Array(FileOptions.settings.keys) + [
+        Array(FileOptions.settings.keys) + AvroLayout.levels.values.map(\.key) + [
             FileOptions.timestampTypeKey, "spark.sql.parquet.compression.codec",
             "spark.sql.streaming.schemaInference",
         ]

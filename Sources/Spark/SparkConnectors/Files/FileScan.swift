@@ -35,9 +35,10 @@ final class FileScan: SparkRuntime.RowReader {
     /// The number of a result of `split`.
     private let piece: Int?
     private var files: ArraySlice<ListedFile>
-    /// The rest of the first file, in one of the two forms, once it is open.
+    /// The rest of the first file, in one of three forms, once it is open.
     private var records: TextRecords?
     private var rowGroups: RowGroups?
+    private var blocks: AvroRecords?
     private var isHeaderNext = false
     private var step: Step?
     /// The scanned columns that the current file's directories determine, with the value in row 0.
@@ -60,7 +61,7 @@ final class FileScan: SparkRuntime.RowReader {
         { [warnings, piece] in warnings.add(.other, $0, of: piece) }
     }
 
-    private var isOpen: Bool { records != nil || rowGroups != nil }
+    private var isOpen: Bool { records != nil || rowGroups != nil || blocks != nil }
 
     func read(into output: BatchBuilder) throws -> Bool {
         guard let file = files.first else { return false }
@@ -85,6 +86,8 @@ final class FileScan: SparkRuntime.RowReader {
         if table.options.format == .parquet {
             let parquet = try ParquetFile(file.entry, in: file.store)
             rowGroups = RowGroups(file: parquet, groups: parquet.rowGroups.indices)
+        } else if table.options.format == .avro {
+            blocks = try AvroRecords(file)
         } else {
             records = try TextRecords(file, options: table.options, warn: warn)
             isHeaderNext = table.options.format == .csv && table.options.flag("header")
@@ -92,16 +95,20 @@ final class FileScan: SparkRuntime.RowReader {
     }
 
     private func closeFile() {
-        (step, records, rowGroups, files) = (nil, nil, nil, files.dropFirst())
+        step = nil
+        records = nil
+        rowGroups = nil
+        blocks = nil
+        files = files.dropFirst()
     }
 
     // MARK: Splitting
 
     func split(bytes: Int) throws -> RowSplit {
         let options = table.options
-        // A damaged row group also hides the later ones.
+        // A damaged row group or block also hides the later ones.
         let isDivisible =
-            options.format == .parquet
+            options.format.isBinary
             ? !options.flag("ignorecorruptfiles") : !options.readsWholeFiles
         while let file = files.first {
             let size = file.estimatedBytes(as: options.format)
@@ -113,12 +120,14 @@ final class FileScan: SparkRuntime.RowReader {
             do { try open(file) } catch { return .indivisible }
             let scan = FileScan(pieceOf: self)
             if try takeRowGroups(of: file, bytes: bytes, for: scan)
+                || takeBlocks(of: file, bytes: bytes, for: scan)
                 || takeRecords(of: file, bytes: bytes, for: scan)
             {
                 return .piece(scan)
             }
             if let piece = scan.piece { warnings.end(piece) }
-            guard records?.isFinished ?? rowGroups?.unread.isEmpty ?? true else {
+            let isFinished = records?.isFinished ?? blocks?.isFinished
+            guard isFinished ?? rowGroups?.unread.isEmpty ?? true else {
                 return .indivisible
             }
             closeFile()
@@ -145,6 +154,13 @@ final class FileScan: SparkRuntime.RowReader {
         }
         (scan.files, scan.records, scan.isHeaderNext) = ([file], taken, isHeaderNext)
         isHeaderNext = isHeaderNext && isBlank
+        return true
+    }
+
+    private func takeBlocks(of file: ListedFile, bytes: Int, for scan: FileScan) -> Bool {
+        guard let taken = blocks?.detach(bytes: bytes) else { return false }
+        scan.files = [file]
+        scan.blocks = taken
         return true
     }
 
@@ -184,10 +200,11 @@ final class FileScan: SparkRuntime.RowReader {
             }
         }
         let stored = table.fields.indices.filter { values[$0] == nil }
+        let positions = Dictionary(uniqueKeysWithValues: zip(stored, 0...))
         var targets: [FieldTarget] = []
         (constants, numbered) = ([], [])
         for (path, column) in zip(paths, output.columns) {
-            if let position = stored.firstIndex(of: path[0]) {
+            if let position = positions[path[0]] {
                 targets.append(FieldTarget(path: [position] + path.dropFirst(), column: column))
             } else if let kind = FileColumn(rawValue: path[0] - table.fields.count) {
                 if kind == .metadata, table.options.format == .parquet {
@@ -205,6 +222,7 @@ final class FileScan: SparkRuntime.RowReader {
         let fields = stored.map { table.fields[$0] }
         try open(file)
         if let rowGroups { return try parquet(rowGroups, of: file, fields, targets, output) }
+        if let blocks { return try avro(blocks, fields, targets, output) }
         guard let records else { return { false } }
         if let format = try table.options.records(isRead: true) {
             let decoder = SparkRecordDecoder(
@@ -282,7 +300,8 @@ final class FileScan: SparkRuntime.RowReader {
                 "[FAILED_READ_FILE.NO_HINT] \(fault); fix the file or the schema, or remove the "
                     + "option enforceSchema")
         }
-        guard zip(names, expected).contains(where: { $0 != $1 && expected.contains($0) }) else {
+        let known = Set(expected)
+        guard zip(names, expected).contains(where: { $0 != $1 && known.contains($0) }) else {
             return
         }
         warn("\(fault) in their order; values are read by position, so read it separately")
@@ -299,6 +318,24 @@ final class FileScan: SparkRuntime.RowReader {
                     + "breaks, set the option multiLine"
                 : "\(file.url) has an unescaped quote inside quotes; if the file doubles its "
                     + "quotes, set the option escape to '\"'", of: piece)
+    }
+
+    private func avro(
+        _ blocks: AvroRecords, _ fields: [SQLField], _ targets: [FieldTarget],
+        _ output: BatchBuilder
+    ) throws -> Step {
+        var binding = try AvroBinding(blocks.schema, options: table.options)
+        let reader = try binding.reader(of: fields, targets: targets)
+        let columns = targets.map(\.column)
+        let calendar = LegacyCalendar(
+            columns.map(\.type), options: table.options, isRead: true,
+            isMarked: blocks.hasLegacyCalendar)
+
+        return { [unowned self] in
+            let hasMore = try blocks.read(with: reader, into: output, complete: complete)
+            try calendar?.check(columns, count: output.count)
+            return hasMore
+        }
     }
 
     private func parquet(

@@ -1,5 +1,6 @@
 internal import LaneHost
 internal import MillraceConnectors
+internal import MillraceSchemas
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
@@ -58,6 +59,7 @@ struct FileSchema {
     /// The columns in the files.
     func dataFields() throws -> [SparkField] {
         guard options.format != .text else { return [SparkField("value", .string)] }
+        if let schema = try options.avroSchema() { return try columns(of: schema) }
         guard !files.isEmpty else {
             throw SparkError(
                 .analysis,
@@ -66,11 +68,12 @@ struct FileSchema {
         }
         let key = Key(options: options, urls: files.map(\.url), entries: files.map(\.entry))
         if let known = Self.recent.withLock({ $0.first { $0.key == key } }) { return known.fields }
-        let fields =
-            options.format == .parquet
-            ? try parquetFields()
-            : (options.format == .json ? try jsonFields() : try csvFields()).map {
-                SparkField($0.name, $0.type)
+        let fields: [SparkField] =
+            switch options.format {
+            case .parquet: try parquetFields()
+            case .avro: try avroFields()
+            case .json: try jsonFields().map { SparkField($0.name, $0.type) }
+            case .csv, .text: try csvFields().map { SparkField($0.name, $0.type) }
             }
         // A file can be rewritten within one tick of the file system's clock.
         let settled = wallMilliseconds() - 50
@@ -153,6 +156,27 @@ struct FileSchema {
         return columns.fields
     }
 
+    private func columns(of schema: WireSchema) throws -> [SparkField] {
+        try AvroColumns(schema: schema, options: options).fields().map {
+            SparkField($0.name, $0.type)
+        }
+    }
+
+    /// As in Spark, the first readable file decides.
+    private func avroFields() throws -> [SparkField] {
+        if options.flag("mergeschema") {
+            warn("the option mergeSchema is ignored for Avro files; give a schema or avroSchema")
+        }
+        for file in files {
+            do { return try columns(of: AvroRecords(file).schema) } catch {
+                try skip(file, after: error)
+            }
+        }
+        throw SparkError(
+            .analysis,
+            "[UNABLE_TO_INFER_SCHEMA] no Avro file at the path is readable; give a schema")
+    }
+
     private func parquetFields() throws -> [SparkField] {
         var (fields, declared) = ([SQLField](), [SparkField]())
         for file in files where fields.isEmpty || options.flag("mergeschema") {
@@ -205,6 +229,9 @@ struct FileSchema {
         func type(_ left: SQLType, _ right: SQLType, _ name: String) throws -> SQLType {
             switch (left, right) {
             case _ where left == right: return left
+            // Releases up to 0.4.0 wrote the smaller integers as INT.
+            case (.int, .tinyint), (.int, .smallint), (.tinyint, .int), (.smallint, .int):
+                return .int
             case (.row(let first), .row(let second)): return .row(try merged(first, second, file))
             case (.array(let first), .array(let second)):
                 return .array(try type(first, second, name))
@@ -218,8 +245,9 @@ struct FileSchema {
             }
         }
         var fields = known
+        let places = NameIndex(known.map { options.folded($0.name) })
         for field in found {
-            if let index = known.index(named: field.name, options) {
+            if let index = places[options.folded(field.name)].first {
                 fields[index].type = try type(known[index].type, field.type, field.name)
             } else {
                 fields.append(field)
@@ -239,9 +267,10 @@ extension [SQLField] {
         func isStorable(_ type: SQLType) -> Bool {
             switch type {
             case _ where format == .text: type == .string
-            case _ where type.isInterval: !isRead && format != .parquet
+            case _ where type.isInterval: format == .avro || !isRead && format != .parquet
             case .calendarInterval: false
-            case .null, .row([]): format == .json
+            case .null, .row([]): format == .json || format == .avro
+            case .map(let key, _) where format == .avro && key != .string: false
             case .map(let key, _) where format == .json && key != .string:
                 !isRead && key.storage != .bytes && type.children.allSatisfy(isStorable)
             case .bytes: isRead || format != .csv

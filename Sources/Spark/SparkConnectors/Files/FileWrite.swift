@@ -19,6 +19,7 @@ package struct FileWrite: Sendable {
     let partitions: [Int]
     let fields: [SQLField]
     private var footer: [String: String] = [:]
+    private var avro: AvroLayout?
     let division: Division
     let threads: Int
     private let access: StoreAccess
@@ -26,8 +27,8 @@ package struct FileWrite: Sendable {
 
     /// - Parameters:
     ///   - options: With keys in lower case.
-    ///   - flags: The nullable flags and the metadata of `fields`, for the footer of Parquet files.
-    ///     Without them, all is nullable. The footer marks vectors and matrices in either case.
+    ///   - flags: The nullable flags and the metadata of `fields`, for Parquet and Avro files.
+    ///     Without them, all is nullable. A footer marks vectors and matrices in either case.
     package init(
         _ format: FileFormat, path: String?, options given: [String: String], fields: [SQLField],
         flags: [Nullability] = [], partitionBy names: [String], division: Division, threads: Int,
@@ -66,14 +67,16 @@ package struct FileWrite: Sendable {
                     + "that is not in partitionBy")
         }
         try dataFields.checkStorable(as: format, isRead: false)
-        if format == .parquet {
-            let all = Nullability(children: flags)
-            footer = FooterSchema.properties(
-                for: dataColumns.map {
-                    SparkField(fields[$0].name, fields[$0].type, all[child: $0])
-                })
+
+        let all = Nullability(children: flags)
+        let stored = dataColumns.map {
+            SparkField(fields[$0].name, fields[$0].type, all[child: $0])
         }
-        do { _ = try contents() } catch { throw SparkError(running: error) }
+        if format == .parquet { footer = FooterSchema.properties(for: stored) }
+        do {
+            if format == .avro { avro = try AvroLayout(stored, options: options, in: session) }
+            _ = try contents()
+        } catch { throw SparkError(running: error) }
     }
 
     /// The positions of the columns that the files have.
@@ -81,7 +84,8 @@ package struct FileWrite: Sendable {
     private var dataFields: [SQLField] { dataColumns.map { fields[$0] } }
 
     func contents() throws -> FileContents {
-        try FileContents(dataFields, options: options, footer: footer)
+        if let avro { return FileContents(avro, options: options) }
+        return try FileContents(dataFields, options: options, footer: footer)
     }
 
     func store(at other: FileAddress? = nil) throws -> any ManagedFileStore {

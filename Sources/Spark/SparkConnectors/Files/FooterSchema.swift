@@ -31,7 +31,7 @@ enum FooterSchema {
             .withMetadata(of: declared)
     }
 
-    /// Parquet can store the TINYINT of a user-defined type as an INT.
+    /// Releases up to 0.4.0 stored the TINYINT of a user-defined type as an INT.
     private static func withUserTypes(_ stored: SQLType, of declared: SQLType?) -> SQLType {
         switch (stored, declared) {
         case (.row(let fields), .row(let others)) where fields.map(\.name) == others.map(\.name):

@@ -4,7 +4,7 @@ internal import SQLValues
 internal import SparkRuntime
 internal import SparkWire
 
-/// Refuses the Parquet values that Spark's rebase mode LEGACY converts to or from the Julian
+/// Refuses the stored values that Spark's rebase mode LEGACY converts to or from the Julian
 /// calendar. Later values are the same in all modes.
 struct LegacyCalendar {
     /// 1582-10-15, in days since 1970.
@@ -13,14 +13,20 @@ struct LegacyCalendar {
     private static let firstInstant: Int64 = -2_208_988_800_000_000
 
     private let types: [SQLType]
+    private let advice: String
 
     /// Nil unless the mode is LEGACY and a column has dates or timestamps.
-    init?(_ types: [SQLType], options: FileOptions, isRead: Bool) {
+    /// - Parameter isMarked: Whether the file itself selects that mode.
+    init?(_ types: [SQLType], options: FileOptions, isRead: Bool, isMarked: Bool = false) {
         let names = ["datetimerebasemode", "int96rebasemode"].map { isRead ? $0 : $0 + "inwrite" }
-        guard names.contains(where: { options[$0]?.lowercased() == "legacy" }),
+        guard isMarked || names.contains(where: { options[$0]?.lowercased() == "legacy" }),
             types.contains(where: Self.isAffected)
         else { return nil }
         self.types = types
+        advice =
+            isMarked
+            ? "write the file again with Spark 3 or later, in the rebase mode CORRECTED"
+            : "set datetimeRebaseMode and int96RebaseMode, or their settings, to CORRECTED"
     }
 
     private static func isAffected(_ type: SQLType) -> Bool {
@@ -47,7 +53,7 @@ struct LegacyCalendar {
         let first = type == .date ? Self.firstDay : type.isInstant ? Self.firstInstant : .min
         guard let number = value.integerValue, number < first else { return }
         throw .unsupported(
-            "dates before 1582-10-15 and timestamps before 1900 with Parquet's rebase mode LEGACY",
-            instead: "set datetimeRebaseMode and int96RebaseMode, or their settings, to CORRECTED")
+            "dates before 1582-10-15 and timestamps before 1900 with the rebase mode LEGACY",
+            instead: advice)
     }
 }

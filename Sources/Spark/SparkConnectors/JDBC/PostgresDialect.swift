@@ -24,8 +24,6 @@ struct PostgresDialect: JDBCDialect {
     /// Knows the values that no message may show.
     private let redactor: ConnectorContext
     private let cluster: SparkCluster
-    /// Whether the URL or an option selects the TLS mode, which overrides `PGSSLMODE`.
-    private let hasOwnSSLMode: Bool
 
     init(
         _ given: ConnectorOptions, _ values: OptionValues, zone: ZoneRules, _ cluster: SparkCluster
@@ -64,28 +62,53 @@ struct PostgresDialect: JDBCDialect {
             if name == "currentSchema" { value.replace(" ", with: "\\ ") }
             parameters.insert("\(name)=\(Self.escaped(value))", at: 0)
         }
-        hasOwnSSLMode = parameters.contains { $0.hasPrefix("sslmode=") || $0 == "ssl=true" }
-        if !hasOwnSSLMode, let mode = try Self.sslModeOfEnvironment() {
-            parameters.append("sslmode=\(mode)")
-        }
         guard password?.utf8.contains(0) != true else {
             throw SparkError(.illegalArgument, "the jdbc option password has a NUL character")
         }
-        do {
-            url = try libpqURL(ofJDBC: "\(parts[0])?\(parameters.joined(separator: "&"))")
-        } catch {
-            let cause = error.message
-            throw SparkError(
-                .illegalArgument,
-                "invalid jdbc options: "
-                    + cause.replacing("'password' = '${secret:NAME}'", with: "the option password"))
+
+        var isUnverified = false
+        if !parameters.contains(where: { $0.hasPrefix("sslmode=") || $0 == "ssl=true" }) {
+            if let mode = try Self.sslModeOfEnvironment() {
+                parameters.append("sslmode=\(mode)")
+            } else if try Self.skipsVerification(of: Self.url(parts[0], parameters), cluster) {
+                parameters.append("sslmode=prefer")
+                isUnverified = true
+            }
         }
+        url = try Self.url(parts[0], parameters)
+
         timeoutSeconds = values.number(DatabaseOptions.queryTimeout) ?? 0
         (self.given, self.zone, self.cluster) = (given, zone, cluster)
         redactor = ConnectorContext(job: "", name: "", secrets: { $0.name })
         for value in hidden + [password ?? ""] {
             _ = try? redactor.valueIfPresent(of: Secret(value))
         }
+
+        guard isUnverified else { return }
+        cluster.warn(
+            "the server \(server) is not verified, and the connection may be unencrypted; set the "
+                + "option sslmode to verify-full, or to prefer to accept that")
+    }
+
+    private static func url(_ base: Substring, _ parameters: [String]) throws(SparkError) -> String
+    {
+        do { return try libpqURL(ofJDBC: "\(base)?\(parameters.joined(separator: "&"))") } catch {
+            let cause = error.message
+            throw SparkError(
+                .illegalArgument,
+                "invalid jdbc options: "
+                    + cause.replacing("'password' = '${secret:NAME}'", with: "the option password"))
+        }
+    }
+
+    /// Whether the JDBC driver's default, `prefer`, replaces `verify-full` for a remote server.
+    private static func skipsVerification(
+        of url: String, _ cluster: SparkCluster
+    ) throws(SparkError) -> Bool {
+        do {
+            let address = try PostgresAddress(url)
+            return try !address.isLocal && !address.hasRootCertificate && !cluster.runsSecureJob()
+        } catch { throw SparkError(running: error) }
     }
 
     private static func sslModeOfEnvironment() throws(SparkError) -> String? {
@@ -168,22 +191,11 @@ struct PostgresDialect: JDBCDialect {
     }
 
     func cause(of error: any Error) -> String {
-        let cause = redactor.redacted("\(error)")
+        redactor.redacted("\(error)")
             .replacing("pass a secret as `password:`", with: "set the option password")
             .replacing("the user in the URL and secret 'password'", with: "the user and password")
             .replacing("secret 'password'", with: "the password")
             .replacing("the sink was stopped", with: "the operation was canceled")
-        guard !hasOwnSSLMode, cause.hasPrefix("cannot connect to"),
-            let mode = (try? PostgresAddress(url))?.parameters["sslmode"],
-            mode == "require" || mode.hasPrefix("verify"),
-            ["not support SSL", "SSL error", "certificate"].contains(where: { cause.contains($0) })
-        else { return cause }
-        let advice =
-            "if the network is trusted, set the environment variable PGSSLMODE=prefer, which "
-            + "is the default of Spark's driver, before the program starts"
-        // A program can catch the error, and then drop every batch.
-        cluster.warn("cannot connect to \(server) with sslmode=\(mode): TLS has failed; \(advice)")
-        return "\(cause); \(advice)"
     }
 
     // MARK: Reading

@@ -1,41 +1,69 @@
-internal import MillraceSchemas
+package import MillraceSchemas
 internal import MillraceStreams
 package import SQLValues
 
 /// The Avro schema that Spark derives from a type.
 package struct SparkAvroSchema {
+    /// What the schema is for.
+    package enum Style: Equatable {
+        /// `to_avro`.
+        case value
+        /// `to_avro` where Spark's bytes are unknown. It has the types of Millrace 0.3.0.
+        case fallback
+        /// A file, whose record has this full name.
+        case file(recordName: String)
+    }
+
+    private let style: Style
     /// Counts the records and fixed types. Their names do not affect the bytes.
     private var nameCount = 0
 
+    private init(_ style: Style) { self.style = style }
+
     /// - Parameter isNullable: Gets a path of indices into `SQLType.children`.
     package static func text(
-        of type: SQLType, isNullable: ([Int]) -> Bool
+        of type: SQLType, style: Style = .value, isNullable: ([Int]) -> Bool
     ) throws(ScriptError) -> String {
-        var schema = SparkAvroSchema()
-        return try schema.text(of: type, at: [], isNullable)
+        var schema = SparkAvroSchema(style)
+        let name: String? = if case .file(let name) = style { name } else { nil }
+        return try schema.text(of: type, at: [], named: name, isNullable)
     }
 
+    /// - Parameter name: In a file, the record's name followed by those of the enclosing fields.
     private mutating func text(
-        of type: SQLType, at path: [Int], _ isNullable: ([Int]) -> Bool
+        of type: SQLType, at path: [Int], named name: String?, _ isNullable: ([Int]) -> Bool
     ) throws(ScriptError) -> String {
+        let type = style == .fallback && (type == .null || type.isInterval) ? .string : type
         var parts: [String] = []
         for (index, child) in type.children.enumerated() {
-            parts.append(try text(of: child, at: path + [index], isNullable))
+            var inner = name
+            if case .row(let fields) = type { inner?.append(".\(fields[index].name)") }
+            parts.append(try text(of: child, at: path + [index], named: inner, isNullable))
         }
-        let own = try text(of: type, parts: parts)
+
+        let own = try text(of: type, named: name, parts: parts)
         return type != .null && isNullable(path) ? #"[\#(own),"null"]"# : own
     }
 
-    private mutating func text(of type: SQLType, parts: [String]) throws(ScriptError) -> String {
+    private mutating func text(
+        of type: SQLType, named name: String?, parts: [String]
+    ) throws(ScriptError) -> String {
         func logical(_ base: String, _ name: String) -> String {
             #"{"type":"\#(base)","logicalType":"\#(name)"}"#
         }
+        func interval(_ base: String) -> String {
+            guard name != nil else { return #""\#(base)""# }
+            return #"{"type":"\#(base)","\#(Self.typeKey)":"\#(type.sparkName)"}"#
+        }
+
         nameCount += 1
         switch type {
         case .null: return #""null""#
         case .boolean: return #""boolean""#
-        case .tinyint, .smallint, .int, .yearMonthInterval: return #""int""#
-        case .bigint, .dayTimeInterval: return #""long""#
+        case .tinyint, .smallint, .int: return #""int""#
+        case .bigint: return #""long""#
+        case .yearMonthInterval: return interval("int")
+        case .dayTimeInterval: return interval("long")
         case .float: return #""float""#
         case .double: return #""double""#
         case .string: return #""string""#
@@ -45,27 +73,66 @@ package struct SparkAvroSchema {
         case .timestamp: return logical("long", "local-timestamp-micros")
         case .timestampLTZ: return logical("long", "timestamp-micros")
         case .decimal(let precision, let scale):
+            let digits = #""logicalType":"decimal","precision":\#(precision),"scale":\#(scale)"#
+            guard style != .fallback else { return #"{"type":"bytes",\#(digits)}"# }
+
             // The highest value needs these bits, and one for its sign.
             let size = (128 - (Decimals.power(precision) - 1).leadingZeroBitCount) / 8 + 1
-            return #"{"type":"fixed","name":"fixed\#(nameCount)","size":\#(size),"#
-                + #""logicalType":"decimal","precision":\#(precision),"scale":\#(scale)}"#
+            let naming = Self.naming(name.map { "\($0).fixed" } ?? "fixed\(nameCount)")
+            return #"{"type":"fixed",\#(naming),"size":\#(size),\#(digits)}"#
         case .array: return #"{"type":"array","items":\#(parts[0])}"#
         case .map: return #"{"type":"map","values":\#(parts[1])}"#
         case .row(let fields):
-            if let name = fields.map(\.name).first(where: { !Self.isName($0) }) {
-                throw ScriptError(
-                    "[INVALID_PARAMETER_VALUE] to_avro: '\(name)' is not a valid name for an Avro "
-                        + "field; use ASCII letters, digits and '_'")
-            }
+            for field in fields { try Self.check(name: field.name) }
             let items = zip(fields, parts).map { #"{"name":"\#($0.name)","type":\#($1)}"# }
-            return #"{"type":"record","name":"record\#(nameCount)","#
-                + #""fields":[\#(items.joined(separator: ","))]}"#
+            let naming = Self.naming(name ?? "record\(nameCount)")
+            return #"{"type":"record",\#(naming),"fields":[\#(items.joined(separator: ","))]}"#
         }
     }
 
-    private static func isName(_ text: String) -> Bool {
-        text.first?.isNumber == false
-            && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_") }
+    /// The attribute with the name of a Spark type that Avro lacks.
+    package static var typeKey: String { "spark.sql.catalyst.type" }
+
+    private static func naming(_ fullName: String) -> String {
+        guard let dot = fullName.lastIndex(of: ".") else { return #""name":"\#(fullName)""# }
+        return #""name":"\#(fullName[dot...].dropFirst())","namespace":"\#(fullName[..<dot])""#
+    }
+
+    package static func check(name: String) throws(ScriptError) {
+        let isValid = name.allSatisfy { $0.isLetter || $0.isASCII && $0.isNumber || $0 == "_" }
+        if isValid, let first = name.first, first.isLetter || first == "_" { return }
+        throw ScriptError(
+            "[INVALID_PARAMETER_VALUE] '\(name)' is not a valid name in Avro; use letters, digits "
+                + "and '_', and start with no digit")
+    }
+}
+
+/// Encodes Spark's values as Avro or Protobuf.
+package final class SparkWireEncoder {
+    private let times: AvroTimes
+    private let column: Column
+    private let json: JSONRowEncoder
+    private let encoder: WireEncoder
+    private let converted = ValueWriter()
+    private let text = ValueWriter()
+
+    package init(_ type: SQLType, as schema: WireSchema) {
+        times = AvroTimes(type, as: schema.root, in: schema)
+        column = Column(times.type)
+        json = JSONRowEncoder([SQLField("", times.type)])
+        encoder = WireEncoder(schema)
+    }
+
+    /// - Parameter value: In `ValueWriter`'s encoding.
+    package func append(
+        _ value: UnsafeBufferPointer<UInt8>, to bytes: inout [UInt8]
+    ) throws(SchemaError) {
+        times.append(value, to: converted.reset())
+        var reader = ValueReader(converted.bytes)
+        reader.read(into: column, at: 0, borrows: true)
+
+        json.appendValue(0, of: column, at: 0, to: text.reset())
+        try encoder.encode(text.bytes, to: &bytes)
     }
 }
 
@@ -97,11 +164,11 @@ struct AvroTimes {
             guard digits == 3 || digits == 6 else { return }
             (self.type, dividesByThousand) = (.bigint, digits == 3)
         case (.row(let fields), .record):
+            let exact = NameIndex(node.fields.map(\.name))
+            let folded = NameIndex(node.fields.map { $0.name.lowercased() })
             parts = fields.map { [stored = node.fields] field in
-                let match =
-                    stored.first { $0.name == field.name }
-                    ?? stored.first { $0.name.lowercased() == field.name.lowercased() }
-                return AvroTimes(field.type, as: match?.type, in: schema)
+                let match = exact[field.name].first ?? folded[field.name.lowercased()].first
+                return AvroTimes(field.type, as: match.map { stored[$0].type }, in: schema)
             }
             self.type = .row(zip(fields, parts).map { SQLField($0.name, $1.type) })
         case (.array(let element), .array):

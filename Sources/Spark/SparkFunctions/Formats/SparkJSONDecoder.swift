@@ -5,6 +5,9 @@ internal import SQLValues
 ///
 /// A value that does not fit its type makes the nearest enclosing struct field NULL.
 final class SparkJSONDecoder {
+    /// The fields of a wider struct are found through `wideStructs`.
+    private static var searchedFieldsMax: Int { 128 }
+
     private let scanner: LenientJSON
     private let values: SparkValueParser
     private let tree: JSONFieldTree
@@ -16,6 +19,8 @@ final class SparkJSONDecoder {
     /// Holds the values that are read only to check them.
     private let unneeded: Arena?
     private var hasMismatch = false
+    /// The `nameWord` of each field, by the address of the first.
+    private var wideStructs: [UnsafePointer<JSONField>: NameIndex<UInt64>] = [:]
 
     /// - Parameters:
     ///   - targets: paths into a struct. An array or a map has one target with path `[0]`.
@@ -159,6 +164,12 @@ final class SparkJSONDecoder {
         for value in json.parts(of: object) {
             let name = json.name(of: value, in: object)
             var (index, remaining) = (next, fields.count)
+            if remaining > Self.searchedFieldsMax {
+                guard let found = find(name, in: json, among: fields, expected: next) else {
+                    continue
+                }
+                index = found
+            }
             while remaining > 0 {
                 if index == fields.count { index = 0 }
                 if JSONRowDecoder.matches(start + index, json, name) { break }
@@ -174,6 +185,22 @@ final class SparkJSONDecoder {
             next = index
         }
         return true
+    }
+
+    @inline(never)
+    private func find(
+        _ name: Int, in json: ScannedJSON, among fields: UnsafeBufferPointer<JSONField>,
+        expected: Int
+    ) -> Int? {
+        guard let start = fields.baseAddress else { return nil }
+        if expected < fields.count, JSONRowDecoder.matches(start + expected, json, name) {
+            return expected
+        }
+
+        if wideStructs[start] == nil { wideStructs[start] = NameIndex(fields.map(\.nameWord)) }
+        return wideStructs[start]?[json.entries[name].word].first {
+            JSONRowDecoder.matches(start + $0, json, name)
+        }
     }
 
     /// - Returns: false, without a change to the column, if the value does not fit the type.
@@ -279,7 +306,7 @@ final class SparkJSONDecoder {
         guard let number = ValueText.parseInteger(text) else { return nil }
         guard type.kind == .integer else {
             // Seconds since 1970. Spark wraps larger numbers around.
-            return number.magnitude < 1 << 42 ? number * 1_000_000 : nil
+            return number &* 1_000_000
         }
         if type.highest == 127, (128...255).contains(number) { return number - 256 }
         return number <= type.highest && number >= ~type.highest ? number : nil

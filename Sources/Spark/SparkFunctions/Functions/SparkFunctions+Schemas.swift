@@ -172,7 +172,7 @@ extension FunctionFactory {
             Column(type), WireDecoder(arguments.schema), arguments.schema.isProtobuf
         )
         let reader = DatumReader(
-            decoder, type: type, targets: [FieldTarget(path: [], column: column)])
+            decoder, type: type, targets: [FieldTarget(path: [], column: column)], dialect: .spark)
         return { [frame, type, name] call in
             // Spark ignores trailing bytes, and so reads a registry's prefix as wrong values.
             let seemsFramed = call.text(0).count > 5 && call.text(0).starts(with: [0, 0])
@@ -203,19 +203,13 @@ extension FunctionFactory {
     }
 
     fileprivate func encoding(_ arguments: SchemaArguments) -> RowFunction {
-        let times = AvroTimes(operands[0].type, as: arguments.schema.root, in: arguments.schema)
-        let (column, encoder) = (Column(times.type), WireEncoder(arguments.schema))
-        let (storage, converted) = (operands[0].type.storage, ValueWriter())
-        let (json, text) = (JSONRowEncoder([SQLField("", column.type)]), ValueWriter())
+        let encoder = SparkWireEncoder(operands[0].type, as: arguments.schema)
+        let storage = operands[0].type.storage
         var bytes: [UInt8] = []
         return { [frame, name] call in
             call.append(0, storage, to: frame.scratch.reset())
-            times.append(frame.scratch.bytes, to: converted.reset())
-            var value = ValueReader(converted.bytes)
-            value.read(into: column, at: 0, borrows: true)
-            json.appendValue(0, of: column, at: 0, to: text.reset())
             bytes.removeAll(keepingCapacity: true)
-            do { try encoder.encode(text.bytes, to: &bytes) } catch {
+            do { try encoder.append(frame.scratch.bytes, to: &bytes) } catch {
                 throw DataError(
                     "the value does not fit the schema of \(name.lowercased()): \(error)")
             }

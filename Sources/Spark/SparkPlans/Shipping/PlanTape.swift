@@ -296,6 +296,9 @@ final class PlanTape: FrameEnvironment {
 
     var defaultFormat: String { (try? text { live.defaultFormat }) ?? "" }
 
+    /// Only the driver prints it.
+    func warn(_ text: String) { if recordedSettings != nil { live.warn(text) } }
+
     // MARK: What is not recorded
 
     var settings: QuerySettings { live.settings }

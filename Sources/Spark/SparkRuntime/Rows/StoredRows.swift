@@ -132,13 +132,26 @@ package final class StoredRows: FixedRows, Sequence {
         /// - Parameter paths: for each column of the batch, as in `ScanColumn.path`.
         func append(_ paths: [[Int]], to output: BatchBuilder) {
             let row = output.addRow(RowDetails())
+            // A later field of the same struct continues here, so a wide one is passed only once.
+            var sibling = (parent: ArraySlice<Int>(), next: 0, rest: ValueReader(.empty))
             for (path, column) in zip(paths, output.columns) {
                 var value = ValueReader(cells[path[0]])
-                for field in path.dropFirst() {
-                    value = ValueReader(value.bytes() ?? .empty)
-                    for _ in 0..<field { value.skip() }
+                guard path.count > 1, let last = path.last else {
+                    value.read(into: column, at: row, borrows: true)
+                    continue
+                }
+
+                if last >= sibling.next, path.dropLast() == sibling.parent {
+                    value = sibling.rest
+                    for _ in sibling.next..<last { value.skip() }
+                } else {
+                    for field in path.dropFirst() {
+                        value = ValueReader(value.bytes() ?? .empty)
+                        for _ in 0..<field { value.skip() }
+                    }
                 }
                 value.read(into: column, at: row, borrows: true)
+                sibling = (path.dropLast(), last + 1, value)
             }
         }
     }

@@ -45,7 +45,8 @@ struct PlanExecution {
     let operation: Operation
 
     func run(_ plan: ProtoMessage<Proto.Plan>) throws(SparkError) {
-        try ObservedMetrics.reporting { [operation] metrics in
+        try ObservedMetrics.reporting { [operation, session] metrics in
+            session.data.catalog.note(observation: metrics)
             try operation.send { $0.add(.observedMetrics, bytes: metrics) }
         } during: { () throws(SparkError) in
             try dispatch(plan)
@@ -181,7 +182,8 @@ struct PlanExecution {
             let body = choice.body(as: Proto.CheckpointCommand.self)
             let frame = try session.frame(of: try body.child(.relation))
             let id = session.holdRemote(
-                try session.data.rows(of: frame, order: .all), schema: frame.schema)
+                try session.data.rows(of: frame, order: .all), schema: frame.schema,
+                suffix: try session.planner.partitioningSuffix(of: frame))
             try operation.send {
                 $0.add(.checkpointCommandResult, as: Proto.CheckpointCommandResult.self) {
                     $0.add(.relation, as: Proto.CachedRemoteRelation.self) {
@@ -209,6 +211,7 @@ struct PlanExecution {
                 "[CALL_ON_STREAMING_DATASET_UNSUPPORTED] a streaming DataFrame has no write; use "
                     + "writeStream")
         }
+        try session.checkLayout(of: request)
         let format = (request.string(.source) ?? session.data.defaultFormat).lowercased()
         let options = try request.options(.options)
         if let call = try session.data.call(of: format, options: options) {
@@ -221,16 +224,13 @@ struct PlanExecution {
             throw .unsupported(
                 "writing the format '\(format)'",
                 instead: "use kafka, kinesis, jdbc, delta, iceberg, mongodb, es, json, csv, text, "
-                    + "parquet, console or noop, or register a class with spark.dataSource.register"
+                    + "parquet, avro, console or noop, or register a class with "
+                    + "spark.dataSource.register"
             )
         }
-        let layouts: [Proto.WriteOperation] = [
-            .sortColumnNames, .partitioningColumns, .bucketBy, .clusteringColumns,
-        ]
-        guard !layouts.contains(where: request.has) else {
+        guard !request.has(.partitioningColumns) else {
             throw .unsupported(
-                "partitionBy, bucketBy, sortBy and clusterBy with the format '\(format)'",
-                instead: "remove the call")
+                "partitionBy with the format '\(format)'", instead: "remove the call")
         }
         switch format {
         case "console": try writeToConsole(frame, options: options)

@@ -122,7 +122,9 @@ final class SessionData: FrameEnvironment, Sendable {
     var learning: (any LearningLibrary)? { models }
     var pythonPaths: [String] { server.options.pythonFiles + artifacts.pythonPaths }
 
-    func isPersisted(_ relation: Relation) -> Bool { persisted.level(of: relation) != nil }
+    func isPersisted(_ relation: Relation) -> Bool {
+        !persisted.isEmpty && persisted.level(of: relation) != nil
+    }
 
     func collect(_ frame: DataFrame) throws(SparkError) -> [[SQLValue]] {
         Array(try rows(of: frame))
@@ -200,9 +202,11 @@ final class SessionData: FrameEnvironment, Sendable {
         tables.withLock { $0.memory[name] }.map { $0.rows.frame($0.schema) }
     }
 
+    func warn(_ text: String) { server.queries.cluster.warn(text) }
+
     var fileSession: FileSession {
         FileSession(
-            configuration: config.values, timeZone: settings.timeZone,
+            configuration: config.chosen, timeZone: settings.timeZone,
             cluster: server.queries.cluster)
     }
 

@@ -2,6 +2,7 @@ internal import Glibc
 internal import MillraceStreamCore
 internal import SQLLanguage
 internal import SQLPython
+internal import SQLRuntime
 internal import SQLValues
 internal import SparkConnectors
 internal import SparkPlans
@@ -13,7 +14,7 @@ internal import Synchronization
 struct StreamWriter {
     private enum Format: String {
         case kafka, console, memory, noop, dashboard, jdbc, foreach, foreachBatch
-        case csv, json, parquet, text, iceberg, kinesis
+        case avro, csv, json, parquet, text, iceberg, kinesis
         case awsKinesis = "aws-kinesis"
         /// A Python data source or a store.
         case python = ""
@@ -88,13 +89,14 @@ struct StreamWriter {
                 .analysis,
                 "'\(format)' does not support partitioning; remove partitionBy and clusterBy")
         }
+        if message.has(.clusteringColumnNames) { session.warnAboutClustering() }
     }
 
     private static func format(
         of message: ProtoMessage<Proto.WriteStreamOperationStart>, named name: String
     ) throws(SparkError) -> Format {
         let advice =
-            "use the format kafka, kinesis, jdbc, json, csv, text, parquet, delta, iceberg, "
+            "use the format kafka, kinesis, jdbc, json, csv, text, parquet, avro, delta, iceberg, "
             + "mongodb, es, dashboard, console, memory or noop, or write with foreachBatch"
         // `resolvingTable` has replaced the tables of other formats.
         if message.has(.tableName) { return .iceberg }
@@ -167,6 +169,8 @@ struct StreamWriter {
         let query = try StreamingQuery.start(
             try definition(table: table), inMode: session.data.impliedANSI == nil ? nil : inMode,
             in: session.server.queries, onEvent: onEvent)
+        // The complete mode drops no late rows.
+        if mode != .complete { frame.warnings.forEach(Console.warn) }
         if format == .memory, let name {
             session.createMemoryTable(name, schema: writer.frame.schema) {
                 table.parts.withLock { $0 }
@@ -214,9 +218,6 @@ struct StreamWriter {
                 format.rawValue, options: options, schema: frame.schema, in: session.server.queries)
             return .external(stream.sink)
         case .iceberg:
-            guard !message.has(.clusteringColumnNames) else {
-                throw .unsupported("clusterBy", instead: "use partitionBy")
-            }
             return .external(
                 try IcebergFormat(
                     target: message.string(.tableName) ?? message.string(.path), options: options,
@@ -224,13 +225,13 @@ struct StreamWriter {
                     partitionBy: message.strings(.partitioningColumnNames), settings: settings,
                     in: session.data.fileSession
                 ).sink)
-        case .csv, .json, .parquet, .text:
+        case .avro, .csv, .json, .parquet, .text:
             return try .files(
                 frame, as: FileFormat(rawValue: format.rawValue) ?? .parquet, message,
                 options: options, mode: mode, session: session)
         case .python:
-            guard var call, !message.has(.clusteringColumnNames) else {
-                throw .unsupported("clusterBy", instead: "use partitionBy")
+            guard var call else {
+                throw .unsupported("the format 'python'", instead: "use the name of a data source")
             }
             call.add("PATH", message.string(.path).map { [$0] } ?? [])
             call.add("PARTITION", message.strings(.partitioningColumnNames))
@@ -251,9 +252,10 @@ struct StreamWriter {
             if let context { return .context(context.options, context.sink) }
             let description = format == .foreach ? "ForeachSink" : "ForeachBatchSink"
             let schema = frame.schema
+            let suffix = try session.planner.partitioningSuffix(of: frame)
             return .callback(description: description) { [weak session, function] id, rows in
                 guard let session, let function else { throw Session.closed }
-                let relation = session.holdRemote(rows, schema: schema)
+                let relation = session.holdRemote(rows, schema: schema, suffix: suffix)
                 defer { session.releaseRemote(relation) }
                 try function.write(batch: id, input: relation)
             }

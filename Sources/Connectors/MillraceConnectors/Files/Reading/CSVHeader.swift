@@ -93,7 +93,10 @@ struct CSVHeaderSearch {
         let text = head.part(start, head.count)
         scanner.separator = separator
         let extent = scanner.scan(text)
-        guard !options.hasHeader || !scanner.isMalformed && scanner.count <= 20_000 else {
+        guard
+            !options.hasHeader
+                || !scanner.isMalformed && scanner.count <= CSVScanner.headerFieldsMax
+        else {
             return nil
         }
         var header = CSVHeader(separator: separator, start: start, length: start, lines: number)
@@ -117,13 +120,13 @@ struct CSVHeaderSearch {
                     as: UTF8.self)
             }
         }
-        let simplified = header.names.map(Self.simplified)
+        let names = header.names
+        let exact = NameIndex(names)
+        let simplified = NameIndex(names.map(Self.simplified))
+        let declared = Set(schema.columns.map(\.name))
         header.matches = zip(schema.columns, simplifiedColumns).map { column, name in
-            let exact = header.names.indices.filter { header.names[$0] == column.name }
-            guard exact.isEmpty else { return exact }
-            return simplified.indices.filter {
-                simplified[$0] == name && schema.index(of: header.names[$0]) == nil
-            }
+            let same = exact[column.name]
+            return same.isEmpty ? simplified[name].filter { !declared.contains(names[$0]) } : same
         }
         return (header, scanner.isMalformed ? 0 : scanner.count)
     }

@@ -66,7 +66,7 @@ final class CSVParser: FileParser {
     }
 
     func begin(_ head: TextBytes, notes: FileNotes) throws -> (length: Int, lines: Int) {
-        state.scanner.multilineFieldsMax = 1000
+        state.scanner.multilineFieldsMax = CSVScanner.headerFieldsMax
         guard let header = try search.find(in: head, &state.scanner) else { return (head.count, 0) }
         state.columns = schema.columns.enumerated().compactMap { index, column in
             header.matches[index].first.map {

@@ -2,12 +2,15 @@ internal import MillraceFormats
 
 /// Finds the extent of a file's next CSV record, and keeps the positions of its fields.
 struct CSVScanner: ~Copyable {
+    /// A line with more fields is not a header.
+    static var headerFieldsMax: Int { 20_000 }
+
     var separator = UInt8.comma
     let quote: UInt8?
     let escape: UInt8?
     /// A record that spans lines is abandoned beyond this many fields. That bounds the text that is
     /// scanned again after each stray quote.
-    var multilineFieldsMax = 1000
+    var multilineFieldsMax = Self.headerFieldsMax
     private(set) var count = 0
     /// Whether the record has invalid quoting. Its extent is then its first line.
     private(set) var isMalformed = false

@@ -77,11 +77,21 @@ final class FileBytes {
 
     private func fetch() throws -> [UInt8] {
         let count = Int(min(file.size - offset, Int64(Self.chunkBytes)))
-        guard let chunk = try store.read(file, at: offset, count: count) else { throw Vanished() }
-        guard chunk.count == count else {
+        return try store.bytes(of: file, at: Int(offset)..<Int(offset) + count)
+    }
+}
+
+extension FileStore {
+    /// Reads a range that lies within the file's listed size.
+    func bytes(of file: FileEntry, at range: Range<Int>) throws -> [UInt8] {
+        guard !range.isEmpty else { return [] }
+        guard let bytes = try read(file, at: Int64(range.lowerBound), count: range.count) else {
+            throw FileBytes.Vanished()
+        }
+        guard bytes.count == range.count else {
             throw ConnectorError("\(file.path) is shorter than its listed \(file.size) bytes")
         }
-        return chunk
+        return bytes
     }
 }
 

@@ -85,15 +85,7 @@ package final class ParquetFile {
     /// How much a column reader fetches at once. Each request to an object store is slow.
     var windowBytes: Int { store is LocalFileStore ? 256 << 10 : 8 << 20 }
 
-    func bytes(at range: Range<Int>) throws -> [UInt8] {
-        guard !range.isEmpty else { return [] }
-        guard let bytes = try store.read(entry, at: Int64(range.lowerBound), count: range.count)
-        else { throw FileBytes.Vanished() }
-        guard bytes.count == range.count else {
-            throw ConnectorError("\(entry.path) is shorter than its listed \(entry.size) bytes")
-        }
-        return bytes
-    }
+    func bytes(at range: Range<Int>) throws -> [UInt8] { try store.bytes(of: entry, at: range) }
 
     private func missingFooter(_ tail: [UInt8]) throws -> BadFile {
         if tail.suffix(4).elementsEqual("PARE".utf8) {

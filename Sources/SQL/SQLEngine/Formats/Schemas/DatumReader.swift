@@ -46,8 +46,13 @@ package final class DatumReader {
     private var flat: (type: Int32, fields: [FlatField]) = (-1, [])
 
     /// - Parameter targets: an empty path takes the whole value.
-    package init(_ decoder: WireDecoder, type: SQLType, targets: [FieldTarget]) {
-        (self.decoder, root, scalars) = (decoder, Target(SQLField("", type)), DatumScalars(decoder))
+    package init(
+        _ decoder: WireDecoder, type: SQLType, targets: [FieldTarget], dialect: SQLDialect = .flink
+    ) {
+        self.decoder = decoder
+        root = Target(SQLField("", type))
+        scalars = DatumScalars(decoder, dialect: dialect)
+
         var cells: [SQLType: Column] = [:]
         func fill(_ target: Target, _ column: Column) {
             target.column = column
@@ -63,9 +68,9 @@ package final class DatumReader {
             var target = root
             for (depth, index) in wanted.path.enumerated() {
                 let field = target.fields[index]
-                let shared = target.parts.first {
-                    $0.name == field.name && $0.column == nil && depth < wanted.path.count - 1
-                }
+                let shared =
+                    depth == wanted.path.count - 1
+                    ? nil : target.parts.first { $0.name == field.name && $0.column == nil }
                 if shared == nil { target.parts.append(Target(field)) }
                 target = shared ?? target.parts[target.parts.count - 1]
             }
@@ -168,17 +173,17 @@ package final class DatumReader {
     /// A ROW takes a record's fields, or has a field for each branch of a union.
     private func layout(of datum: Datum, for target: Target) -> [Int]? {
         let (node, names) = (decoder.schema.nodes[Int(datum.type)], target.fields.map(\.name))
+        let declared = Set(names)
+        let exact = NameIndex(node.fields.map(\.name))
+        let folded = NameIndex(node.fields.map { $0.name.lowercased() })
         func place(_ name: String) -> Int? {
             guard node.kind == .record else { return nil }
-            return node.fields.firstIndex { $0.name == name }
-                ?? node.fields.firstIndex {
-                    $0.name.lowercased() == name.lowercased() && !names.contains($0.name)
-                }
+            return exact[name].first
+                ?? folded[name.lowercased()].first { !declared.contains(node.fields[$0].name) }
         }
         let member =
             names.first {
-                ($0 == node.label || $0 == "member\(datum.branch)")
-                    && !node.fields.map(\.name).contains($0)
+                ($0 == node.label || $0 == "member\(datum.branch)") && exact[$0].isEmpty
             }
             ?? (target === root && names.count == 1 && node.kind != .record ? names[0] : nil)
         if let member { return target.parts.map { $0.name == member ? Self.whole : Self.absent } }

@@ -4,13 +4,19 @@ package struct FrameBinder {
     package struct Name: Sendable {
         package var text: String
         package var qualifier: String?
+        /// The catalog and the database, which can precede the qualifier.
+        package var namespace: [String] = []
         /// Whether only its qualified name finds it, as for the keys of a join with `USING`.
         package var needsQualifier = false
         /// Whether every `*` leaves it out.
         package var isHidden = false
+        /// The length of a `CHAR` column.
+        package var charLength: Int?
 
-        package init(_ text: String, qualifier: String? = nil) {
-            (self.text, self.qualifier) = (text, qualifier)
+        package init(_ text: String, qualifier: String? = nil, namespace: [String] = []) {
+            self.text = text
+            self.qualifier = qualifier
+            self.namespace = namespace
         }
     }
 
@@ -58,6 +64,17 @@ package struct FrameBinder {
         try selectBinder(input).bind(expression, in: .condition)
     }
 
+    /// Like `bind`, for many expressions. It indexes the input's names once.
+    package func expressionBinder(over input: Input) -> (ExpressionSyntax) throws -> BoundExpression
+    {
+        var select: SelectBinder?
+        return { expression in
+            let shared = select ?? self.selectBinder(input)
+            select = shared
+            return try shared.bind(expression, in: .condition)
+        }
+    }
+
     /// The left columns, then the right ones if the kind has them. Further columns may follow.
     package func join(
         _ kind: JoinSpec.Kind, _ left: Input, _ right: Input, on condition: ExpressionSyntax?
@@ -100,7 +117,8 @@ package struct FrameBinder {
                 Scope.Column(
                     table: name.qualifier, name: name.text,
                     value: .column(first + index, fields[index].type), isHidden: name.isHidden,
-                    isMerged: name.needsQualifier))
+                    isMerged: name.needsQualifier, namespace: name.namespace,
+                    charLength: name.charLength))
         }
         return columns
     }

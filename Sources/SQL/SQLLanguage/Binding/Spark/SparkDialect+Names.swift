@@ -2,13 +2,20 @@
 extension SparkDialect {
     func folded(_ name: String) -> String { settings.folded(name) }
 
+    private func places(in fields: [SQLField]) -> [String: [Int]] {
+        if fields == widestStruct.fields { return widestStruct.places }
+        let places = Dictionary(grouping: fields.indices) { folded(fields[$0].name) }
+        if fields.count >= widestStruct.fields.count { widestStruct = (fields, places) }
+        return places
+    }
+
     /// A field of a struct, that field of each struct in an array, or a value of a map.
     func field(
         _ name: Identifier, of value: BoundExpression
     ) throws(ScriptError) -> BoundExpression {
         switch value.type {
         case .row(let fields):
-            let found = fields.indices.filter { matches(fields[$0].name, name.text) }
+            let found = places(in: fields)[folded(name.text)] ?? []
             guard let index = found.first, found.count == 1 else {
                 throw ScriptError(
                     found.isEmpty

@@ -9,6 +9,9 @@ final class SparkDialect: Dialect {
     /// The call of `window` or `session_window`, of which a `SELECT` can have one.
     var window: (name: String, value: BoundExpression)?
 
+    /// The widest struct whose field was named, and its fields by their folded names.
+    var widestStruct: (fields: [SQLField], places: [String: [Int]]) = ([], [:])
+
     let allowsRepeatedTableNames = true
     let hasGroupWindowFunctions = false
     let allowsEmptyGrouping = true
@@ -56,7 +59,7 @@ final class SparkDialect: Dialect {
 
     func source(_ table: TableSyntax, in binder: QueryBinder) throws(ScriptError) -> Source? {
         switch table.kind {
-        case .named(let name, _): try binder.sparkView(named: name)
+        case .named(let name, _): try binder.sparkView(named: name, version: table.options.first)
         case .query(let query): try binder.sparkSubquery(query)
         case .function(let name, let arguments, _):
             try binder.sparkTableFunction(name, arguments, at: table.position)

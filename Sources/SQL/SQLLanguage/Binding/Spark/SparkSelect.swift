@@ -64,9 +64,10 @@ struct SparkSelect {
         guard [.select, .groupBy, .having, .orderBy].contains(clause) || select.isInQualify else {
             return nil
         }
-        let found = zip(select.names, select.outputs).filter {
-            dialect.matches($0.0, parts[0].text) && (parts.count == 1 || $0.1.type.isNested)
-        }.map(\.1)
+        let places = select.outputsByName[dialect.folded(parts[0].text)] ?? []
+        let found = places.map { select.outputs[$0] }.filter {
+            parts.count == 1 || $0.type.isNested
+        }
         guard let value = found.first else { return nil }
         if clause != .orderBy, let (column, _) = try scope.find(parts) {
             // HAVING prefers only a grouped column to an alias.
