@@ -30,7 +30,11 @@ struct TestStreams: SparkCatalog {
         }
     }
 
-    func view(named name: String) -> Relation? { views[name] }
+    func table(named name: String, version: SQLOption?) -> (
+        relation: Relation, namespace: [String]
+    )? {
+        views[name].map { ($0, []) }
+    }
 
     func range(start: Int64, end: Int64, step: Int64) throws(ScriptError) -> Relation {
         throw ScriptError("the test has no ranges")

@@ -46,7 +46,8 @@ struct ExpressionTranslator {
         case .expressionString:
             let body = choice.body(as: Expression.ExpressionString.self)
             return try Parser.sparkExpression(
-                try analysis.context.variables.substitute(in: body.string(.expression) ?? ""))
+                try analysis.context.variables.substitute(in: body.string(.expression) ?? ""),
+                evaluator: analysis)
         case .unresolvedStar:
             let body = choice.body(as: Expression.UnresolvedStar.self)
             let target = try body.string(.unparsedTarget).map {
@@ -57,7 +58,8 @@ struct ExpressionTranslator {
             let body = choice.body(as: Expression.Alias.self)
             let names = body.strings(.name).map { Identifier($0) }
             guard !names.isEmpty else { throw SparkError.malformed("an alias without a name") }
-            return ExpressionSyntax(.alias(try operand(body, .expr), names))
+            let value = try operand(body, .expr)
+            return ExpressionSyntax(.alias(value.forPandas(named: names[0].text), names))
         case .cast: return try cast(choice.body())
         case .lambdaFunction:
             let body = choice.body(as: Expression.LambdaFunction.self)
@@ -130,7 +132,10 @@ struct ExpressionTranslator {
         var call = CallSyntax(name ?? "", try keys ?? list(arguments))
         call.isDistinct = isDistinct
         if call.name.text == "grouping_id", call.arguments.isEmpty { call.arguments = groupKeys }
-        return ExpressionSyntax(.call(call))
+        if name == "window" || name == "session_window", let time = call.arguments.first {
+            try checkWindowTime(arguments[0], as: time)
+        }
+        return call.expandedPandasFunction ?? ExpressionSyntax(.call(call))
     }
 
     private func cast(_ body: ProtoMessage<Expression.Cast>) throws -> ExpressionSyntax {

@@ -288,7 +288,7 @@ def test_invalid_streams_are_refused(spark, lines):
     fails("checkpointLocation", lambda: lines.writeStream.start("unused"))
     fails("output mode",
           lambda: lines.groupBy().count().writeStream.start("unused", outputMode="complete", checkpointLocation="no"))
-    fails("clusterBy", lambda: lines.writeStream.clusterBy("value").toTable("t"))
+    fails("clusterBy", lambda: lines.writeStream.clusterBy("value").format("memory").queryName("t").start())
 
 
 def test_invalid_writes_are_refused(table):

@@ -251,7 +251,8 @@ def test_unsupported_features_are_named(spark, no_broker):
     stream = spark.readStream.format("kafka").options(**{"kafka.bootstrap.servers": no_broker, "subscribe": "t"}).load()
     assert stream.isStreaming
     fails(errors.AnalysisException, "writeStream.start()", stream.show)
-    fails(errors.UnsupportedOperationException, "bucketBy", lambda: spark.range(1).write.bucketBy(2, "id").saveAsTable("t"))
+    fails(errors.UnsupportedOperationException, "partitionBy",
+          lambda: spark.range(1).write.partitionBy("id").format("console").save())
 
 
 @in_stock_client

@@ -30,16 +30,20 @@ def type_at(kind: Any, path: Sequence[str]) -> Any:
     return kind
 
 
-def assigned_path(column: Any, client: Any, alias: str | None, schema: Any) -> Path:
-    """The left side of an assignment, without the alias of the table."""
+def assigned_path(column: Any, client: Any, qualifier: list[str], schema: Any) -> Path:
+    """The left side of an assignment, without the table's alias or the last parts of its name."""
     message: proto.Expression = column.to_plan(client)
     text = (message.unresolved_attribute.unparsed_identifier or message.expression_string.expression).strip()
     part = r"`(?:[^`]|``)+`|[^`.]+"
     if not re.fullmatch(rf"(?:{part})(?:\.(?:{part}))*", text):
         raise StoreError(f"only a column or a field of a struct can be assigned, not {text or column}", "analysis")
     path = tuple(name[1:-1].replace("``", "`") if name[0] == "`" else name.strip() for name in re.findall(part, text))
-    has_alias = len(path) > 1 and path[0].lower() == (alias or "").lower()
-    return path[1:] if has_alias and (type_at(schema, path[1:]) or not type_at(schema, path)) else path
+
+    for length in reversed(range(1, len(path))):
+        is_qualified = [*map(str.lower, path[:length])] == [*map(str.lower, qualifier[-length:])]
+        if is_qualified and (type_at(schema, path[length:]) or not type_at(schema, path)):
+            return path[length:]
+    return path
 
 
 def widened(kind: Any, other: Any) -> Any:

@@ -18,7 +18,10 @@ from pyspark.storagelevel import StorageLevel
 
 from _millrace.stores.errors import StoreError
 from _millrace.tables import assignments as columns
+from _millrace.tables.alignment import fitted, reporting_casts
+from _millrace.tables import lookup
 from _millrace.tables.assignments import Path, quoted
+from _millrace.tables.names import Name
 
 FILE = "__millrace_file"
 ROW, MATCH, CLAUSE = "__millrace_row", "__millrace_match", "__millrace_clause"
@@ -62,7 +65,7 @@ class Clause:
 
 @dataclasses.dataclass
 class Merge:
-    target_alias: str | None
+    target_alias: str | Name | None
     source: Any
     condition: Any
     clauses: list[Clause]
@@ -72,7 +75,7 @@ class Merge:
 class Rewrite:
     """The expressions of some clauses, for one snapshot."""
 
-    def __init__(self, request: Any, target: FileTable, alias: str | None, clauses: list[Clause]) -> None:
+    def __init__(self, request: Any, target: FileTable, alias: str | Name | None, clauses: list[Clause]) -> None:
         self.request, self.target, self.alias, self.clauses = request, target, alias, clauses
         self.schema = self.old_schema = target.pin()
         self.values: dict[int, dict[Path, Any]] = {}
@@ -80,11 +83,14 @@ class Rewrite:
 
     def rows(self, files: list[str] | None) -> Any:
         rows = self.target.rows(files)
+        if isinstance(self.alias, Name):
+            return self.request.frame(lookup.named(self.alias, self.request.relation(rows)))
         return rows.alias(self.alias) if self.alias else rows
 
     def pairs(self, clause: Clause) -> list[tuple[Path, Any]]:
         client = self.request.spark.client
-        return [(columns.assigned_path(left, client, self.alias, self.old_schema), right)
+        qualifier = self.alias.parts if isinstance(self.alias, Name) else [self.alias or ""]
+        return [(columns.assigned_path(left, client, qualifier, self.old_schema), right)
                 for left, right in clause.assignments or []]
 
     def resolve(self, number: int, pairs: list[tuple[Path, Any]], kinds: list[Any]) -> None:
@@ -117,7 +123,7 @@ class Rewrite:
                             if before else columns.null(field.dataType))
             for number in numbers:
                 new = columns.assigned(kept, field.dataType, self.values.get(number, {}), (field.name.lower(),))
-                value = value if new is kept else functions.when(chosen == number, new).otherwise(value)
+                value = value if new is kept else functions.when(chosen == number, fitted(new, field)).otherwise(value)
             outputs.append(value.alias(field.name))
         return frame.select(*outputs)
 
@@ -224,6 +230,7 @@ def check_clauses(clauses: list[Clause]) -> None:
                              f"{clause.kind.upper().replace('_', ' ')} clause of a merge can omit its condition.", "analysis")
 
 
+@reporting_casts()
 def retried(operation: Callable[[], dict[str, int]]) -> dict[str, int]:
     for attempt in range(ATTEMPTS - 1):
         with contextlib.suppress(Conflict):
@@ -258,7 +265,7 @@ def merge(request: Any, target: FileTable, merge: Merge) -> Any:
     return metrics(request, {"num_affected_rows": sum(counts.values()), **counts})
 
 
-def change_rows(request: Any, target: FileTable, alias: str | None, clause: Clause) -> dict[str, int]:
+def change_rows(request: Any, target: FileTable, alias: str | Name | None, clause: Clause) -> dict[str, int]:
     rewrite = Rewrite(request, target, alias, [clause])
     pairs = rewrite.pairs(clause)
     rewrite.resolve(0, pairs, types_of(rewrite.rows([]), pairs))
@@ -272,10 +279,11 @@ def change_rows(request: Any, target: FileTable, alias: str | None, clause: Clau
     return {"num_affected_rows": count}
 
 
-def update(request: Any, target: FileTable, alias: str | None, condition: Any, assignments: list[tuple[Any, Any]]) -> Any:
+def update(request: Any, target: FileTable, alias: str | Name | None, condition: Any,
+           assignments: list[tuple[Any, Any]]) -> Any:
     clause = Clause("matched", "update", condition, assignments)
     return metrics(request, retried(lambda: change_rows(request, target, alias, clause)))
 
 
-def delete(request: Any, target: FileTable, alias: str | None, condition: Any) -> Any:
+def delete(request: Any, target: FileTable, alias: str | Name | None, condition: Any) -> Any:
     return metrics(request, retried(lambda: change_rows(request, target, alias, Clause("matched", "delete", condition))))

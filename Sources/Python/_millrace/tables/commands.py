@@ -7,7 +7,7 @@ from pyspark.sql.connect import proto
 from pyspark.sql.connect.column import Column
 
 from _millrace.stores.errors import StoreError
-from _millrace.tables import changes, creation, lookup, names, targets, writes
+from _millrace.tables import changes, creation, hints, lookup, names, targets, writes
 from _millrace.tables.alignment import Assignment
 from _millrace.tables.creation import Definition
 from _millrace.tables.names import FILE_FORMATS, LAKE_FORMATS
@@ -26,19 +26,15 @@ def column(message: Any) -> Any:
     return Column(Encoded(message))
 
 
-def refuse_layouts(*given: Any) -> None:
-    if any(given):
-        raise StoreError.unsupported("bucketBy, sortBy and clusterBy", "use partitionBy, and orderBy before write")
-
-
 def options_of(write: Any) -> dict[str, str]:
     return {**write.options, **({"mergeSchema": "true"} if getattr(write, "with_schema_evolution", False) else {})}
 
 
 def save(request: Any, write: Any) -> None:
-    refuse_layouts(write.HasField("bucket_by"), write.sort_column_names, write.clustering_columns)
     name, rows, mode = names.split(write.table.table_name), request.frame(write.input), SAVE_MODES.get(write.mode, "error")
     partition_by, format, options = list(write.partitioning_columns), write.source.lower() or None, options_of(write)
+    if layout := [*write.bucket_by.bucket_column_names, *write.sort_column_names, *write.clustering_columns]:
+        hints.accept_layout(layout, rows.schema)
     if write.table.save_method == Save.SaveTable.TABLE_SAVE_METHOD_INSERT_INTO:
         if partition_by:
             raise names.error("PARTITION_BY_NOT_ALLOWED_WITH_INSERT_INTO", "partitionBy() cannot be used with insertInto(), "
@@ -81,9 +77,9 @@ def transform(expression: Any) -> str:
 
 
 def write_to(request: Any, write: Any) -> None:
-    refuse_layouts(write.clustering_columns)
     name, rows, options = names.split(write.table_name), request.frame(write.input), options_of(write)
     if write.mode in CREATIONS:
+        hints.accept_layout(write.clustering_columns, rows.schema)
         properties = dict(write.table_properties)
         creation.create(request, Definition(
             name, write.provider.lower() or None, None, [*map(transform, write.partitioning_columns)],
@@ -110,7 +106,7 @@ def merge_into(request: Any, command: Any) -> None:
     groups = {"matched": command.match_actions, "not_matched": command.not_matched_actions,
               "not_matched_by_source": command.not_matched_by_source_actions}
     clauses = [clause(kind, action.merge_action) for kind, actions in groups.items() for action in actions]
-    changes.merge(request, target, changes.Merge(name[-1], request.frame(command.source_table_plan),
+    changes.merge(request, target, changes.Merge(table.name, request.frame(command.source_table_plan),
                                                  column(command.merge_condition), clauses, command.with_schema_evolution))
 
 
@@ -127,7 +123,6 @@ def run_command(request: Any, message: Any) -> None:
 
 def resolve_stream(request: Any, stream: Any) -> Any:
     """Create a missing table, and direct the stream to its format and its location."""
-    refuse_layouts(stream.clustering_column_names)
     name, rows, format = names.split(stream.table_name), request.frame(stream.input), stream.format.lower() or None
     partition_by, options = list(stream.partitioning_column_names), dict(stream.options)
     if not rows.isStreaming:

@@ -11,7 +11,7 @@ from pyspark.sql.connect.types import proto_schema_to_pyspark_data_type
 
 from _millrace.stores.delta.source import is_set
 from _millrace.stores.errors import StoreError
-from _millrace.tables import changes, delta_maintenance, lookup, names
+from _millrace.tables import changes, delta_maintenance, hints, lookup, names
 from _millrace.tables.delta_table import DeltaTarget
 from _millrace.tables.request import Encoded
 
@@ -117,12 +117,11 @@ def field_of(request: Any, column: Any) -> Any:
 
 
 def create(request: Any, message: Any) -> None:
-    if message.clustering_columns:
-        raise StoreError.unsupported("clusterBy for a Delta table", "use partitionedBy, or optimize().executeZOrderBy")
     if not message.table_name and not message.location:
         raise StoreError("a new Delta table requires tableName(...) or location(...)", "analysis")
     mode = type(message).Mode.Name(message.mode)
     schema = types.StructType([field_of(request, column) for column in message.columns])
+    hints.accept_layout(message.clustering_columns, schema or None)
     table = lookup.locate(request, message.table_name) if message.table_name else None
     is_path = not message.table_name or bool(table and table.kind == "path")
 

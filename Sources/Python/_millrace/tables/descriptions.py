@@ -5,11 +5,11 @@ from typing import Any
 
 from pyspark.sql import types
 
+from _millrace.stores.char_types import DECLARED_TYPE
 from _millrace.stores.errors import StoreError
 from _millrace.tables import names, partitions, targets
-from _millrace.tables.alignment import DECLARED_TYPE, DEFAULT
+from _millrace.tables.alignment import DEFAULT
 from _millrace.tables.names import FILE_FORMATS
-from _millrace.tables.tokens import string_literal
 from _millrace.tables.warehouse import Table, is_remote
 
 
@@ -48,6 +48,11 @@ def details(request: Any, table: Table) -> list[list[Any]]:
              "Table Properties": pairs(targets.properties(request, table)), "Location": url(location),
              "Storage Properties": pairs(table.options)}
     return [["", "", ""], ["# Detailed Table Information", "", ""], *([key, value, ""] for key, value in found.items() if value)]
+
+
+def string_literal(value: str) -> str:
+    """The server would replace a reference such as ${name} even inside a string."""
+    return "'" + value.replace("\\", "\\\\").replace("'", "\\'").replace("${", "$\\{") + "'"
 
 
 def type_text(kind: Any) -> str:

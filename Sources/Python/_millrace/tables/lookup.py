@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from pyspark.sql.connect import functions
+from pyspark.sql.connect import functions, proto
 from pyspark.sql.types import StructType
 
 from _millrace.stores.errors import StoreError
@@ -16,7 +16,7 @@ from _millrace.tables.names import FILE_FORMATS, LAKE_FORMATS, SESSION_CATALOG, 
 from _millrace.tables.warehouse import Table, Warehouse, absolute
 
 CATALOG_PREFIX = "spark.sql.catalog."
-# A last part of a name with this prefix has the JSON of read options. It stands for the clause AS OF.
+# Views of 0.4.0 store a clause AS OF as a last part of the table's name: this prefix, and the JSON of read options.
 OPTIONS_PREFIX = "@options"
 
 
@@ -171,10 +171,15 @@ def read(request: Any, table: Table, options: Mapping[str, str] | None = None, i
     return (reader.schema(schema) if schema else reader).load(table.location)
 
 
+def named(name: Name, rows: proto.Relation) -> proto.Relation:
+    """The server qualifies the columns with this name, and refuses rows that read a view of the same name."""
+    return proto.Relation(subquery_alias=proto.SubqueryAlias(input=rows, alias=name.table, qualifier=name.parts[:-1]))
+
+
 def read_table(request: Any, message: Any) -> Any:
     text, options = message.named_table.unparsed_identifier, dict(message.named_table.options)
     text, _, clause = text.partition(f".{OPTIONS_PREFIX}")
     options.update(json.loads(clause or "{}"))
     if not (table := locate(request, text)):
         return None
-    return request.relation(read(request, table, options, message.is_streaming))
+    return named(table.name, request.relation(read(request, table, options, message.is_streaming)))

@@ -1,51 +1,40 @@
-"""Runs a SQL statement that concerns permanent tables."""
+"""Runs a statement that the server has parsed. TableStatement.swift defines the requests."""
 from __future__ import annotations
 
 import contextlib
-import copy
-from collections.abc import Callable, Iterator
-from typing import Any
+import json
+import re
+from collections.abc import Callable, Iterable, Iterator
 
 from pyspark.sql.connect import proto
 
-from _millrace.tables import lookup, results, rewriting, row_statements, show_statements, table_statements
+from _millrace.tables import row_statements, show_statements, table_statements
 from _millrace.tables.request import Request
-from _millrace.tables.tokens import Cursor
 
-DATABASES = ("DATABASE", "SCHEMA", "NAMESPACE")
-MERGES = ("MERGE INTO", "MERGE WITH SCHEMA EVOLUTION INTO")
-INSERTS = ("INSERT INTO", "INSERT OVERWRITE")
-# The function for the first words of each statement. It gets the request, a cursor after those words, and the words.
-GROUPS: dict[Callable[..., Any], list[str]] = {
-    table_statements.create_database: [f"CREATE {word}" for word in DATABASES],
-    table_statements.alter_database: [f"ALTER {word}" for word in DATABASES],
-    table_statements.drop_database: [f"DROP {word}" for word in DATABASES],
-    table_statements.use: ["USE", "SET CATALOG"],
-    table_statements.create_table: ["CREATE TABLE", "CREATE EXTERNAL TABLE", "CREATE OR REPLACE TABLE", "REPLACE TABLE",
-                                    "CREATE OR REPLACE EXTERNAL TABLE"],
-    table_statements.create_view: ["CREATE VIEW", "CREATE OR REPLACE VIEW"],
-    table_statements.alter_table: ["ALTER TABLE", "ALTER VIEW"],
-    table_statements.drop_table: ["DROP TABLE", "DROP VIEW"],
-    table_statements.refresh: ["REFRESH TABLE", "REFRESH"],
-    table_statements.repair: ["MSCK REPAIR TABLE", "REPAIR TABLE", "ANALYZE TABLE"],
-    row_statements.insert: [*INSERTS], row_statements.merge: [*MERGES], row_statements.truncate: ["TRUNCATE TABLE"],
-    row_statements.update: ["UPDATE"], row_statements.delete: ["DELETE FROM"], row_statements.optimize: ["OPTIMIZE"],
-    row_statements.vacuum: ["VACUUM"], row_statements.restore: ["RESTORE TABLE", "RESTORE"],
-    row_statements.history: ["DESCRIBE HISTORY", "DESC HISTORY", "DESCRIBE DETAIL", "DESC DETAIL"],
-    show_statements.catalogs: ["SHOW CATALOGS"], show_statements.current: ["SHOW CURRENT"],
-    show_statements.namespaces: [f"SHOW {word}S" for word in DATABASES], show_statements.tables: ["SHOW TABLES", "SHOW VIEWS"],
-    show_statements.columns: ["SHOW COLUMNS"], show_statements.partitions: ["SHOW PARTITIONS"],
-    show_statements.properties: ["SHOW TBLPROPERTIES"], show_statements.definition: ["SHOW CREATE TABLE"],
-    show_statements.describe_database: [f"{verb} {word}" for verb in ("DESCRIBE", "DESC") for word in DATABASES],
-    show_statements.describe: ["DESCRIBE", "DESC"]}
-STATEMENTS = {phrase: function for function, phrases in GROUPS.items() for phrase in phrases}
+# Each gets the request, and the statement's clauses as keyword arguments. None is an empty result.
+FUNCTIONS: list[Callable[..., proto.Relation | None]] = [
+    table_statements.create_database, table_statements.alter_database, table_statements.drop_database, table_statements.use,
+    table_statements.create_table, table_statements.create_view, table_statements.alter_view, table_statements.drop_table,
+    table_statements.rename_table, table_statements.set_properties, table_statements.add_columns,
+    table_statements.alter_partitions, table_statements.cluster_table, table_statements.check_table,
+    row_statements.insert, row_statements.truncate, row_statements.update, row_statements.delete, row_statements.merge,
+    row_statements.optimize, row_statements.vacuum, row_statements.restore, row_statements.describe_history,
+    row_statements.describe_detail,
+    show_statements.show_catalogs, show_statements.show_current_database, show_statements.show_databases,
+    show_statements.show_tables, show_statements.show_partitions, show_statements.show_properties,
+    show_statements.show_create_table, show_statements.describe_database, show_statements.describe_table]
+STATEMENTS = {function.__name__: function for function in FUNCTIONS}
+
+
+def in_snake_case(members: dict[str, object]) -> dict[str, object]:
+    return {re.sub("(?=[A-Z])", "_", key).lower(): value for key, value in members.items()}
 
 
 @contextlib.contextmanager
-def argument_views(request: Any, message: Any) -> Iterator[None]:
+def argument_views(request: Request, references: Iterable[proto.Relation]) -> Iterator[None]:
     """Make the DataFrames of `spark.sql(text, df=...)` visible to each query and expression in the statement."""
     with contextlib.ExitStack() as stack:
-        for reference in message.with_relations.references:
+        for reference in references:
             if name := reference.subquery_alias.alias:
                 request.frame(reference.subquery_alias.input).createOrReplaceTempView(name)
                 stack.callback(request.spark.catalog.dropTempView, name)
@@ -53,32 +42,10 @@ def argument_views(request: Any, message: Any) -> Iterator[None]:
         yield
 
 
-def on_server(request: Any, message: Any, text: str) -> Any:
-    """Run the statement with another text."""
-    command = proto.Command(sql_command=proto.SqlCommand(input=message))
-    changed = command.sql_command.input
-    (changed.with_relations.root if changed.HasField("with_relations") else changed).sql.CopyFrom(proto.SQL(query=text))
-    return request.spark.client.execute_command(command)[1]["sql_command_result"]
+def run_statement(request: Request, message: proto.WithRelations) -> proto.Relation | None:
+    name, clauses = json.loads(message.root.extension.value, object_hook=in_snake_case).popitem()
+    if request.skips("SQL", name.upper().replace("_", " ")):
+        return None
 
-
-def drops_temporary_view(request: Request, cursor: Cursor, phrase: str) -> bool:
-    rest = copy.copy(cursor)
-    rest.accept("IF EXISTS")
-    return phrase in GROUPS[table_statements.drop_table] and lookup.is_temporary(request, rest.name())
-
-
-def run_statement(request: Any, message: Any) -> Any:
-    sql = (message.with_relations.root if message.HasField("with_relations") else message).sql
-    given = rewriting.with_parameters(rewriting.with_variables(request, sql.query), sql)
-    cursor = Cursor(rewriting.with_versions(request, rewriting.with_identifiers(request, given)))
-    prefix = [cursor.until(*INSERTS, *MERGES)] if cursor.sees("WITH") else []
-    # A table can be named `history` or `schema`.
-    is_table = cursor.sees("DESCRIBE", "DESC") and cursor.peek(2).keyword in ("", ".") and not cursor.peek(2).is_name \
-        and cursor.peek(2).kind != "string"
-    if phrase := cursor.accept("DESCRIBE", "DESC") if is_table else cursor.accept(*STATEMENTS):
-        if not drops_temporary_view(request, cursor, phrase) and request.skips("SQL", phrase):
-            return results.local()
-        with argument_views(request, message):
-            if (result := STATEMENTS[phrase](request, cursor, phrase, *prefix)) is not None:
-                return result
-    return None if cursor.text == given else on_server(request, message, cursor.text)
+    with argument_views(request, message.references):
+        return STATEMENTS[name](request, **clauses)

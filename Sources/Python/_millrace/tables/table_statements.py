@@ -1,260 +1,140 @@
-"""Parses and runs the statements that create, change and drop databases, tables and views."""
+"""Runs the statements that create, change and drop databases, tables and views."""
 from __future__ import annotations
-
-import dataclasses
-import re
-from typing import Any
 
 from pyspark.sql.types import StructField, StructType
 
+from _millrace.stores.char_types import DECLARED_TYPE
 from _millrace.stores.errors import StoreError
-from _millrace.tables import alteration, creation, databases, lookup, names, partitions, results, targets, views, writes
-from _millrace.tables.alignment import DECLARED_TYPE, DEFAULT
+from _millrace.tables import alteration, creation, databases, hints, lookup, names, partitions, targets, views, writes
+from _millrace.tables.alignment import DEFAULT
+from _millrace.tables.clauses import Column, Pair, TableClauses, ViewQuery, mapping, partition_values
 from _millrace.tables.creation import Definition
 from _millrace.tables.names import FILE_FORMATS
-from _millrace.tables.tokens import Cursor
+from _millrace.tables.request import Request
 from _millrace.tables.warehouse import Database, Table
 
-COLUMN_CLAUSES = ("NOT NULL", "COMMENT", "DEFAULT", "GENERATED", "PRIMARY KEY", "FIRST", "AFTER", "COLLATE")
-QUERY_STARTS = ("SELECT", "WITH", "VALUES", "TABLE", "(")
-REFUSED_CLAUSES = {"CLUSTERED BY": "use PARTITIONED BY", "CLUSTER BY": "use PARTITIONED BY", "STORED BY": "use USING",
-                   "ROW FORMAT": "use USING csv, with the delimiter as the option sep", "SKEWED BY": "remove the clause"}
+
+def create_database(request: Request, name: list[str], is_optional: bool, properties: list[Pair], comment: str = "",
+                    location: str | None = None) -> None:
+    databases.create(request, name, Database(location, comment, mapping(properties)), is_optional)
 
 
-@dataclasses.dataclass
-class Column:
-    name: str
-    type: str
-    is_nullable: bool = True
-    metadata: dict[str, str] = dataclasses.field(default_factory=dict)
+def alter_database(request: Request, name: list[str], properties: list[Pair]) -> None:
+    databases.set_properties(request, name, mapping(properties))
 
 
-def column(cursor: Cursor) -> Column:
-    if phrase := cursor.sees("CONSTRAINT", "PRIMARY KEY", "FOREIGN KEY", "CHECK ("):
-        raise StoreError.unsupported(f"the constraint {phrase.strip(' (')} in CREATE TABLE", "remove it")
-    name = cursor.identifier()
-    if cursor.sees("."):
-        raise StoreError.unsupported("adding a nested field", "write rows that have it, with the option mergeSchema")
-    result = Column(name, cursor.until(",", *COLUMN_CLAUSES, nests_angles=True))
-    if re.fullmatch(r"(var)?char\(\d+\)", declared := "".join(result.type.lower().split())):
-        result.type, result.metadata[DECLARED_TYPE] = "STRING", declared
-    while clause := cursor.accept(*COLUMN_CLAUSES):
-        if clause == "NOT NULL":
-            result.is_nullable = False
-        elif clause == "COMMENT":
-            result.metadata["comment"] = cursor.string()
-        elif clause == "DEFAULT":
-            result.metadata[DEFAULT] = cursor.until(",", "NOT NULL", "COMMENT")
-        else:
-            raise StoreError.unsupported(f"{clause} in the definition of a column", "remove it")
-    return result
+def drop_database(request: Request, name: list[str], is_optional: bool, cascades: bool) -> None:
+    databases.drop(request, name, is_optional, cascades)
 
 
-def schema_of(request: Any, columns: list[Column]) -> Any:
-    text = ", ".join(f"c{index} {each.type}" for index, each in enumerate(columns))
-    parsed = request.spark.client._analyze(method="ddl_parse", ddl_string=text).parsed
-    if defaults := [f"CAST(({each.metadata[DEFAULT]}) AS {each.type})" for each in columns if DEFAULT in each.metadata]:
+def use(request: Request, name: list[str]) -> None:
+    databases.use(request, name)
+
+
+def metadata_of(column: Column) -> dict[str, str]:
+    found = {DECLARED_TYPE: column.get("declared_type"), "comment": column.get("comment"), DEFAULT: column.get("default_value")}
+    return {key: value for key, value in found.items() if value is not None}
+
+
+def schema_of(request: Request, columns: list[Column]) -> StructType:
+    """It fails if a default does not fit its column."""
+    if defaults := [f"CAST(({each['default_value']}) AS {each['type']})" for each in columns if "default_value" in each]:
         request.sql(f"SELECT {', '.join(defaults)}").collect()
-    return StructType([StructField(each.name, parsed[index].dataType, each.is_nullable, each.metadata)
+
+    text = ", ".join(f"c{index} {each['type']}" for index, each in enumerate(columns))
+    parsed = request.spark.client._analyze(method="ddl_parse", ddl_string=text).parsed
+    return StructType([StructField(each["name"], parsed[index].dataType, each["is_nullable"], metadata_of(each))
                        for index, each in enumerate(columns)])
 
 
-def partition_item(cursor: Cursor, columns: list[Column]) -> str:
-    """A column, a transform, or as in Hive a new column with its type."""
-    if cursor.peek(1).kind == "word":
-        columns.append(column(cursor))
-        return columns[-1].name
-    name = ".".join(cursor.name())
-    arguments = cursor.enclosed(lambda: ".".join(cursor.name())) if cursor.sees("(") else []
-    return f"{name.lower()}({', '.join(arguments)})" if arguments else name
-
-
-def table_clauses(cursor: Cursor, definition: Definition, columns: list[Column]) -> None:
-    seen = set()
-    while clause := cursor.accept("USING", "STORED AS", "PARTITIONED BY", "LOCATION", "OPTIONS", "TBLPROPERTIES", "COMMENT",
-                                  *REFUSED_CLAUSES):
-        if clause in REFUSED_CLAUSES:
-            raise StoreError.unsupported(f"{clause} in CREATE TABLE", REFUSED_CLAUSES[clause])
-        if clause in seen:
-            raise names.error("DUPLICATE_CLAUSES", f"Found duplicate clauses: {clause}. Remove one of them.", "parse")
-        seen.add(clause)
-        if clause in ("USING", "STORED AS"):
-            definition.format = ".".join(cursor.name()).lower()
-        elif clause == "PARTITIONED BY":
-            definition.partition_by = cursor.enclosed(lambda: partition_item(cursor, columns))
-        elif clause in ("OPTIONS", "TBLPROPERTIES"):
-            (definition.options if clause == "OPTIONS" else definition.properties).update(cursor.properties())
-        elif clause == "LOCATION":
-            definition.location = cursor.string()
-        else:
-            definition.comment = cursor.string()
-    if definition.location == "" or definition.location and "path" in lookup.merged(definition.options):
-        raise StoreError("give the table one location that is not empty: LOCATION or the option path", "parse")
-
-
-def if_exists(cursor: Cursor, phrase: str) -> str:
-    """The argument of `creation.accepts`."""
-    replacing = "require" if phrase.startswith("REPLACE") else "replace" if "REPLACE" in phrase else None
-    if replacing and cursor.sees("IF NOT EXISTS"):
-        raise cursor.error("a name, because REPLACE excludes IF NOT EXISTS")
-    return replacing or ("ignore" if cursor.accept("IF NOT EXISTS") else "error")
-
-
-def create_table(request: Any, cursor: Cursor, phrase: str) -> Any:
-    existing, definition = if_exists(cursor, phrase), Definition(cursor.name())
-    if cursor.accept("LIKE"):
-        model = lookup.required(request, cursor.name())
+def definition_of(request: Request, name: list[str], clauses: TableClauses) -> Definition:
+    """The clauses override those of the table after LIKE."""
+    definition = Definition(name, location=clauses.get("location"), properties=mapping(clauses["properties"]),
+                            comment=clauses.get("comment"))
+    if "like" in clauses:
+        model = lookup.required(request, clauses["like"])
         definition.schema, definition.partition_by = targets.layout(request, model)
         if model.location:
-            definition.format, definition.options = model.format, dict(model.options)
-    if phrase_of_clone := cursor.sees("SHALLOW CLONE", "DEEP CLONE", "CLONE"):
-        raise StoreError.unsupported(phrase_of_clone, "use CREATE TABLE ... AS SELECT")
-    has_columns = cursor.sees("(") and cursor.peek(1).keyword not in ("SELECT", "WITH", "(")
-    columns = cursor.enclosed(lambda: column(cursor)) if has_columns else []
-    table_clauses(cursor, definition, columns)
-    if cursor.accept("AS") or cursor.sees(*QUERY_STARTS):
-        if columns:
-            raise StoreError("Operation not allowed: CREATE TABLE ... AS SELECT takes its columns from the query. Remove the "
-                             "list of columns and the types in PARTITIONED BY.", "parse")
-        definition.rows = request.sql(cursor.rest())
-    cursor.finish()
-    if "EXTERNAL" in phrase and not (definition.location or definition.options):
+            definition.format = model.format
+            definition.options = dict(model.options)
+
+    definition.format = clauses.get("format", definition.format)
+    definition.partition_by = clauses.get("partition_by", definition.partition_by)
+    definition.options.update(mapping(clauses["options"]))
+    if clauses["columns"]:
+        definition.schema = schema_of(request, clauses["columns"])
+    if "query" in clauses:
+        definition.rows = request.sql(clauses["query"])
+    return definition
+
+
+def create_table(request: Request, name: list[str], if_exists: str, clauses: TableClauses) -> None:
+    if clauses["columns"] and "query" in clauses:
+        raise StoreError("Operation not allowed: CREATE TABLE ... AS SELECT takes its columns from the query. Remove the "
+                         "list of columns and the types in PARTITIONED BY.", "parse")
+
+    definition = definition_of(request, name, clauses)
+    if definition.location == "" or definition.location and "path" in lookup.merged(definition.options):
+        raise StoreError("give the table one location that is not empty: LOCATION or the option path", "parse")
+    if clauses["is_external"] and not (definition.location or definition.options):
         raise StoreError("CREATE EXTERNAL TABLE requires a LOCATION", "analysis")
-    if columns:
-        definition.schema = schema_of(request, columns)
-    creation.create(request, definition, existing)
-    return results.local()
+
+    hints.accept_layout(clauses["layout_columns"], definition.schema if definition.rows is None else definition.rows.schema)
+    creation.create(request, definition, if_exists)
 
 
-def create_view(request: Any, cursor: Cursor, phrase: str) -> Any:
-    def view_column() -> tuple[str, str | None]:
-        return cursor.identifier(), cursor.string() if cursor.accept("COMMENT") else None
-
-    existing, view = if_exists(cursor, phrase), Table(lookup.resolve(request, cursor.name()), "view", kind="view")
-    columns = cursor.enclosed(view_column) if cursor.sees("(") else []
-    while (clause := cursor.expect("COMMENT", "TBLPROPERTIES", "AS")) != "AS":
-        if clause == "COMMENT":
-            view.comment = cursor.string()
-        else:
-            view.properties = cursor.properties()
-    view.query = cursor.rest()
-    views.create(request, view, columns, existing)
-    return results.local()
+def create_view(request: Request, name: list[str], if_exists: str, columns: list[Pair], properties: list[Pair],
+                query: ViewQuery, comment: str | None = None) -> None:
+    view = Table(lookup.resolve(request, name), "view", kind="view", properties=mapping(properties), comment=comment)
+    views.create(request, view, query, [(column["key"], column.get("value")) for column in columns], if_exists)
 
 
-def drop_table(request: Any, cursor: Cursor, phrase: str) -> Any:
-    is_optional, name, purges = bool(cursor.accept("IF EXISTS")), cursor.name(), bool(cursor.accept("PURGE"))
-    cursor.finish()
-    if lookup.is_temporary(request, name):
-        return None
-    alteration.drop(request, name, is_optional, phrase == "DROP VIEW", purges)
-    return results.local()
+def drop_table(request: Request, name: list[str], is_view: bool, is_optional: bool, purges: bool) -> None:
+    alteration.drop(request, name, is_optional, is_view, purges)
 
 
-def alter_partitions(request: Any, cursor: Cursor, table: Table, adds: bool) -> None:
-    is_optional = cursor.accept("IF NOT EXISTS" if adds else "IF EXISTS")
-    clauses = []
-    while cursor.sees("PARTITION"):
-        clauses.append(cursor.partition())
-        if cursor.accept("LOCATION"):
-            raise StoreError.unsupported("the LOCATION of a partition", "move its files to NAME=VALUE in the table's directory")
-        cursor.accept(",", "PURGE")
-    if not clauses:
-        raise cursor.error("PARTITION")
-    cursor.finish()
+def altered(request: Request, name: list[str]) -> Table:
+    """A permanent table or view."""
+    return lookup.required(request, name, "ALTER" if lookup.is_temporary(request, name) else None)
+
+
+def alter_view(request: Request, name: list[str], query: ViewQuery) -> None:
+    views.create(request, altered(request, name), query, [], "require")
+
+
+def rename_table(request: Request, name: list[str], new_name: list[str]) -> None:
+    alteration.rename(request, altered(request, name), new_name)
+
+
+def set_properties(request: Request, name: list[str], properties: list[Pair]) -> None:
+    alteration.set_properties(request, altered(request, name), {pair["key"]: pair.get("value") for pair in properties})
+
+
+def add_columns(request: Request, name: list[str], columns: list[Column]) -> None:
+    alteration.add_columns(request, altered(request, name), schema_of(request, columns))
+
+
+def alter_partitions(request: Request, name: list[str], adds: bool, is_optional: bool, specs: list[list[Pair]]) -> None:
+    table = altered(request, name)
     if table.format not in FILE_FORMATS or not adds and table.kind != "managed":
         raise StoreError.unsupported(f"adding or dropping a partition of {table.name}, because its files define its partitions",
                                      "use INSERT OVERWRITE, or DELETE for a Delta or Iceberg table")
-    for clause in clauses:
+
+    for values in [partition_values(spec) for spec in specs]:
         if adds:
-            partitions.constants(table, *targets.layout(request, table), clause)
+            partitions.constants(table, *targets.layout(request, table), values)
         else:
-            writes.delete_partitions(request, table, clause, must_exist=not is_optional)
+            writes.delete_partitions(request, table, values, must_exist=not is_optional)
 
 
-def alter_table(request: Any, cursor: Cursor, phrase: str) -> Any:
-    name = cursor.name()
-    table = lookup.required(request, name, phrase if lookup.is_temporary(request, name) else None)
-    changes: dict[str, str | None] = {}
-    if cursor.accept("RENAME TO"):
-        parts = cursor.name()
-        cursor.finish()
-        alteration.rename(request, table, parts)
-    elif cursor.accept("SET TBLPROPERTIES"):
-        changes.update(cursor.properties())
-    elif cursor.accept("UNSET TBLPROPERTIES"):
-        cursor.accept("IF EXISTS")
-        changes.update(dict.fromkeys(cursor.enclosed(cursor.key)))
-    elif phrase == "ALTER VIEW":
-        cursor.accept("AS")
-        views.create(request, dataclasses.replace(table, query=cursor.rest()), [], "require")
-    elif cursor.accept("ADD COLUMNS", "ADD COLUMN"):
-        columns = (cursor.enclosed if cursor.sees("(") else cursor.separated)(lambda: column(cursor))
-        cursor.finish()
-        alteration.add_columns(request, table, schema_of(request, columns))
-    elif cursor.sees("ADD", "DROP") and cursor.peek(1).keyword in ("PARTITION", "IF"):
-        alter_partitions(request, cursor, table, cursor.take().keyword == "ADD")
-    elif not cursor.accept("RECOVER PARTITIONS"):
-        raise StoreError.unsupported(f"ALTER TABLE ... {cursor.peek().keyword} {cursor.peek(1).keyword}".strip(),
-                                     "use ADD COLUMNS, SET TBLPROPERTIES or RENAME TO, or CREATE OR REPLACE TABLE ... AS SELECT")
-    cursor.finish()
-    if changes:
-        alteration.set_properties(request, table, changes)
-    return results.local()
+def cluster_table(request: Request, name: list[str], columns: list[list[str]]) -> None:
+    table = lookup.required(request, name, "ALTER TABLE ... CLUSTER BY")
+    hints.accept_layout(columns, targets.layout(request, table)[0])
 
 
-def create_database(request: Any, cursor: Cursor, phrase: str) -> Any:
-    is_optional, name, database = bool(cursor.accept("IF NOT EXISTS")), cursor.name(), Database()
-    while clause := cursor.accept("COMMENT", "LOCATION", "WITH DBPROPERTIES", "WITH PROPERTIES"):
-        if clause == "COMMENT":
-            database.comment = cursor.string()
-        elif clause == "LOCATION":
-            database.location = cursor.string()
-        else:
-            database.properties = cursor.properties()
-    cursor.finish()
-    databases.create(request, name, database, is_optional)
-    return results.local()
-
-
-def alter_database(request: Any, cursor: Cursor, phrase: str) -> Any:
-    name = cursor.name()
-    cursor.expect("SET DBPROPERTIES", "SET PROPERTIES")
-    properties = cursor.properties()
-    cursor.finish()
-    databases.set_properties(request, name, properties)
-    return results.local()
-
-
-def drop_database(request: Any, cursor: Cursor, phrase: str) -> Any:
-    is_optional, name, how = bool(cursor.accept("IF EXISTS")), cursor.name(), cursor.accept("CASCADE", "RESTRICT")
-    cursor.finish()
-    databases.drop(request, name, is_optional, how == "CASCADE")
-    return results.local()
-
-
-def use(request: Any, cursor: Cursor, phrase: str) -> Any:
-    if cursor.peek(1).is_name:
-        cursor.accept("DATABASE", "SCHEMA", "NAMESPACE", "CATALOG")
-    name = [cursor.string()] if cursor.peek().kind == "string" else cursor.name()
-    cursor.finish()
-    databases.use(request, name)
-    return results.local()
-
-
-def refresh(request: Any, cursor: Cursor, phrase: str) -> Any:
-    if phrase == "REFRESH" and cursor.peek().kind == "string":
-        request.spark.catalog.refreshByPath(cursor.string())
-    else:
-        request.spark.catalog.refreshTable(".".join(map(names.quote, cursor.name())))
-    cursor.finish()
-    return results.local()
-
-
-def repair(request: Any, cursor: Cursor, phrase: str) -> Any:
+def check_table(request: Request, name: list[str], operation: str, needs_partitions: bool) -> None:
     """Every read finds the partitions, and no plan uses statistics."""
-    table = lookup.required(request, cursor.name(), phrase)
-    if "REPAIR" in phrase and not targets.layout(request, table)[1]:
-        raise names.error("NOT_A_PARTITIONED_TABLE", f"Operation {phrase} is not allowed for {table.name} because it is not a "
-                          "partitioned table.")
-    return results.local()
+    table = lookup.required(request, name, operation)
+    if needs_partitions and not targets.layout(request, table)[1]:
+        raise names.error("NOT_A_PARTITIONED_TABLE", f"Operation {operation} is not allowed for {table.name} because it is not "
+                          "a partitioned table.")

@@ -2,38 +2,31 @@
 from __future__ import annotations
 
 import dataclasses
-from typing import Any
 
 from pyspark.sql.types import StructField, StructType
 
 from _millrace.stores.errors import StoreError
 from _millrace.tables import lookup, names
+from _millrace.tables.assignments import quoted
+from _millrace.tables.clauses import ViewQuery, filled
 from _millrace.tables.creation import accepts
 from _millrace.tables.names import SESSION_CATALOG, Name
-from _millrace.tables.rewriting import with_tables
+from _millrace.tables.request import Request
 from _millrace.tables.warehouse import Table, Warehouse
 
 
-def complete_names(request: Any, view: Name, query: str, is_outer: bool = True) -> str:
-    """The query with names that depend neither on the current database nor on temporary views."""
-    def replace(parts: list[str]) -> str:
-        if is_outer and lookup.is_temporary(request, parts):
-            raise names.error("INVALID_TEMP_OBJ_REFERENCE", f"Cannot create the persistent view {view} because it reads the "
-                              f"temporary view {names.quote(parts[-1])}. Save that as a table, or use CREATE TEMPORARY VIEW.")
-        clause = parts[-1:] if parts[-1].startswith(lookup.OPTIONS_PREFIX) else []
-        table = lookup.locate(request, parts[:len(parts) - len(clause)])
-        if table and table.name == view:
-            raise names.error("RECURSIVE_VIEW", f"The view {view} would read itself. Give the new view another name.")
-        if table and table.query:
-            complete_names(request, view, table.query, is_outer=False)
-        if table:
-            parts = [*([table.format, str(table.location)] if table.kind == "path" else table.name.parts), *clause]
-        return ".".join(map(names.quote, parts))
+def complete_name(request: Request, view: Name, parts: list[str]) -> str:
+    """The name of a table that a view reads. It depends neither on the current database nor on temporary views."""
+    if lookup.is_temporary(request, parts):
+        raise names.error("INVALID_TEMP_OBJ_REFERENCE", f"Cannot create the persistent view {view} because it reads the "
+                          f"temporary view {names.quote(parts[-1])}. Save that as a table, or use CREATE TEMPORARY VIEW.")
 
-    return with_tables(query, replace)
+    if not (table := lookup.locate(request, parts)):
+        return quoted(*parts)
+    return quoted(table.format, str(table.location)) if table.kind == "path" else str(table.name)
 
 
-def create(request: Any, view: Table, columns: list[tuple[str, str | None]], if_exists: str) -> None:
+def create(request: Request, view: Table, template: ViewQuery, columns: list[tuple[str, str | None]], if_exists: str) -> None:
     """`columns` has the optional names and comments, and `if_exists` is as in `creation.accepts`."""
     name, warehouse = view.name, Warehouse(request)
     if name.catalog != SESSION_CATALOG:
@@ -44,8 +37,9 @@ def create(request: Any, view: Table, columns: list[tuple[str, str | None]], if_
             return
         if old and old.kind != "view":
             raise names.error("EXPECT_VIEW_NOT_TABLE.NO_ALTERNATIVE", f"{name} is a table, which a view cannot replace.")
-        query = complete_names(request, name, str(view.query))
-        found = request.sql(query).schema
+
+        query = filled(template, [complete_name(request, name, parts) for parts in template["placeholders"]])
+        found = request.frame(lookup.named(name, request.relation(request.sql(query)))).schema
         columns = columns or [(field.name, field.metadata.get("comment")) for field in found]
         if len(columns) != len(found):
             reason = "NOT_ENOUGH" if len(found) < len(columns) else "TOO_MANY"

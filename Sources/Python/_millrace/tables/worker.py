@@ -3,13 +3,13 @@
 The words are the entries of a `Request`. The bytes are a message of Spark Connect:
 
     Request   T Read                        look up a named table
-              Q Relation                    run a SQL statement
+              Q WithRelations               run a parsed statement, whose JSON is in the root's extension
               K Catalog                     run a method of spark.catalog
               R Relation                    run or expand a relation of a plugin
               C Command                     run a write to a table, a merge, or a command of a plugin
               S WriteStreamOperationStart   replace its table by a format and its options
     Response  S length state message        the session's new state, and a Relation or the changed stream
-              S length state                the server should continue as if there were no permanent tables
+              S length state                there is no result, or the request does not concern a permanent table
               E kind message                the request has failed
 """
 from __future__ import annotations
@@ -28,7 +28,7 @@ from _millrace.spark.udf.worker import describe
 from _millrace.stores.errors import StoreError, failure
 
 # Each request's message, and the module and the function that get a Request and that message.
-HANDLERS = {b"T": ("Read", "lookup", "read_table"), b"Q": ("Relation", "statements", "run_statement"),
+HANDLERS = {b"T": ("Read", "lookup", "read_table"), b"Q": ("WithRelations", "statements", "run_statement"),
             b"K": ("Catalog", "catalog_calls", "run_call"), b"R": ("Relation", "delta_api", "run_relation"),
             b"C": ("Command", "commands", "run_command"), b"S": ("WriteStreamOperationStart", "commands", "resolve_stream")}
 # The server's own errors keep their kinds.

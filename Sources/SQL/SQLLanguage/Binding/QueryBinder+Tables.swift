@@ -1,7 +1,9 @@
 // The FROM clause: tables, joins and table functions.
 extension QueryBinder {
     func source(_ table: TableSyntax) throws(ScriptError) -> Source {
-        if let own = try dialect.source(table, in: self) { return try aliased(own, as: table) }
+        if let own = try dialect.source(table, in: self) {
+            return try aliased(withCharLengths(own), as: table)
+        }
         let result: Source
         switch table.kind {
         case .named(_, asOf: let time?):
@@ -54,7 +56,10 @@ extension QueryBinder {
     ) throws(ScriptError) -> [Scope.Column] {
         guard let alias = table.alias else { return columns }
         var columns = columns.filter { !$0.isMerged }
-        for index in columns.indices { columns[index].table = alias.text }
+        for index in columns.indices {
+            columns[index].table = alias.text
+            columns[index].namespace = []
+        }
         guard !table.columnAliases.isEmpty else { return columns }
         let visible = columns.indices.filter { !columns[$0].isHidden }
         try Scope.check(table.columnAliases, of: alias, count: visible.count)
@@ -145,11 +150,14 @@ extension QueryBinder {
                     try dialect.joinColumn(named: name, in: scope)
                 }
                 let (pair, kept) = (sides.map(\.value), sides[kind == .right ? 1 : 0])
-                conditions.append(try Functions.resolve("=", pair, in: catalog.settings))
+                let keys = try CharPadding(settings: catalog.settings)
+                    .padded(pair, lengths: sides.map(\.charLength))
+                conditions.append(try Functions.resolve("=", keys, in: catalog.settings))
                 let value =
                     kind == .full
                     ? try Functions.resolve("COALESCE", pair, in: catalog.settings) : kept.value
-                merged.append(Scope.Column(name: kept.name, value: value))
+                let length = kind == .full ? nil : kept.charLength
+                merged.append(Scope.Column(name: kept.name, value: value, charLength: length))
             } catch { throw error.located(at: name.position) }
         }
         var others = left.columns + right.columns

@@ -9,6 +9,10 @@ struct Scope {
         var isHidden = false
         /// Whether `USING` has merged it with another column, so that its name needs its table.
         var isMerged = false
+        /// The catalog and the database of a table of Spark that has no alias.
+        var namespace: [String] = []
+        /// The length of a `CHAR` column of Spark.
+        var charLength: Int?
     }
 
     let columns: [Column]
@@ -28,13 +32,30 @@ struct Scope {
     func find(
         _ parts: [Identifier]
     ) throws(ScriptError) -> (column: Column, fields: ArraySlice<Identifier>)? {
-        let qualified = parts.dropFirst().first.flatMap(columns(named:))?
-            .filter { dialect.matches($0.table, parts[0].text) }
-        let length = qualified?.isEmpty == false ? 2 : 1
-        let found = length == 2 ? qualified : columns(named: parts[0])?.filter { !$0.isMerged }
-        guard let found, let first = found.first else { return nil }
+        // The longest qualifier wins.
+        var length = parts.count
+        var found: [Column] = []
+        while length > 1 {
+            let qualifier = parts.prefix(length - 1)
+            found = columns(named: parts[length - 1])?.filter { has(qualifier, $0) } ?? []
+            if !found.isEmpty { break }
+            length -= 1
+        }
+        if found.isEmpty { found = columns(named: parts[0])?.filter { !$0.isMerged } ?? [] }
+
+        guard let first = found.first else { return nil }
         try dialect.checkUnambiguous(Array(parts.prefix(length)), among: found)
         return (first, parts.dropFirst(length))
+    }
+
+    /// Whether a qualifier such as `shop.orders` names the table of a column.
+    private func has(_ qualifier: ArraySlice<Identifier>, _ column: Column) -> Bool {
+        guard let last = qualifier.last, dialect.matches(column.table, last.text) else {
+            return false
+        }
+        return column.namespace.suffix(qualifier.count - 1).elementsEqual(qualifier.dropLast()) {
+            dialect.matches($0, $1.text)
+        }
     }
 
     /// The column with an unqualified name.
@@ -46,8 +67,7 @@ struct Scope {
     /// The columns of `*` or `table.*`; none if the qualifier is not the name of a table.
     func columns(ofStar qualifier: [Identifier]) -> [Column] {
         columns.filter {
-            !$0.isHidden && qualifier.count < 2
-                && (qualifier.isEmpty ? !$0.isMerged : dialect.matches($0.table, qualifier[0].text))
+            !$0.isHidden && (qualifier.isEmpty ? !$0.isMerged : has(qualifier[...], $0))
         }
     }
 

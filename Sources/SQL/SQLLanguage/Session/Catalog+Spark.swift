@@ -1,13 +1,18 @@
 /// The tables and Python functions that Spark SQL can use.
 package protocol SparkCatalog {
-    /// A temporary view, whose name ignores letter case; nil if there is none.
-    func view(named name: String) throws(ScriptError) -> Relation?
+    /// A view or a permanent table, with the parts of its complete name that precede its own.
+    /// - Parameter version: The read option of a clause `AS OF`.
+    func table(named name: String, version: SQLOption?) throws(ScriptError) -> (
+        relation: Relation, namespace: [String]
+    )?
     /// The BIGINT column `id`. The step is not 0.
     func range(start: Int64, end: Int64, step: Int64) throws(ScriptError) -> Relation
     /// A function of `udf.register`, whose name ignores letter case; nil if there is none.
     func function(named name: String) -> PythonFunction?
     /// The hidden column `_metadata`; nil unless the rows come from files.
     func metadataColumn(of relation: Relation) -> BoundExpression?
+    /// The length of each column that is a `CHAR`. It may be empty if there is none.
+    func charLengths(of relation: Relation) -> [Int?]
     /// The catalog and the parts of the database's name after `USE`; empty before.
     var currentNamespace: [String] { get }
 }
@@ -15,6 +20,7 @@ package protocol SparkCatalog {
 extension SparkCatalog {
     package func metadataColumn(of relation: Relation) -> BoundExpression? { nil }
     package func function(named name: String) -> PythonFunction? { nil }
+    package func charLengths(of relation: Relation) -> [Int?] { [] }
     package var currentNamespace: [String] { [] }
 
     /// The value of `current_database()` and the like after `USE`; nil for other functions.

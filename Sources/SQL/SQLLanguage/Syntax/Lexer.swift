@@ -3,6 +3,12 @@ package struct Token: Sendable {
     /// The class of a token.
     package enum Kind: Sendable { case word, quotedName, string, hexString, number, symbol, end }
 
+    /// Where a token comes from: the text, an `IDENTIFIER` clause, or `Parser.boundArguments`.
+    enum Origin: Equatable, Sendable {
+        case source, identifier
+        case argument(Int)
+    }
+
     package var kind: Kind
     /// Without quotes and escapes.
     package var text: String
@@ -13,6 +19,7 @@ package struct Token: Sendable {
     package var range: Range<Int>
     /// The texts of the hints `/*+ … */` before the token.
     var hints: [Identifier] = []
+    var origin = Origin.source
 }
 
 /// Splits a script into tokens. Comments and a byte order mark are skipped.

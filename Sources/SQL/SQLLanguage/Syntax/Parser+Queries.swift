@@ -33,6 +33,8 @@ extension Parser {
     func query() throws(ScriptError) -> QuerySyntax {
         try nested { () throws(ScriptError) in
             if sees("WITH", "RECURSIVE") { throw unsupported("WITH RECURSIVE") }
+            let outerNames = commonTableNames
+            defer { commonTableNames = outerNames }
             let with = accept("WITH") ? try list(commonTable) : []
             if !with.isEmpty, sees("INSERT") {
                 throw unsupported("WITH before INSERT", "write INSERT INTO t WITH …")
@@ -60,10 +62,11 @@ extension Parser {
         }
     }
 
-    private func commonTable() throws(ScriptError) -> ViewSyntax {
+    func commonTable() throws(ScriptError) -> ViewSyntax {
         let name = try name()
         let columns = sees("(") && !(isSpark && seesEnclosedQuery) ? try names() : []
         if isSpark { accept("AS") } else { try expect("AS") }
+        defer { commonTableNames.append(name.text.lowercased()) }
         return ViewSyntax(name: name, columns: columns, query: try enclosedQuery())
     }
 

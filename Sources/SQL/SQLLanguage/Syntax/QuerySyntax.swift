@@ -23,6 +23,10 @@ package struct QuerySyntax: Sendable {
     package var order: [OrderSyntax] = []
     package var limit: Int64?
     package var offset: Int64?
+    /// The keys of Spark's `DISTRIBUTE BY` or `CLUSTER BY`.
+    package var distribution: [ExpressionSyntax] = []
+    /// Whether `order` comes from Spark's `SORT BY`.
+    package var sortsWithinPartitions = false
 }
 
 /// A named query: a view, or an item of `WITH`.
@@ -92,7 +96,7 @@ package struct TableSyntax: Sendable {
     package var columnAliases: [Identifier] = []
     /// Whether a query has `LATERAL`, or a function has `LATERAL VIEW`.
     package var isLateral = false
-    /// From an OPTIONS hint after a name.
+    /// From an OPTIONS hint after a name, or from Spark's `VERSION AS OF` and `TIMESTAMP AS OF`.
     package var options: [SQLOption] = []
 }
 

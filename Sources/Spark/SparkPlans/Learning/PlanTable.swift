@@ -26,7 +26,7 @@ package struct PlanTable {
         self.analysis = analysis
         self.frame =
             visible.count == frame.relation.fields.count
-            ? frame : try analysis.copy(visible, of: frame).following(frame)
+            ? frame : try analysis.copy(visible, of: frame)
     }
 
     package var dataFrame: DataFrame { frame.dataFrame }
@@ -103,9 +103,10 @@ package struct PlanTable {
         return try step(Frame(rows, columns: columns.map { Frame.Column($0.field) }))
     }
 
-    /// Removes a column that held an intermediate result.
-    package func dropping(_ name: String) throws -> PlanTable {
-        try step(try analysis.copy(frame.visible.filter { frame.name($0) != name }, of: frame))
+    /// Removes the columns that held intermediate results.
+    package func dropping(_ dropped: Set<String>) throws -> PlanTable {
+        let kept = frame.visible.filter { !dropped.contains(frame.name($0)) }
+        return try step(try analysis.copy(kept, of: frame))
     }
 
     package func keeping(where condition: BoundExpression) throws -> PlanTable {
@@ -117,7 +118,7 @@ package struct PlanTable {
 
     /// The result of a query that reads this table as `__THIS__`.
     package func query(_ text: String) throws -> PlanTable {
-        guard case .query(let query) = try Parser.sparkStatement(text, parameters: .init()) else {
+        guard case .query(let query) = try Parser.sparkStatement(text, evaluator: analysis) else {
             throw SparkError(.analysis, "the statement must be a SELECT that reads __THIS__")
         }
         return try PlanTable(
@@ -130,7 +131,7 @@ package struct PlanTable {
     }
 
     private func step(_ next: Frame) throws -> PlanTable {
-        try PlanTable(next.following(frame), in: analysis)
+        try PlanTable(next, in: analysis)
     }
 }
 

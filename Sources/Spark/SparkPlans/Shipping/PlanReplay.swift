@@ -84,7 +84,7 @@ package struct PlanReplay {
         switch kind {
         case .bound: return .bound(BoundFrame(try analysis.frame(plan), of: plan, in: analysis))
         case .viewQuery:
-            guard case .createView(let syntax, _) = try analysis.statement(of: plan) else {
+            guard let syntax = try analysis.statement(of: plan)?.temporaryView else {
                 throw PlanTape.mismatch
             }
             return .viewQuery(syntax)

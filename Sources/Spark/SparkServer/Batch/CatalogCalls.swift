@@ -30,6 +30,8 @@ struct CatalogCalls {
         case .databaseExists:
             let name = choice.body(as: Proto.DatabaseExists.self).string(.dbName)
             return LocalTable(name?.lowercased() == Self.database)
+        case .listFunctions:
+            return functions(matching: choice.body(as: Proto.ListFunctions.self).string(.pattern))
         case .currentCatalog: return LocalTable(text: Self.catalog)
         case .setCurrentCatalog:
             let name = choice.body(as: Proto.SetCurrentCatalog.self).string(.catalogName)
@@ -102,16 +104,23 @@ struct CatalogCalls {
             persisted.remove(table.relation)
         case .clearCache: persisted.removeAll()
         case .refreshTable:
-            let table = try frame(choice.body(as: Proto.RefreshTable.self).string(.tableName))
-            let scanned = table.relation.scannedTables
-            for table in scanned { table.files?.refresh() }
-            session.server.refreshPersisted(reading: scanned.contains)
+            refresh(try frame(choice.body(as: Proto.RefreshTable.self).string(.tableName)))
         case .refreshByPath:
-            let path = choice.body(as: Proto.RefreshByPath.self).string(.path) ?? ""
-            session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
+            refresh(path: choice.body(as: Proto.RefreshByPath.self).string(.path) ?? "")
         default: return nil
         }
         return LocalTable()
+    }
+
+    /// Lists the files of a table again, and discards the cached rows that come from them.
+    func refresh(_ table: DataFrame) {
+        let scanned = table.relation.scannedTables
+        for table in scanned { table.files?.refresh() }
+        session.server.refreshPersisted(reading: scanned.contains)
+    }
+
+    func refresh(path: String) {
+        session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
     }
 
     private static func refusal(_ choice: ProtoChoice<Proto.Catalog>) -> SparkError {
@@ -119,8 +128,7 @@ struct CatalogCalls {
         let method = choice.field.map { "\($0)" } ?? "call \(choice.number)"
         let advice =
             switch choice.field {
-            case .listFunctions, .getFunction, .functionExists:
-                "see the manual for the list of functions"
+            case .getFunction, .functionExists: "use catalog.listFunctions"
             default: "use createOrReplaceTempView and dropTempView"
             }
         return .unsupported("catalog.\(method)", instead: advice)
@@ -189,6 +197,17 @@ struct CatalogCalls {
                 let flags = [field.nullability.isNullable, false, false, false]
                 return [.string(field.name), .null, .string(field.type.sparkName)]
                     + flags.map(SQLValue.boolean)
+            })
+    }
+
+    private func functions(matching pattern: String?) -> LocalTable {
+        LocalTable(
+            [
+                "name": .string, "catalog": .string, "namespace": .array(.string),
+                "description": .string, "className": .string, "isTemporary": .boolean,
+            ],
+            session.planner.functionNames.filter { $0.matches(pattern) }.map { name in
+                [SQLValue.string(name), .null, .null, .null, .null, .boolean(true)]
             })
     }
 

@@ -11,20 +11,16 @@ extension PlanExecution {
         _ frame: DataFrame, as format: FileFormat, _ request: ProtoMessage<Proto.WriteOperation>,
         options: [String: String]
     ) throws(SparkError) {
-        guard ![.sortColumnNames, .bucketBy, .clusteringColumns].contains(where: request.has) else {
-            throw .unsupported(
-                "bucketBy, sortBy and clusterBy",
-                instead: "use partitionBy, and orderBy before write")
-        }
-        let (rows, count, hasKey) = frame.partitioned(in: session.data)
+        let parts = try session.planner.partitioned(frame)
         let write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
             flags: frame.schema.map(\.nullability),
-            partitionBy: request.strings(.partitioningColumns), division: (count, hasKey),
+            partitionBy: request.strings(.partitioningColumns),
+            division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
         try write.run(
             mode: request.saveMode, isCancelled: { operation.isCancelled }
-        ) { () throws(SparkError) in try session.data.rows(of: rows, order: .rows) }
+        ) { () throws(SparkError) in try session.data.rows(of: parts.rows, order: .rows) }
         let path = request.string(.path) ?? options["path"] ?? ""
         session.server.refreshPersisted { FileTable.isRead(by: $0, below: path) }
     }
@@ -55,14 +51,11 @@ extension StreamingQuery.Sink {
                     + "support the output mode \(mode); use append, or overwrite the files in "
                     + "foreachBatch")
         }
-        guard !request.has(.clusteringColumnNames) else {
-            throw .unsupported("clusterBy", instead: "use partitionBy")
-        }
         let write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
             flags: frame.schema.map(\.nullability),
             partitionBy: request.strings(.partitioningColumnNames),
-            division: (frame.partitioned(in: session.data).count, false),
+            division: (try session.planner.partitioned(frame).count, false),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
         return .external(try FileStreamSink(write))
     }

@@ -13,6 +13,7 @@ final class ErrorReporter: Sendable {
     func status(of error: SparkError) -> GRPCStatus {
         var metadata = ["classes": "[\"\(error.javaClass)\"]"]
         metadata["errorClass"] = error.condition
+        metadata["sqlState"] = error.sqlState
         if error.message.utf8.count > Self.inlineBytesMax {
             let id = randomUUID()
             recent.withLock { $0 = $0.suffix(31) + [(id, error)] }
@@ -66,7 +67,7 @@ extension SparkError {
     private var classOfCondition: String? {
         switch condition?.prefix(while: { $0 != "." }) {
         case "PARSE_SYNTAX_ERROR", "PARSE_EMPTY_STATEMENT", "UNSUPPORTED_DATATYPE",
-            "INVALID_TYPED_LITERAL":
+            "INVALID_TYPED_LITERAL", "DUPLICATE_CLAUSES":
             Self.parseClass
         case "DIVIDE_BY_ZERO", "REMAINDER_BY_ZERO", "INTERVAL_DIVIDED_BY_ZERO", "CAST_OVERFLOW",
             "ARITHMETIC_OVERFLOW", "BINARY_ARITHMETIC_OVERFLOW", "INTERVAL_ARITHMETIC_OVERFLOW",

@@ -1,10 +1,11 @@
+internal import MillraceFormats
 internal import SQLLanguage
 internal import SparkPlans
 internal import SparkWire
 
 // Decides which requests concern permanent tables.
 extension Session {
-    private var hasTables: Bool { data.catalog.isInUse(data.config) }
+    var hasTables: Bool { data.catalog.isInUse(data.config) }
 
     private func ask(_ operation: Unicode.Scalar, _ message: ArraySlice<UInt8>) throws(SparkError)
         -> [UInt8]?
@@ -15,27 +16,25 @@ extension Session {
         _ = try ask("C", command.encoded)
     }
 
-    /// Runs a statement that concerns permanent tables.
-    /// - Parameter parsed: What the server's own parser has made of it.
-    /// - Returns: its encoded relation; nil for other statements.
-    func tableResult(
-        of input: ProtoMessage<Proto.Relation>, parsed: Result<SparkStatement?, SparkError>
+    /// Runs a statement on permanent tables.
+    /// - Parameter input: The relation that it was parsed from, with the DataFrames that it names.
+    /// - Returns: the encoded relation of its result; nil if it has none.
+    func runOnTables(
+        _ statement: TableStatement, from input: ProtoMessage<Proto.Relation>
     ) throws(SparkError) -> [UInt8]? {
-        let wrapper = try input.message(.withRelations, as: Proto.WithRelations.self)
-        let root = try wrapper?.child(.root) ?? input
-        let text = try root.message(.sql, as: Proto.SQL.self)?.string(.query) ?? ""
-        let words = text.uppercased().split { !$0.isLetter }
-        switch parsed {
-        case .success(.showTables), .success(.showViews), .success(.describe), .success(.dropView):
-            guard hasTables || text.contains(".") else { return nil }
-        case .success: return nil
-        case .failure:
-            let changesOrTravels = words.contains("OF") || words.contains("INTO")
-            guard changesOrTravels || !["SELECT", "WITH", nil].contains(words.first) else {
-                return nil
-            }
+        let writer = JSONWriter()
+        try reportingErrors { try writer.encode(statement) }
+        let json = writer.withBytes { Array($0) }
+
+        var request = MessageWriter<Proto.WithRelations>()
+        request.add(.root, as: Proto.Relation.self) { root in
+            root.add(.extension, as: Google.AnyMessage.self) { $0.add(.value, bytes: json) }
         }
-        return try ask("Q", input.encoded)
+        let wrapper = try input.child(.withRelations, as: Proto.WithRelations.self)
+        for reference in try wrapper.messages(.references, as: Proto.Relation.self) {
+            request.add(.references, bytes: Array(reference.encoded))
+        }
+        return try ask("Q", request.bytes[...])
     }
 
     /// Runs a method of `spark.catalog`; nil if `CatalogCalls` should.

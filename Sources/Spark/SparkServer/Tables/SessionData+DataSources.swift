@@ -93,19 +93,19 @@ extension PlanExecution {
     func write(
         _ frame: DataFrame, to target: DataSourceCall, _ request: ProtoMessage<Proto.WriteOperation>
     ) throws(SparkError) {
-        guard ![.sortColumnNames, .bucketBy, .clusteringColumns].contains(where: request.has) else {
-            throw .unsupported(
-                "bucketBy, sortBy and clusterBy",
-                instead: "use partitionBy, and orderBy before write")
-        }
         var call = target
         call.add("PATH", request.string(.path).map { [$0] } ?? [])
         call.add("PARTITION", request.strings(.partitioningColumns))
         call["MODE"] = request.saveMode == .errorIfExists ? "error" : "\(request.saveMode)"
-        let rows = try session.data.rows(of: frame, order: .rows)
-        // One partition keeps the rows of each key together.
-        let (_, count, hasKey) = frame.partitioned(in: session.data)
-        (call["ROWS"], call["PARTS"]) = ("\(rows.count)", "\(hasKey ? 1 : max(count, 1))")
+
+        // A store chooses its own files.
+        let parts =
+            call.store == nil
+            ? try session.planner.partitioned(frame) : PartitionedFrame(rows: frame)
+        let result = try session.data.rows(of: parts.rows, order: .rows)
+        let (rows, sizes) = try RowDivision(result, as: parts).grouped()
+        call["SIZES"] = sizes.map { "\($0)" }.joined(separator: " ")
+
         try PythonFormat(call, schema: frame.schema, isStream: false, in: session.server.queries)
             .write(rows) { [operation] in operation.isCancelled }
         let path = call["PATH 0"] ?? call["path"]

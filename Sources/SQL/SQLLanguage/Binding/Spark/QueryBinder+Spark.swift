@@ -2,16 +2,22 @@
 extension QueryBinder {
     var isSpark: Bool { catalog.settings.dialect == .spark }
 
-    func sparkView(named name: Identifier) throws(ScriptError) -> Source {
-        var relation = commonTables[dialect.folded(name.text)]
-        if relation == nil { relation = try catalog.spark?.view(named: name.text) }
-        guard let relation else {
+    func sparkView(named name: Identifier, version: SQLOption?) throws(ScriptError) -> Source {
+        let ownName = name.text.split(separator: ".").last.map(String.init)
+        if let relation = commonTables[dialect.folded(name.text)] {
+            guard version == nil else { throw ScriptError.timeTravel(on: name.text) }
+            return Source(relation, table: ownName)
+        }
+
+        guard let table = try catalog.spark?.table(named: name.text, version: version) else {
             throw ScriptError(
                 "[TABLE_OR_VIEW_NOT_FOUND] The table or view \(name.text.quotedName) cannot be "
                     + "found. Check the spelling, or create it with createOrReplaceTempView().",
                 at: name.position)
         }
-        return Source(relation, table: name.text.split(separator: ".").last.map(String.init))
+        var source = Source(table.relation, table: ownName)
+        for index in source.columns.indices { source.columns[index].namespace = table.namespace }
+        return source
     }
 
     /// Copies of one column get the same value, so that their name is not ambiguous.
@@ -86,5 +92,14 @@ extension QueryBinder {
             Scope.Column(table: table.alias?.text, name: $0, value: $1)
         }
         return Source(binder.rows.relation, columns: input.columns + columns)
+    }
+}
+
+extension ScriptError {
+    /// The error for `AS OF` after a name that is not that of a permanent table.
+    package static func timeTravel(on name: String) -> ScriptError {
+        ScriptError(
+            "[UNSUPPORTED_FEATURE.TIME_TRAVEL] The feature is not supported: Time travel on the "
+                + "relation \(name.quotedName). Only Delta and Iceberg tables keep their versions.")
     }
 }

@@ -18,6 +18,7 @@ extension Lexer {
         }
         if isDigit(peek()) || sees(".") && isDigit(peek(1)) {
             let first = index
+            let beforeDot = sees(".") ? self : nil
             skipDigitsAndExponent()
             let (end, isWhole) = (index, bytes[first..<index].allSatisfy(isDigit))
             while seesWordByte { advance() }
@@ -25,6 +26,12 @@ extension Lexer {
             let suffixes = ["", "D", "F", "BD"] + (isWhole ? ["L", "S", "Y"] : [])
             if suffixes.contains(suffix) { return (.number, nil) }
             guard bytes[first..<end].contains(46) else { return (.word, nil) }
+            // In `shop.2024_orders`, the dot separates two names.
+            if let beforeDot {
+                self = beforeDot
+                advance()
+                return (.symbol, nil)
+            }
             throw ScriptError("a fraction takes only the suffix D, F or BD", at: position)
         }
         guard !seesWordByte,

@@ -77,23 +77,6 @@ extension Parser {
         return nil
     }
 
-    private func parameter() throws(ScriptError) -> ExpressionSyntax {
-        let position = current.position
-        let name = take().keyword == ":" ? try anyName("a parameter name").text : nil
-        if name == nil { usedParameters += 1 }
-        let value =
-            if let name {
-                parameterValues.named[name]
-            } else {
-                parameterValues.positional.dropFirst(usedParameters - 1).first
-            }
-        if let value { return value }
-        throw ScriptError(
-            "[UNBOUND_SQL_PARAMETER] Found the unbound parameter: "
-                + "\(name ?? "number \(usedParameters)"). Pass its value with "
-                + "spark.sql(text, args=…).", at: position)
-    }
-
     /// Parses `*`, `table.*` or `struct.*`, with an optional `EXCEPT`, if one comes next.
     private func star() throws(ScriptError) -> ExpressionSyntax? {
         var length = 0

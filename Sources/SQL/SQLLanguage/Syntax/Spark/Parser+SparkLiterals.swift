@@ -23,7 +23,7 @@ extension Parser {
         return operation("TYPED LITERAL", [cast], at: position)
     }
 
-    private func adjacentStrings() -> String {
+    func adjacentStrings() -> String {
         var result = ""
         while current.kind == .string { result += take().text }
         return result

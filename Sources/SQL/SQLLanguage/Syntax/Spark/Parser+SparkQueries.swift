@@ -35,9 +35,13 @@ extension Parser {
 
     /// A name such as `global_temp.people`, with its parts joined by dots.
     func sparkTableName() throws(ScriptError) -> Identifier {
-        var result = try name("a table name")
-        while accept(".") { result.text += ".\(try anyName().text)" }
-        return result
+        guard isName(current) else { throw expected("a table name") }
+        let start = index
+        let parts = try nameParts()
+        if parts.count > 1 || !commonTableNames.contains(parts[0].lowercased()) {
+            tableReferences.append((start..<index, parts))
+        }
+        return Identifier(parts.joined(separator: "."), at: tokens[start].position)
     }
 
     /// An expression with optional aliases.
@@ -61,7 +65,7 @@ extension Parser {
     }
 
     /// A table's name as a query.
-    func wholeTable() throws(ScriptError) -> QuerySyntax {
+    private func wholeTable() throws(ScriptError) -> QuerySyntax {
         let position = current.position
         let kind = TableSyntax.Kind.named(try sparkTableName(), asOf: nil)
         return allColumns(of: TableSyntax(kind: kind, position: position))
@@ -102,10 +106,11 @@ extension Parser {
         return ExpressionSyntax(.star([], except: [[word]]), at: take().position)
     }
 
-    /// Parses the clauses after a query's body. A batch query has one partition, so `SORT BY` and
-    /// `CLUSTER BY` order all rows.
+    /// Parses the clauses after a query's body. `SORT BY` and `CLUSTER BY` order all rows.
     func sparkOrganization(of query: inout QuerySyntax) throws(ScriptError) {
-        if accept("DISTRIBUTE", "BY") { _ = try list(expression) }
+        if accept("DISTRIBUTE", "BY") { query.distribution = try list(expression) }
+        let clusters = sees("CLUSTER", "BY")
+        query.sortsWithinPartitions = sees("SORT", "BY")
         if accept("ORDER", "BY") || accept("SORT", "BY") || accept("CLUSTER", "BY") {
             if let all = everyColumn() {
                 query.order = [try direction(of: all)]
@@ -113,6 +118,7 @@ extension Parser {
                 query.order = try list(orderItem)
             }
         }
+        if clusters { query.distribution = query.order.map(\.expression) }
         if accept("LIMIT"), !accept("ALL") { query.limit = try rowCount("LIMIT") }
         if accept("OFFSET") { query.offset = try rowCount("OFFSET") }
     }
@@ -166,6 +172,9 @@ extension Parser {
             }
         } else {
             kind = .named(try sparkTableName(), asOf: nil)
+            if let version = try tableVersion() {
+                return TableSyntax(kind: kind, position: position, options: [version])
+            }
         }
         return TableSyntax(kind: kind, position: position, isLateral: isLateral)
     }

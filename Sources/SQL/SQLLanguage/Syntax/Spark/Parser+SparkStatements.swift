@@ -2,11 +2,13 @@
 extension Parser {
     /// Parses one statement, which may end with semicolons.
     package static func sparkStatement(
-        _ text: String, parameters: SparkParameters = SparkParameters()
+        _ text: String, parameters: SparkParameters = SparkParameters(),
+        evaluator: (any SparkEvaluator)? = nil
     ) throws(ScriptError) -> SparkStatement {
         if let statement = sparkSetting(text) { return statement }
         return try parsingSpark(text) { parser throws(ScriptError) in
-            parser.parameterValues = parameters
+            parser.evaluator = evaluator
+            try parser.bindTokens(parameters)
             let statement = try parser.sparkStatement()
             while parser.accept(";") {}
             return statement
@@ -14,8 +16,14 @@ extension Parser {
     }
 
     /// Parses an item of a select list. The result can be `.star` or `.alias`.
-    package static func sparkExpression(_ text: String) throws(ScriptError) -> ExpressionSyntax {
-        try parsingSpark(text) { parser throws(ScriptError) in try parser.sparkItem() }
+    package static func sparkExpression(
+        _ text: String, evaluator: (any SparkEvaluator)? = nil
+    ) throws(ScriptError) -> ExpressionSyntax {
+        try parsingSpark(text) { parser throws(ScriptError) in
+            parser.evaluator = evaluator
+            try parser.bindTokens(SparkParameters())
+            return try parser.sparkItem()
+        }
     }
 
     /// Splits a column or table name at the dots that are not in backticks.
@@ -79,17 +87,13 @@ extension Parser {
         return .set(key: key, value: parts.dropFirst().first)
     }
 
-    private var seesSparkQuery: Bool {
-        ["SELECT", "WITH", "VALUES", "TABLE", "("].contains(current.keyword)
-    }
-
     private func sparkStatement() throws(ScriptError) -> SparkStatement {
+        if sees("WITH"), !sees("WITH", "RECURSIVE") { return try statementWithCommonTables() }
         if seesSparkQuery { return .query(try query()) }
+        if let statement = try definitionStatement() { return .table(statement) }
+        if let statement = try changeStatement() { return .table(statement) }
+        if let statement = try cacheStatement() { return statement }
         if accept("CREATE") { return try sparkView() }
-        if accept("DROP", "VIEW") || accept("DROP", "TABLE") {
-            let ifExists = accept("IF", "EXISTS")
-            return .dropView(try sparkTableName(), ifExists: ifExists)
-        }
         if accept("SET", "TIME", "ZONE") {
             let key = "spark.sql.session.timeZone"
             if sees("INTERVAL") {
@@ -97,19 +101,8 @@ extension Parser {
             }
             return accept("LOCAL") ? .reset(key: key) : .set(key: key, value: try string("a zone"))
         }
-        if sees("SHOW", "TABLES") || sees("SHOW", "VIEWS") {
-            let isTables = peek(1).keyword == "TABLES"
-            index += 2
-            if sees("IN") || sees("FROM") { throw unsupported("A database", "omit its name") }
-            let pattern = accept("LIKE") || current.kind == .string ? try string("a pattern") : nil
-            return isTables ? .showTables(pattern: pattern) : .showViews(pattern: pattern)
-        }
-        if accept("DESCRIBE") || accept("DESC") {
-            if !accept("QUERY") { accept("TABLE") }
-            if seesSparkQuery { return .describe(try query()) }
-            if peek(1).kind == .word { _ = accept("EXTENDED") || accept("FORMATTED") }
-            return .describe(try wholeTable())
-        }
+        if accept("SHOW") { return try showStatement() }
+        if accept("DESCRIBE") || accept("DESC") { return try describeStatement() }
         if accept("EXPLAIN") {
             _ = accept("EXTENDED") || accept("FORMATTED") || accept("COST") || accept("CODEGEN")
             return .explain(try query())
@@ -117,8 +110,55 @@ extension Parser {
         guard let advice = Self.sparkStatementAdvice[current.keyword] else {
             throw expected("a statement")
         }
-        let namesObject = ["SHOW", "DROP", "SET"].contains(current.keyword)
+        let namesObject = ["ALTER", "ANALYZE", "DROP", "SET"].contains(current.keyword)
         throw unsupported(current.keyword + (namesObject ? " \(peek(1).keyword)" : ""), advice)
+    }
+
+    private func statementWithCommonTables() throws(ScriptError) -> SparkStatement {
+        let start = index
+        try expect("WITH")
+        let with = try list(commonTable)
+        if sees("INSERT") || sees("MERGE") {
+            return .table(try insertOrMerge(with: try boundText(in: start..<index)))
+        }
+
+        guard !sees("WITH") else { throw expected("SELECT") }
+        var result = try query()
+        result.with = with
+        return .query(result)
+    }
+
+    /// Parses a statement on cached rows if one comes next.
+    private func cacheStatement() throws(ScriptError) -> SparkStatement? {
+        if accept("CLEAR", "CACHE") { return .clearCache }
+        if accept("UNCACHE", "TABLE") {
+            let ifExists = accept("IF", "EXISTS")
+            return .uncache(try nameParts(), ifExists: ifExists)
+        }
+        if accept("REFRESH") {
+            if current.kind == .string { return .refreshPath(adjacentStrings()) }
+            accept("TABLE")
+            return .refreshTable(try nameParts())
+        }
+        guard accept("CACHE") else { return nil }
+
+        let isLazy = accept("LAZY")
+        try expect("TABLE")
+        let position = current.position
+        let name = try nameParts()
+        let options = accept("OPTIONS") ? try propertyList() : []
+        let level = options.last { $0.key.lowercased() == "storagelevel" }?.value
+
+        var view: ViewSyntax?
+        if accept("AS") || seesSparkQuery {
+            guard name.count == 1 else {
+                throw ScriptError(
+                    "CACHE TABLE … AS creates a temporary view; remove the database from its name",
+                    at: position)
+            }
+            view = ViewSyntax(name: Identifier(name[0]), columns: [], query: try query())
+        }
+        return .cache(name, view: view, isLazy: isLazy, storageLevel: level)
     }
 
     private func sparkView() throws(ScriptError) -> SparkStatement {
@@ -127,7 +167,9 @@ extension Parser {
             let isTemporary = accept("TEMP") || accept("TEMPORARY")
             guard current.kind == .word else { throw expected("TEMPORARY VIEW") }
             let feature = "CREATE \(isTemporary ? "TEMPORARY " : "")\(current.keyword)"
-            throw unsupported(feature, Self.permanentTableAdvice)
+            let advice =
+                sees("FUNCTION") ? "spark.udf.register" : "CREATE TABLE or CREATE TEMP VIEW"
+            throw unsupported(feature, "use \(advice)")
         }
         var name = try name("a view name")
         if isGlobal { name.text = "global_temp.\(name.text)" }
@@ -141,28 +183,17 @@ extension Parser {
         return .createView(view, replaces: replaces)
     }
 
-    private static let permanentTableAdvice =
-        "statements cannot change permanent tables, views or databases; use CREATE TEMPORARY VIEW, "
-        + "or write a stream to a Kafka topic or, with toTable, to an Iceberg table"
-
     /// By the first word of a statement.
-    private static let sparkStatementAdvice: [String: String] = {
-        let cache = "use DataFrame.cache() and unpersist()"
-        var advice = [
-            "CACHE": cache, "UNCACHE": cache, "CLEAR": cache, "FROM": "start with SELECT",
-            "SHOW": "use SHOW TABLES, SHOW VIEWS or DESCRIBE", "SET": "use SET key=value",
-            "DECLARE": "pass values with spark.sql(text, args=…)",
-            "MERGE": "upsert with new.union(old).dropDuplicates(keys), or in your database",
-            "BEGIN": "call spark.sql() for each statement",
-            "EXECUTE": "call spark.sql() with the statement",
-        ]
-        for word in "INSERT UPDATE DELETE ALTER DROP USE TRUNCATE ANALYZE REFRESH LOAD MSCK"
-            .split(separator: " ")
-        {
-            advice[String(word)] = permanentTableAdvice
-        }
-        return advice
-    }()
+    private static let sparkStatementAdvice: [String: String] = [
+        "FROM": "start with SELECT", "SET": "use SET key=value",
+        "DECLARE": "pass values with spark.sql(text, args=…)",
+        "BEGIN": "call spark.sql() for each statement",
+        "EXECUTE": "call spark.sql() with the statement",
+        "ALTER": "use ALTER TABLE, ALTER VIEW or ALTER DATABASE",
+        "DROP": "use DROP TABLE, DROP VIEW or DROP DATABASE",
+        "ANALYZE": "remove it, because no plan uses statistics",
+        "LOAD": "use spark.read and DataFrame.write.insertInto()",
+    ]
 
     /// The error at the current token: a feature of Spark that is missing, or a syntax error.
     func sparkError(expecting what: String) -> ScriptError {
@@ -181,7 +212,8 @@ extension Parser {
             case .string, .hexString: "a string"
             default: "'\(current.text.prefix(60))'"
             }
+        let place = "line \(current.position.line), pos \(current.position.column - 1)"
         return ScriptError(
-            "Syntax error at or near \(found): expected \(what).", at: current.position)
+            "Syntax error at or near \(found): expected \(what) (\(place)).", at: current.position)
     }
 }

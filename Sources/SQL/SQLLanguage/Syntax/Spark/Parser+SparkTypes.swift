@@ -87,7 +87,10 @@ extension Parser {
         accept(":")
         var field = try sparkType()
         (field.name, field.nullability.isNullable) = (name.text, !accept("NOT", "NULL"))
-        if accept("COMMENT") { _ = try string("the comment") }
+        if accept("COMMENT") {
+            let comment = try string("the comment")
+            field.metadata = #"{"comment":\#(comment.quotedJSON)}"#
+        }
         return field
     }
 
