@@ -42,7 +42,7 @@ package final class FramePlanner: Sendable {
     package init(environment: any FrameEnvironment) { self.environment = environment }
 
     /// - Parameter added: views that the session does not have yet.
-    private func analysis(adding added: [String: View] = [:]) -> Analysis {
+    func analysis(adding added: [String: View] = [:]) -> Analysis {
         let all = visibleViews.merging(Self.globalViews.all()) { own, _ in own }
         let context = Analysis.Context(
             settings: environment.settings, impliedANSI: environment.impliedANSI,
@@ -81,8 +81,11 @@ package final class FramePlanner: Sendable {
             // A plan that is run again and again must not get a longer recipe each time.
             let recipe =
                 cache.recipe(of: frame) ?? PlanRecipe(.frame, of: relation.encoded, in: analysis)
-            if !analysis.readsSession { cache.add(frame, recipe, for: relation, analysis.settings) }
+            if !analysis.readsSession, analysis.warnings.isEmpty {
+                cache.add(frame, recipe, for: relation, analysis.settings)
+            }
             var result = frame.dataFrame
+            result.warnings = analysis.warnings.sorted()
             result.origin = recipe.map { [result] in
                 PlanOrigin(result, settings: analysis.context.settings, recipe: $0)
             }
@@ -140,6 +143,12 @@ package final class FramePlanner: Sendable {
     package var globalViewNames: [String] {
         Self.globalViews.all().values.map { String($0.name.dropFirst(Self.globalPrefix.count)) }
             .sorted()
+    }
+
+    /// The built-in and the registered functions, in lower case and sorted.
+    package var functionNames: [String] {
+        let builtIn = Functions.sparkNames.filter { !$0.contains(" ") }.map { $0.lowercased() }
+        return Set(builtIn).union(visibleFunctions.keys).sorted()
     }
 
     private static let globalPrefix = "global_temp."

@@ -53,13 +53,10 @@ struct Literal {
         .dayTimeInterval: .dayToSecond,
     ]
 
-    /// Dates and timestamps have Python's years, 1 to 9999, with a day for time zones.
     private static func range(of type: SQLType) -> ClosedRange<Int64> {
         switch type {
         case .boolean: 0...1
-        case .date: -719_162...2_932_896
-        case .timestamp, .timestampLTZ: (-719_163 * 86_400_000_000)...(2_932_898 * 86_400_000_000)
-        case .yearMonthInterval: Int64(Int32.min)...Int64(Int32.max)
+        case .date, .yearMonthInterval: Int64(Int32.min)...Int64(Int32.max)
         default: type.integerRange ?? Int64.min...Int64.max
         }
     }

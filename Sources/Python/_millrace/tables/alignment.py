@@ -7,15 +7,16 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from pyspark.errors import PySparkException
-from pyspark.sql import types
+from pyspark.sql import Column, types
 from pyspark.sql.connect import functions
 
+from _millrace.stores.char_types import DECLARED_TYPE, declared_length
 from _millrace.stores.errors import StoreError
 from _millrace.tables import names
 from _millrace.tables.warehouse import Table
 
-# Spark's keys in the metadata of a column.
-DEFAULT, DECLARED_TYPE = "CURRENT_DEFAULT", "__CHAR_VARCHAR_TYPE_STRING"
+# Spark's key in the metadata of a column.
+DEFAULT = "CURRENT_DEFAULT"
 INTEGERS = [types.ByteType(), types.ShortType(), types.IntegerType(), types.LongType()]
 DATETIMES = (types.DateType, types.TimestampType, types.TimestampNTZType)
 FAILURES = ("CAST_OVERFLOW_IN_TABLE_INSERT", "EXCEED_LIMIT_LENGTH", "CAST_INVALID_INPUT")
@@ -40,8 +41,21 @@ def failing(value: Any, is_wrong: Any, condition: str, message: str) -> Any:
     return functions.when(is_wrong, functions.raise_error(f"[{condition}] {message}")).otherwise(value)
 
 
+def fitted(value: Column, field: types.StructField) -> Column:
+    """Pad a value for a CHAR column, and check its length for CHAR and VARCHAR."""
+    if (length := declared_length(field)) is not None:
+        result = functions.rpad(value, length, " ")
+    elif (length := declared_length(field, "varchar")) is not None:
+        result = functions.substring(value, 1, length)
+    else:
+        return value
+
+    return failing(result, functions.length(functions.rtrim(value)) > length, "EXCEED_LIMIT_LENGTH",
+                   f"A value for {names.quote(field.name)} exceeds the length of {field.metadata[DECLARED_TYPE]}.")
+
+
 def default_value(field: Any) -> Any:
-    return functions.expr(field.metadata.get(DEFAULT, "NULL")).cast(field.dataType)
+    return fitted(functions.expr(field.metadata.get(DEFAULT, "NULL")).cast(field.dataType), field)
 
 
 class Assignment:
@@ -56,13 +70,7 @@ class Assignment:
                            f"Cannot write incompatible data for the table {self.table.name}: {problem}.")
 
     def column(self, value: Any, source: Any, field: Any) -> Any:
-        result = self.cast(value, source, field.dataType, names.quote(field.name))
-        if declared := re.fullmatch(r"(var)?char\((\d+)\)", field.metadata.get(DECLARED_TYPE, "")):
-            length = int(declared[2])
-            fitted = functions.substring(result, 1, length) if declared[1] else functions.rpad(result, length, " ")
-            result = failing(fitted, functions.length(functions.rtrim(result)) > length, "EXCEED_LIMIT_LENGTH",
-                             f"A value for {names.quote(field.name)} exceeds the length of {declared[0]}.")
-        return result
+        return fitted(self.cast(value, source, field.dataType, names.quote(field.name)), field)
 
     def cast(self, value: Any, source: Any, target: Any, path: str) -> Any:
         if source.simpleString() == target.simpleString():
@@ -98,6 +106,8 @@ class Assignment:
         is_wider = source in INTEGERS and target in INTEGERS[INTEGERS.index(source):] or isinstance(
             source, (types.IntegralType, types.FloatType)) and isinstance(target, types.DoubleType)
         is_textual = isinstance(source, types.AtomicType) and isinstance(target, types.StringType)
+        if is_textual and isinstance(source, types.DecimalType) and self.policy != "LEGACY":
+            return value.try_cast(target)  # without ANSI mode, cast writes an exponent
         if is_wider or is_textual or self.policy == "LEGACY":
             return value.cast(target)
         is_related = any(isinstance(source, group) and isinstance(target, group) for group in (
@@ -133,7 +143,8 @@ class Assignment:
 
     def rows(self, rows: Any, schema: Any, listed: Sequence[str] = (), constants: dict[str, Any] | None = None) -> Any:
         """The rows with the table's columns. `listed` names the rows' columns, and `constants` has the values of others."""
-        given, values = rows.schema, dict(constants or {})
+        given = rows.schema
+        values = {name: fitted(value, schema[name]) for name, value in (constants or {}).items()}
         by_name = {field.name: field for field in schema}
         open_fields = [by_name[name] for name in listed] or [field for field in schema if field.name not in values]
         # The query's own names can be ambiguous.

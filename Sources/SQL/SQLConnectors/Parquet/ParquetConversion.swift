@@ -22,15 +22,15 @@ enum ParquetConversion {
     case ignored
 
     /// Fails if the types do not fit.
-    init?(from column: RowSchema.Column, to type: SQLType) {
+    init?(from column: RowSchema.Column, to type: SQLType, in dialect: SQLDialect) {
         let stored = SQLType(column)
         switch (column.logicalType, column.type) {
         case (.list, _), (.map, _), (.row, _): return nil
-        case (.date, _) where type == .date: self = .integer(Civil.dayRange)
+        case (.date, _) where type == .date: self = .integer(dialect.dayRange)
         case (.time(let unit), _) where type.isTimeOfDay:
             self = .time(unit, 0...Civil.microsPerDay - 1, changesZone: false)
         case (.timestamp(let unit, let isUTC), _) where type.isTimestamp:
-            self = .time(unit, Civil.microsRange, changesZone: isUTC != type.isInstant)
+            self = .time(unit, dialect.microsRange, changesZone: isUTC != type.isInstant)
         case (.decimal(_, let scale), _) where type.isNumeric: self = .exact(scale: scale)
         case (.uuid, _) where type == .string: self = .uuid
         case (nil, .bool) where type == .boolean: self = .integer(0...1)

@@ -45,6 +45,7 @@ package final class ParquetFileReader {
             zone: try ZoneRules.named("UTC")
         ) { text, _ in warn(text) }
         (binder.isLiteral, binder.isCaseSensitive) = (true, isCaseSensitive)
+        binder.dialect = .spark
         rows = try ParquetRows(binder, paths: paths)
     }
 

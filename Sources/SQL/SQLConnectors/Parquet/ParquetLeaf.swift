@@ -42,7 +42,9 @@ final class ParquetLeaf {
         _ field: ParquetField, as type: SQLType, path: [Int] = [], into column: Column,
         _ binder: ParquetBinder
     ) throws {
-        let fitting = field.isUntyped ? .ignored : ParquetConversion(from: field.column, to: type)
+        let fitting =
+            field.isUntyped
+            ? .ignored : ParquetConversion(from: field.column, to: type, in: binder.dialect)
         guard let reader = field.firstReader(in: binder.file),
             try fitting != nil || field.isAlwaysNull(in: binder.file)
         else { throw BadFile(field, doesNotFit: type) }
@@ -58,7 +60,8 @@ final class ParquetLeaf {
             parse = Self.parser(
                 of: SQLField(field.path, type), FieldTarget(path: [0] + path, column: column))
         case .printed(let stored):
-            guard let first = ParquetConversion(from: field.column, to: stored) else {
+            guard let first = ParquetConversion(from: field.column, to: stored, in: binder.dialect)
+            else {
                 throw BadFile(field, doesNotFit: type)
             }
             let leaf = ParquetLeaf(reader, first, into: Column(stored), zone: zone)
@@ -248,7 +251,10 @@ final class ParquetLeaf {
         }
         for index in 0..<count {
             var micros = source[index]
-            if unit == .milliseconds { micros = max(min(micros, 1 << 52), -(1 << 52)) &* 1000 }
+            if unit == .milliseconds {
+                if micros.magnitude > Int64.max.magnitude / 1000 { overflow(index, "\(micros)") }
+                micros &*= 1000
+            }
             if unit == .nanoseconds { micros = micros / 1000 - (micros % 1000 < 0 ? 1 : 0) }
             if shifts, range.contains(micros) {
                 micros =

@@ -133,6 +133,8 @@ struct CoMoments: Fold {
     }
 
     let statistic: Statistic
+    /// What the covariance of a sample subtracts from the count.
+    var lostDegrees = 1.0
 
     func state(of values: Column, at row: Int) -> State {
         var (reader, state) = (ValueReader(values.strings[row]), State())
@@ -152,6 +154,10 @@ struct CoMoments: Fold {
         sum.sumXX += right.sumXX + deltaX * restX
         sum.sumXY += right.sumXY + deltaY * restX
         sum.sumYY += right.sumYY + deltaY * restY
+
+        // An infinite mean stays infinite.
+        if statistic == .meanX, left.meanX.isInfinite { sum.meanX = left.meanX + right.meanX }
+        if statistic == .meanY, left.meanY.isInfinite { sum.meanY = left.meanY + right.meanY }
         return sum
     }
 
@@ -164,7 +170,8 @@ struct CoMoments: Fold {
         switch statistic {
         case .correlation: value = spread == 0 ? nil : state.sumXY / spread.squareRoot()
         case .population: value = state.sumXY / state.count
-        case .sample: value = state.count == 1 ? nil : state.sumXY / (state.count - 1)
+        case .sample:
+            value = state.count == lostDegrees ? nil : state.sumXY / (state.count - lostDegrees)
         case .meanX: value = state.meanX
         case .meanY: value = state.meanY
         case .slope: value = slope

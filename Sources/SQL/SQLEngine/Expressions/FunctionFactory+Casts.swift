@@ -68,7 +68,8 @@ extension FunctionFactory {
             return { try set($0, integer: Int64(exactly: $0.real(0).rounded(.towardZero))) }
         case (.real, .real): return { try set($0, real: $0.real(0)) }
         case (.real, _):
-            let isFloat = source == .float
+            // Spark widens a float first.
+            let isFloat = source == .float && !isSpark
             return { try set($0, decimal: Decimals.from($0.real(0), scale: new, isFloat: isFloat)) }
         case (_, .integer):
             return { try set($0, integer: Int64(exactly: $0.decimal(0) / Decimals.power(old))) }
@@ -79,6 +80,12 @@ extension FunctionFactory {
     }
 
     private func timeConversion(from source: SQLType) -> RowFunction {
+        if isSpark, source.isInstant != type.isInstant || source == .date {
+            let old = LocalTimes(source, frame)
+            let new = LocalTimes(type, frame)
+            return { try $0.set(time: new.value(old.wall($0.integer(0)))) }
+        }
+
         let (finish, factor) = (parsedTime(), source == .date ? Civil.microsPerDay : 1)
         let offset: Int64? = source.isInstant ? 0 : nil
         return { $0.set(integer: finish($0.integer(0) &* factor, offset)) }
@@ -103,8 +110,12 @@ extension FunctionFactory {
         case .float, .double:
             let isFloat = source == .float
             return { ValueText.write(real: $0.real(0), isFloat: isFloat, to: $1) }
+        case .decimal(_, let scale) where isSpark && !frame.settings.isANSI:
+            return { ValueText.write(javaDecimal: $0.decimal(0), scale: scale, to: $1) }
         case .decimal(_, let scale):
             return { ValueText.write(decimal: $0.decimal(0), scale: scale, to: $1) }
+        case .date where isSpark && !frame.settings.usesLegacyTimeParser:
+            return { ValueText.write(sparkDate: $0.integer(0), to: $1) }
         case .date: return { ValueText.write(date: $0.integer(0), to: $1) }
         case .time(let digits):
             return { ValueText.write(time: $0.integer(0), digits: digits, to: $1) }

@@ -99,8 +99,12 @@ struct FunctionFactory {
     let type: SQLType
     let frame: EvaluationFrame
 
+    var isSpark: Bool { frame.settings.dialect == .spark }
+
     /// The error for a result that does not fit its type.
     var overflow: DataError {
+        if isSpark, type.isTemporal { return .timeOverflow }
+
         let subject = name == "NEGATE" ? "-" : name
         let advice = type.isNumeric ? "; CAST to a wider type" : ""
         return DataError("overflow: the result of \(subject) does not fit \(type)\(advice)")
@@ -108,8 +112,9 @@ struct FunctionFactory {
 
     /// The values of a type with integer storage.
     var range: ClosedRange<Int64> {
-        if type.isTemporal { return type == .date ? Civil.dayRange : Civil.microsRange }
-        return type.integerRange ?? -Int64.max...Int64.max
+        let dialect = frame.settings.dialect
+        if type.isTemporal { return type == .date ? dialect.dayRange : dialect.microsRange }
+        return type.integerRange ?? (isSpark ? Int64.min : -Int64.max)...Int64.max
     }
 
     /// The lowest magnitude that does not fit a decimal type.

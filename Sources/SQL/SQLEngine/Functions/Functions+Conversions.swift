@@ -51,8 +51,8 @@ extension Functions {
             let real = Decimals.double(number, scale: source.scale)
             return .real(type == .float ? Double(Float(real)) : real)
         case (.integer(let time), .timestamp(let precision)) where !source.isInstant:
-            let micros = source == .date ? time * Civil.microsPerDay : time
-            return .integer(Civil.truncate(micros, precision: precision))
+            let micros = source == .date ? WallTime(days: time).timestamp(in: nil) : time
+            return micros.map { .integer(Civil.truncate($0, precision: precision)) }
         case (.bytes(let text), .time(let precision)):
             return text.withUnsafeBufferPointer { ValueText.parseTime($0.trimmed) }
                 .map { .integer(Civil.truncate($0, precision: precision)) }

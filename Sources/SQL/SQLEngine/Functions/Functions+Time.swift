@@ -1,4 +1,4 @@
-package import MillraceStreams
+internal import MillraceStreams
 internal import SQLValues
 
 // Functions of dates and timestamps.
@@ -216,9 +216,22 @@ extension Kernel {
         let now = site.frame.context?.wiring.wallTime
         return { call in if let now { call.set(integer: now.pointee * 1000) } }
     }
-    fileprivate static let extract = Kernel("EXTRACT", traits: .neverFails) { site in
+    fileprivate static let extract = Kernel(compiled: "EXTRACT", traits: .neverFails) {
+        compiler, site in
+        // Spark has dates and local times that do not fit a timestamp, so the cast is skipped.
+        var time = site.operands[1]
+        if site.isSpark, time.kind == .cast(orNull: false), !time.type.isInstant,
+            time.operands[0].type.isTemporal
+        {
+            time = time.operands[0]
+        }
+
         let unit = site.unit
-        return { $0.set(integer: unit.extract(from: $0.integer(1))) }
+        let isUTC = site.operands[1].type.isInstant
+        let times = LocalTimes(isUTC ? .timestamp(precision: 6) : time.type, site.frame)
+        return compiler.apply([time], type: site.type) {
+            $0.set(integer: unit.extract(from: times.wall($0.integer(0))))
+        }
     }
     fileprivate static let formatTime = Kernel("DATE_FORMAT") { $0.formatting(isLenient: false) }
     fileprivate static let formatUnixTime = Kernel("FROM_UNIXTIME") {
@@ -262,7 +275,9 @@ extension FunctionFactory {
             // Short units keep their UTC offset, so that a repeated hour stays distinct.
             let start = isCalendarUnit ? zone?.instantMicros(ofWall: boundary) : nil
             let result = start ?? time &+ (boundary &- wall)
-            guard range.contains(result) else { throw overflow }
+            // A time near the limits of 64 bits can wrap around.
+            let wraps = time.magnitude > 1 << 62 && (time ^ wall) | (time ^ result) < 0
+            guard range.contains(result), !wraps else { throw overflow }
             $0.set(integer: result)
         }
     }
@@ -272,19 +287,28 @@ extension FunctionFactory {
 
     /// Adds an interval, multiplied by `sign`, to a time.
     func shifting(sign: Int64) -> RowFunction {
-        let zone = zone(of: type)
-        let (factor, overflow) = (type == .date ? Civil.microsPerDay : 1, overflow)
-        let isMonths = operands[1].type.isYearMonthInterval
-        return {
-            var (time, amount) = ($0.integer(0) &* factor, $0.integer(1) &* sign)
-            if isMonths {
-                let wall = zone?.wallMicros(ofInstant: time) ?? time
-                guard let moved = Civil.adding(months: amount, to: wall) else { throw overflow }
-                (time, amount) = (zone?.instantMicros(ofWall: moved) ?? moved, 0)
+        let times = LocalTimes(type, frame)
+        let range = range
+        let overflow = overflow
+        if operands[1].type.isYearMonthInterval {
+            return { call in
+                let moved = times.wall(call.integer(0)).adding(months: call.integer(1) &* sign)
+                guard let result = moved.flatMap(times.value), range.contains(result) else {
+                    throw overflow
+                }
+                call.set(integer: result)
             }
-            let (sum, overflows) = time.addingReportingOverflow(amount)
-            guard !overflows, Civil.microsRange.contains(sum) else { throw overflow }
-            $0.set(integer: factor == 1 ? sum : sum / factor)
+        }
+
+        let isDate = type == .date
+        return { call in
+            let time = call.integer(0)
+            let amount = isDate ? call.integer(1) / Civil.microsPerDay : call.integer(1)
+            let (sum, overflows) =
+                sign > 0
+                ? time.addingReportingOverflow(amount) : time.subtractingReportingOverflow(amount)
+            guard !overflows, range.contains(sum) else { throw overflow }
+            call.set(integer: sum)
         }
     }
 
@@ -379,23 +403,6 @@ extension FunctionFactory {
                 ? Civil.floorDivide(time, Civil.microsPerDay)
                 : Civil.truncate(time, precision: precision)
         }
-    }
-}
-
-extension ZoneRules {
-    /// What the zone's clocks show at an instant.
-    package func wallMicros(ofInstant time: Int64) -> Int64 {
-        time &+ offset(at: time.flooredMilliseconds) * 1000
-    }
-
-    /// A repeated time gives its first instant, and a skipped time moves forward by the gap.
-    package func instantMicros(ofWall time: Int64) -> Int64 {
-        let (wall, day) = (time.flooredMilliseconds, Civil.microsPerDay / 1000)
-        let (before, after) = (offset(at: wall - day), offset(at: wall + day))
-        let isAfter =
-            before != after && offset(at: wall - before) != before
-            && offset(at: wall - after) == after
-        return time &- (isAfter ? after : before) * 1000
     }
 }
 

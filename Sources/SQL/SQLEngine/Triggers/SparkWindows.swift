@@ -86,13 +86,13 @@ final class SparkWindowAssigner {
             guard case .fixed(let size, let slide, let offset) = windows else {
                 let (nulls, gaps) = (arguments.columns[1].nulls, arguments.columns[1].integers)
                 return assign(input, arguments) { row, time in
-                    nulls[row] || gaps[row] <= 0 ? nil : (time, time + min(gaps[row], 1 << 61))
+                    nulls[row] || gaps[row] <= 0 ? nil : (time, time &+ gaps[row])
                 }
             }
             for distance in stride(from: 0, to: size, by: Int(slide)) {
                 assign(input, arguments) { _, time in
-                    let start = time - floorModulo(time - offset, slide) - distance
-                    return time < start + size ? (start, start + size) : nil
+                    let age = floorModulo(time &- offset, slide) + distance
+                    return age < size ? (time &- age, time &- age &+ size) : nil
                 }
             }
         }
@@ -110,12 +110,11 @@ final class SparkWindowAssigner {
         // Neighbouring rows usually have the same window.
         var (last, encoded) = ((start: Int64.max, end: Int64.min), Bytes.empty)
         for row in arguments.rows where !nulls[row] {
-            guard times[row].magnitude < 1 << 61 else {
-                context.reject(
-                    input.details[row], DataError("overflow: the time of a window is out of range"))
+            guard let bounds = window(row, times[row]) else { continue }
+            guard bounds.start < bounds.end else {
+                context.reject(input.details[row], DataError.timeOverflow)
                 continue
             }
-            guard let bounds = window(row, times[row]) else { continue }
             if bounds != last {
                 writer.reset().append(integer: bounds.start)
                 writer.append(integer: bounds.end)

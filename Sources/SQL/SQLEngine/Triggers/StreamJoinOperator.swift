@@ -139,7 +139,8 @@ final class StreamJoinOperator {
     private func evict(_ input: Input) -> Bool {
         guard let (queue, offset) = input.eviction else { return false }
         let isTracked = output.tracksMatches(of: input.side)
-        return queue.evict(through: trigger.closing + offset) { stored in
+        let last = Int64(clamping: Int128(trigger.closing) + Int128(offset))
+        return queue.evict(through: last) { stored in
             trigger.removed += 1
             guard isTracked else { return }
             var parts = StoreKeyReader(stored)

@@ -130,7 +130,7 @@ final class TriggerState {
 
     /// The operator's watermark in microseconds for the query's in milliseconds.
     fileprivate func watermark(for query: Int64) -> Int64 {
-        spec.lag.map { min(max(query - $0, 0), 1 << 52) * 1000 } ?? 0
+        spec.lag.map { min(max(query - $0, 0), Int64.max / 1000) * 1000 } ?? 0
     }
 
     fileprivate func begin(_ times: TriggerTimes) {

@@ -104,6 +104,14 @@ package enum ValueText {
         return output.count
     }
 
+    /// Spark writes a plus before a year with more than four digits.
+    package static func write(sparkDate days: Int64, to target: UnsafeMutablePointer<UInt8>) -> Int
+    {
+        var output = TextOutput(target)
+        if days > Civil.dayRange.upperBound { output.append("+") }
+        return output.count + write(date: days, to: target + output.count)
+    }
+
     /// - Parameter digits: of the fraction, up to 6; nil gives the fewest of 0, 3 or 6.
     package static func write(
         timestamp micros: Int64, separator: UInt8 = 32, digits: Int? = nil,

@@ -29,25 +29,19 @@ package enum Civil {
         return (date.year, date.month, date.day)
     }
 
-    /// Nil if there is no such date.
-    package static func validDays(year: Int64, month: Int64, day: Int64) -> Int64? {
+    /// Nil if the dialect has no such date.
+    package static func validDays(
+        year: Int64, month: Int64, day: Int64, in dialect: SQLDialect = .flink
+    ) -> Int64? {
         let date = CivilDate(year: year, month: month, day: day)
-        return year >= 0 && year <= 9999 && date.isValid ? date.daysSince1970 : nil
+        guard year.magnitude < 1 << 32, date.isValid else { return nil }
+
+        let days = date.daysSince1970
+        return dialect.dayRange.contains(days) ? days : nil
     }
 
     /// From 0 for Monday to 6 for Sunday.
     package static func weekday(ofDays days: Int64) -> Int64 { modulo(days + 3, 7) }
-
-    /// Adds months. A day that the new month lacks becomes its last day.
-    package static func adding(months: Int64, to micros: Int64) -> Int64? {
-        guard months.magnitude <= 120_000, microsRange.contains(micros) else { return nil }
-        let old = date(ofDays: floorDivide(micros, microsPerDay))
-        let total = old.year * 12 + old.month - 1 + months
-        let (year, month) = (floorDivide(total, 12), modulo(total, 12) + 1)
-        let day = min(old.day, CivilDate.length(year: year, month: month))
-        return days(year: year, month: month, day: day) * microsPerDay
-            + modulo(micros, microsPerDay)
-    }
 
     /// Keeps `precision` digits of the fraction.
     package static func truncate(_ micros: Int64, precision: Int) -> Int64 {
@@ -56,5 +50,17 @@ package enum Civil {
         case 3: micros &- modulo(micros, 1000)
         default: micros &- modulo(micros, Int64(Decimals.power(6 - precision)))
         }
+    }
+}
+
+extension SQLDialect {
+    /// The values of a date. Spark uses all 32 bits.
+    package var dayRange: ClosedRange<Int64> {
+        self == .spark ? Int64(Int32.min)...Int64(Int32.max) : Civil.dayRange
+    }
+
+    /// The values of a timestamp. Spark uses all 64 bits.
+    package var microsRange: ClosedRange<Int64> {
+        self == .spark ? Int64.min...Int64.max : Civil.microsRange
     }
 }

@@ -41,9 +41,11 @@ package enum TimeUnit: String, CaseIterable, Sendable {
     }
 
     /// The field of a timestamp.
-    package func extract(from time: Int64) -> Int64 {
-        let days = Civil.floorDivide(time, Civil.microsPerDay)
-        let clock = Civil.modulo(time, Civil.microsPerDay)
+    package func extract(from time: Int64) -> Int64 { extract(from: WallTime(micros: time)) }
+
+    package func extract(from time: WallTime) -> Int64 {
+        let days = time.days
+        let clock = time.clock
         switch self {
         case .year: return Civil.date(ofDays: days).year
         case .quarter: return (Civil.date(ofDays: days).month + 2) / 3
@@ -60,7 +62,7 @@ package enum TimeUnit: String, CaseIterable, Sendable {
         case .millennium: return (Civil.date(ofDays: days).year + 999) / 1000
         case .dayOfWeek: return Civil.weekday(ofDays: days + 1) + 1
         case .isoDayOfWeek: return Civil.weekday(ofDays: days) + 1
-        case .epoch: return Civil.floorDivide(time, 1_000_000)
+        case .epoch: return days * 86_400 + clock / 1_000_000
         case .dayOfYear:
             return days - Civil.days(year: Civil.date(ofDays: days).year, month: 1, day: 0)
         case .week, .isoYear:
@@ -113,6 +115,7 @@ package enum TimeUnit: String, CaseIterable, Sendable {
         let first = Civil.date(ofDays: Civil.floorDivide(start, Civil.microsPerDay))
         let last = Civil.date(ofDays: Civil.floorDivide(end, Civil.microsPerDay))
         let most = (last.year - first.year) * 12 + last.month - first.month
-        return (most - (Civil.adding(months: most, to: start) ?? end > end ? 1 : 0)) / months
+        let reached = WallTime(micros: start).adding(months: most)?.micros ?? Int128(end)
+        return (most - (reached > Int128(end) ? 1 : 0)) / months
     }
 }

@@ -35,16 +35,18 @@ final class SparkValueParser {
         if let legacy, type.kind == .timestampLTZ {
             if let time = legacy.instant.parse(text, in: zone) { return time }
             let time = SparkTimeText.timestamp(text.trimmed, today: zone)
-            return time.map { ($0.zone ?? zone).instantMicros(ofWall: $0.wall) }
+            return time.flatMap { $0.wall.timestamp(in: $0.zone ?? zone) }
         }
         switch type.kind {
         case .time: return type.integer(in: text)
         case .date:
             guard let date else { return SparkTimeText.date(text.trimmed) }
-            return date.parse(text).map { Civil.floorDivide($0.wall, Civil.microsPerDay) }
+            return date.parse(text)?.wall.days
         case .timestamp:
-            if let wall { return wall.parse(text)?.wall }
-            return SparkTimeText.timestamp(text.trimmed).flatMap { $0.zone == nil ? $0.wall : nil }
+            if let wall { return wall.parse(text)?.wall.timestamp(in: nil) }
+            return SparkTimeText.timestamp(text.trimmed).flatMap {
+                $0.zone == nil ? $0.wall.timestamp(in: nil) : nil
+            }
         case .timestampLTZ:
             // The ISO form with seconds is common, and needs no lookup of a zone by name.
             if instant == nil, text.count >= 19, text[16] == UInt8(ascii: ":"),
@@ -54,7 +56,7 @@ final class SparkValueParser {
             }
             let time =
                 instant.map { $0.parse(text) } ?? SparkTimeText.timestamp(text.trimmed, today: zone)
-            return time.map { ($0.zone ?? zone).instantMicros(ofWall: $0.wall) }
+            return time.flatMap { $0.wall.timestamp(in: $0.zone ?? zone) }
         default: return nil
         }
     }
@@ -79,7 +81,9 @@ final class SparkValueFormatter {
     func append(_ value: EncodedValue, _ type: ScalarType, to out: ValueWriter) throws {
         var reader = ValueReader(value.bytes)
         if let legacy, type.kind == .date {
-            let midnight = (reader.integer() ?? 0) &* Civil.microsPerDay
+            guard let midnight = WallTime(days: reader.integer() ?? 0).timestamp(in: nil) else {
+                throw DataError.timeOverflow
+            }
             return try legacy.date.format(midnight, legacy.utc, to: out)
         }
         if let legacy, type.kind == .timestampLTZ {
@@ -89,9 +93,11 @@ final class SparkValueFormatter {
         case .null, .row, .array, .map: break
         case .string: out.append(raw: reader.bytes() ?? .empty)
         case .float, .double: type.append(real: reader.real() ?? 0, to: out)
-        case .decimal: append(decimal: reader.decimal() ?? 0, type, to: out)
+        case .decimal:
+            let number = reader.decimal() ?? 0
+            out.appendText { ValueText.write(javaDecimal: number, scale: type.scale, to: $0) }
         case .boolean, .integer: type.append(integer: reader.integer() ?? 0, separator: 0, to: out)
-        case .date: try date?.format((reader.integer() ?? 0) &* Civil.microsPerDay, nil, to: out)
+        case .date: try date?.format(WallTime(days: reader.integer() ?? 0), to: out)
         case .timestamp: try wall?.format(reader.integer() ?? 0, nil, to: out)
         case .timestampLTZ: try instant?.format(reader.integer() ?? 0, zone, to: out)
         case .bytes: append(&reader, as: .bytes, to: out)
@@ -104,15 +110,23 @@ final class SparkValueFormatter {
     private func append(_ reader: inout ValueReader, as type: SQLType, to out: ValueWriter) {
         display.append(reader.value(type), type, to: out)
     }
+}
 
+extension ValueText {
     /// Like Java's `BigDecimal`, a value below 10^-6 has an exponent.
-    private func append(decimal: Int128, _ type: ScalarType, to out: ValueWriter) {
-        guard type.scale > 6, decimal.magnitude < Decimals.power(type.scale - 6).magnitude else {
-            return type.append(decimal: decimal, to: out)
+    static func write(javaDecimal value: Int128, scale: Int, to target: UnsafeMutablePointer<UInt8>)
+        -> Int
+    {
+        guard scale > 6, value.magnitude < Decimals.power(scale - 6).magnitude else {
+            return write(decimal: value, scale: scale, to: target)
         }
-        let fraction = String(decimal.magnitude).utf8.count - 1
-        out.appendText { ValueText.write(decimal: decimal, scale: fraction, to: $0) }
-        out.append(text: "E\(fraction - type.scale)")
+
+        let fraction = String(value.magnitude).utf8.count - 1
+        var output = TextOutput(target)
+        output.count = write(decimal: value, scale: fraction, to: target)
+        output.append("E")
+        output.append(signed: Int64(fraction - scale))
+        return output.count
     }
 }
 

@@ -28,6 +28,8 @@ package enum HigherOrderFunctions {
         "TRANSFORM_VALUES": (1, 1...1), "MAP_ZIP_WITH": (2, 1...1),
     ]
 
+    package static var names: [String] { Array(shapes.keys) }
+
     /// - Parameter name: in upper case.
     package static func exists(_ name: String) -> Bool { shapes[name] != nil }
 

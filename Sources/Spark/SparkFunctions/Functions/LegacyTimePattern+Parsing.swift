@@ -54,17 +54,16 @@ private struct LegacyTimeReader {
         let halfDay: Int64 = (self["K"] ?? 0) + 12 * (self["a"] ?? 0)
         let hour = rank("H") > rank("K", "a") ? self["H"] ?? 0 : halfDay
         let seconds: Int64 = (hour * 60 + (self["m"] ?? 0)) * 60 + (self["s"] ?? 0)
-        let days = days()
-        guard Civil.dayRange.contains(days) else { return nil }
-        let wall: Int64 = days * Civil.microsPerDay + seconds * 1_000_000
-        guard Civil.microsRange.contains(wall) else { return nil }
+        let wall = WallTime(days: days(), micros: seconds * 1_000_000)
+        // The margin leaves room for a fraction and an offset.
+        guard wall.days.magnitude < 106_700_000 else { return nil }
         // A week-based year replaces the fields of the date.
         let checked = rank("Y") > rank("y") ? "DWFHKams" : "yMdDwWFuHKams"
         let agrees = fields.allSatisfy {
             !checked.unicodeScalars.contains($0.letter)
                 || LegacyTimePattern.value(of: $0.letter, at: wall) == self[$0.letter]
         }
-        return !isStrict || agrees && self["y"] != 0 ? wall : nil
+        return !isStrict || agrees && self["y"] != 0 ? wall.timestamp(in: nil) : nil
     }
 
     /// The last complete description of a day applies.

@@ -68,18 +68,18 @@ struct LegacyTimePattern: Sendable {
     }
 
     func format(_ micros: Int64, _ zone: ZoneRules, to output: ValueWriter) throws {
-        let wall = zone.wallMicros(ofInstant: micros)
+        let wall = WallTime(micros, in: zone)
         for item in items {
             switch item {
             case .literal(let byte): output.append(byte: byte)
             case .field("S", let count):
-                let ticks = Civil.modulo(wall, 1_000_000) * ticksPerSecond / 1_000_000
+                let ticks = wall.clock % 1_000_000 * ticksPerSecond / 1_000_000
                 output.append(padded: ticks, width: count)
             case .field(let letter, let count) where item.isNumber:
                 let value = Self.value(of: letter, at: wall)
                 let isShortYear = count == 2 && (letter == "y" || letter == "Y")
                 output.append(padded: isShortYear ? value % 100 : value, width: count)
-            case .field("G", _): output.append(text: "AD")
+            case .field("G", _): output.append(text: SparkTimePattern.name("G", 1, wall) ?? "")
             case .field("E", let count):
                 let name = SparkTimePattern.weekdays[Int(Self.value(of: "u", at: wall)) - 1]
                 output.append(text: String(name.prefix(count > 3 ? 9 : 3)))
@@ -90,7 +90,7 @@ struct LegacyTimePattern: Sendable {
                     output.append(text: name)
                     continue
                 }
-                var minutes = (wall &- micros) / 60_000_000
+                var minutes = Int64(wall.micros - Int128(micros)) / 60_000_000
                 if letter == "X", count == 1 { minutes -= minutes % 60 }
                 try SparkTimePattern.writeZone(
                     isExtended ? "x" : letter, isExtended ? 3 : width, zone, seconds: minutes * 60,
@@ -113,9 +113,12 @@ struct LegacyTimePattern: Sendable {
     static func sunday(ofDays days: Int64) -> Int64 { days - weekday(ofDays: days) }
 
     /// The number of a field. The first week of a year or a month contains its first day.
-    static func value(of letter: Unicode.Scalar, at wall: Int64) -> Int64 {
-        let days = Civil.floorDivide(wall, Civil.microsPerDay)
+    static func value(of letter: Unicode.Scalar, at wall: WallTime) -> Int64 {
+        let days = wall.days
         switch letter {
+        case "y":
+            let year = Civil.date(ofDays: days).year
+            return year > 0 ? year : 1 - year
         case "u": return (weekday(ofDays: days) + 6) % 7 + 1
         case "a": return TimeUnit.hour.extract(from: wall) / 12
         case "F": return (Civil.date(ofDays: days).day - 1) / 7 + 1

@@ -29,8 +29,11 @@ extension Functions {
                     + "current_date() or current_timestamp()")
         }
         let result: BoundExpression
-        if value.kind == .call(.timeDifference), type.digits != nil {
+        if value.callName == Kernel.timeDifference.name, type.digits != nil {
             result = try count(timeDifference: value, as: type, mode)
+        } else if orNull, !settings.isANSI, type == .string, value.type.scale > 6 {
+            // Unlike the session's cast, `try_cast` writes no exponent.
+            result = mode.kernel.call([value], type)
         } else if hasFlinkMeaning(value.type, to: type) {
             result = try cast(value, to: type)
         } else if value.type == .bytes {
@@ -112,6 +115,9 @@ enum CastMode {
     // A cast from or to an interval also fails without ANSI mode.
     fileprivate static let legacyIntervalKernel = makeKernel("LEGACY CAST", .legacy, fails: true)
     fileprivate static let legacyCountKernel = makeKernel("LEGACY CAST", .ansi)
+
+    /// Unlike `try_cast`, `try_to_timestamp` gives the limit for a double that is too large.
+    static let saturatingKernel = makeKernel("TRY CAST", .legacy)
 
     private static func makeKernel(_ name: String, _ mode: CastMode, fails: Bool = false) -> Kernel
     {

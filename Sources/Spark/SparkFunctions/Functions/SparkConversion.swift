@@ -28,7 +28,7 @@ struct SparkConversion {
         if let fields = target.intervalFields { return orNull(toInterval(fields)) }
         if let fields = source.intervalFields { return orNull(fromInterval(fields)) }
         if source == .string { return target == .bytes ? flink : parsing() }
-        if source.isTemporal, target.isTemporal { return flink }
+        if source.isTemporal, target.isTemporal { return orNull(flink) }
         if source == .date { return { _ in } }
         if target == .bytes { return bigEndianBytes() }
         if target == .boolean { return flink }
@@ -41,12 +41,20 @@ struct SparkConversion {
     }
 
     private func text() -> RowFunction {
-        if source.isNumeric || source == .date || source.isTimeOfDay { return flink }
+        if case .decimal(_, let scale) = source, mode != .legacy {
+            return site.building { call, output in
+                output.appendText {
+                    ValueText.write(decimal: call.decimal(0), scale: scale, to: $0)
+                }
+            }
+        }
+        if source.isNumeric || source == .date { return flink }
         if let fields = source.intervalFields {
             return site.building { call, output in fields.append(call.integer(0), to: output) }
         }
-        let (format, source) = (SparkText(zone: site.frame.zone, isForDisplay: false), source)
-        return site.building { call, output in
+        let format = SparkText(
+            zone: site.frame.zone, isForDisplay: false, usesExponents: mode == .legacy)
+        return site.building { [source] call, output in
             let value: SQLValue =
                 source.storage == .bytes
                 ? ValueReader.content(call.text(0), as: source) : .integer(call.integer(0))
@@ -127,22 +135,27 @@ struct SparkConversion {
         }
     }
 
+    /// As in Spark, a number that is too large gives the limit, and a decimal keeps its low bits.
     private func toInstant() -> RowFunction {
-        let source = source
-        return { call in
-            let micros: Int128?
-            switch source.storage {
-            case .integer: micros = Int128(call.integer(0)) * 1_000_000
-            case .real where !call.real(0).isFinite:
-                throw DataError.ansi(
-                    "CAST_INVALID_INPUT", "NaN and infinity are not timestamps", use: "try_cast")
-            case .real: micros = Int128(exactly: (call.real(0) * 1e6).rounded(.towardZero))
-            default:
-                let extra = max(source.scale - 6, 0)
-                micros = Decimals.rescale(
-                    call.decimal(0) / Decimals.power(extra), from: source.scale - extra, to: 6)
+        switch source.storage {
+        case .integer:
+            return { $0.set(integer: Int64(clamping: Int128($0.integer(0)) &* 1_000_000)) }
+        case .real:
+            return { [mode, overflow] call in
+                guard call.real(0).isFinite else {
+                    throw DataError.ansi(
+                        "CAST_INVALID_INPUT", "NaN and infinity are not timestamps", use: "try_cast"
+                    )
+                }
+
+                let micros = call.real(0) * 1e6
+                guard mode == .legacy || micros.magnitude <= 0x1p63 else { throw overflow }
+                call.set(integer: Int64(saturating: micros))
             }
-            try call.set(micros: micros)
+        default:
+            let divisor = Decimals.power(max(source.scale - 6, 0))
+            let factor = Decimals.power(max(6 - source.scale, 0))
+            return { $0.set(integer: Int64(truncatingIfNeeded: $0.decimal(0) / divisor &* factor)) }
         }
     }
 
@@ -238,9 +251,8 @@ struct SparkConversion {
             let zone = site.zone(of: target)
             return { text, call in
                 guard let time = SparkTimeText.timestamp(text, today: zone) else { return false }
-                let instant = zone.map { (time.zone ?? $0).instantMicros(ofWall: time.wall) }
-                call.set(integer: instant ?? time.wall)
-                return true
+                let value = time.wall.timestamp(in: zone.map { time.zone ?? $0 })
+                return value.map(call.set(integer:)) != nil
             }
         case .tinyint, .smallint, .int, .bigint:
             let (range, dropsFraction) = (site.range, mode == .legacy)
@@ -282,16 +294,21 @@ struct SparkConversion {
 extension RowCall {
     /// Sets a timestamp. Nil stands for an overflow.
     func set(micros: Int128?) throws {
-        guard let time = micros.flatMap({ Int64(exactly: $0) }), Civil.microsRange.contains(time)
-        else { throw DataError.timeOverflow }
+        try set(time: micros.flatMap { Int64(exactly: $0) })
+    }
+
+    /// Sets a date or a timestamp. Nil stands for an overflow.
+    func set(time: Int64?) throws {
+        guard let time else { throw DataError.timeOverflow }
         set(integer: time)
     }
 }
 
 extension DataError {
     static let timeOverflow = DataError(
-        "[DATETIME_OVERFLOW] the time is outside the years 0 to 9999; check its unit: a number "
-            + "counts seconds, and timestamp_millis converts milliseconds")
+        "[DATETIME_OVERFLOW] the result is out of range: timestamps end in the year 294247, and "
+            + "dates in 5881580; check the unit: a number counts seconds, and timestamp_millis "
+            + "converts milliseconds")
 }
 
 extension SQLType {

@@ -73,32 +73,33 @@ extension SparkFunctions {
     private static let timeSequence = Kernel("TIME SEQUENCE") { site in
         let (type, hasStep) = (site.operands[0].type, site.operands.count == 3)
         let isMonths = hasStep && site.operands[2].type.isYearMonthInterval
-        let (day, zone) = (Civil.microsPerDay, site.zone(of: type))
-        let unit = type == .date ? day : 1
+        let day = Civil.microsPerDay
+        let isDate = type == .date
+        let times = LocalTimes(type, site.frame)
         return site.building { [frame = site.frame] call, output in
-            let (start, stop) = (call.integer(0) &* unit, call.integer(1) &* unit)
+            let start = call.integer(0)
+            let stop = call.integer(1)
             let step = hasStep ? call.integer(2) : start <= stop ? day : -day
-            guard start == stop || step.signum() == (stop &- start).signum(),
-                isMonths || step % unit == 0
+            guard start == stop || (start < stop ? step > 0 : step < 0),
+                isMonths || !isDate || step % day == 0
             else {
                 throw DataError("sequence cannot get from its start to its stop with this step")
             }
-            output.append(integer: start / unit)
+            output.append(integer: start)
             guard start != stop else { return }
 
-            let wall = zone?.wallMicros(ofInstant: start) ?? start
+            // The size limit ends the loop before a product can overflow.
             for count in 1...Int64.max {
-                guard step.magnitude < (1 << 60) / count.magnitude else { return }
-                let (days, rest) = isMonths ? (0, 0) : (step / day * count, step % day * count)
-                guard let moved = Civil.adding(months: isMonths ? step * count : 0, to: wall) else {
-                    return
-                }
-                let shifted = moved + days * day
-                let time =
-                    (shifted == wall ? start : zone?.instantMicros(ofWall: shifted) ?? shifted)
-                    + rest
-                if step > 0 ? time > stop : time < stop { return }
-                output.append(integer: time / unit)
+                let moved =
+                    isMonths
+                    ? times.adding(months: step * count, to: start)
+                    : times.adding(days: step / day * count, to: start)
+                let rest: Int64 = isMonths ? 0 : step % day * count
+                guard let moved, let time = Int64(exactly: Int128(moved) + Int128(rest)),
+                    step > 0 ? time <= stop : time >= stop
+                else { return }
+
+                output.append(integer: time)
                 try frame.checkSize(output.count)
             }
         }

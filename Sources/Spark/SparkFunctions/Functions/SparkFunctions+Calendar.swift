@@ -88,10 +88,10 @@ extension SparkFunctions {
 
     private static let dateArithmetic: [ScalarFunction] = [
         .spark("DATE_ADD", "DATEADD", of: [.date, .int], gives: .date) { _ in
-            { try $0.set(days: $0.integer(0) + $0.integer(1)) }
+            { $0.set(integer: Int64(Int32(truncatingIfNeeded: $0.integer(0) + $0.integer(1)))) }
         },
         .spark("DATE_SUB", of: [.date, .int], gives: .date) { _ in
-            { try $0.set(days: $0.integer(0) - $0.integer(1)) }
+            { $0.set(integer: Int64(Int32(truncatingIfNeeded: $0.integer(0) - $0.integer(1)))) }
         },
         .spark("DATEDIFF", "DATE_DIFF") { call throws(ScriptError) in
             Kernel.dayDifference.call(try call.converted([.date, .date]), .int)
@@ -135,8 +135,11 @@ extension SparkFunctions {
             return { call in
                 let (days, unit) = (call.integer(0), try cache.compiled(call.text(1)))
                 if unit == .week { return try call.set(days: days - Civil.weekday(ofDays: days)) }
-                guard let unit, unit.months != nil else { return }
-                call.set(integer: unit.floor(days &* Civil.microsPerDay) / Civil.microsPerDay)
+                guard let months = unit?.months else { return }
+
+                let (year, month, _) = Civil.date(ofDays: days)
+                let first = month - (month - 1) % months
+                try call.set(days: Civil.days(year: year, month: first, day: 1))
             }
         },
     ]
@@ -149,7 +152,7 @@ extension SparkFunctions {
     /// A month has 31 days. Equal days of the month, or two last days, give a whole number.
     private static func monthsBetween(_ end: Int64, _ start: Int64, _ zone: ZoneRules) -> Double {
         func parts(_ time: Int64) -> (months: Int64, day: Int64, isLast: Bool, seconds: Int64) {
-            let days = Civil.floorDivide(zone.wallMicros(ofInstant: time), Civil.microsPerDay)
+            let days = WallTime(time, in: zone).days
             let (year, month, day) = Civil.date(ofDays: days)
             let midnight = zone.instantMicros(ofWall: days &* Civil.microsPerDay)
             return (year * 12 + month, day, days == lastDay(days), (time &- midnight) / 1_000_000)
@@ -204,18 +207,19 @@ extension SparkFunctions {
         let unit =
             site.operands[0].literalValue?.stringValue.flatMap(TimeUnit.init(rawValue:)) ?? .day
         guard let months = unit.months else {
-            return { $0.set(integer: unit.count(from: $0.integer(1), to: $0.integer(2))) }
+            let length = Int128(unit.micros ?? 1)
+            return { try $0.set(micros: (Int128($0.integer(2)) - Int128($0.integer(1))) / length) }
         }
+
         // As in Java, a month is complete only when its day and time are reached.
-        let monthLength = 32 * Civil.microsPerDay
-        func position(_ time: Int64) -> Int64 {
-            let month = TimeUnit.year.extract(from: time) * 12 + TimeUnit.month.extract(from: time)
-            return month &* monthLength &+ (time &- TimeUnit.month.floor(time))
+        func position(_ time: Int64) -> Int128 {
+            let wall = WallTime(micros: time)
+            let (year, month, day) = Civil.date(ofDays: wall.days)
+            return WallTime(days: (year * 12 + month) * 32 + day, micros: wall.clock).micros
         }
+        let length = WallTime(days: 32 * months).micros
         return {
-            $0.set(
-                integer: (position($0.integer(2)) &- position($0.integer(1))) / monthLength / months
-            )
+            $0.set(integer: Int64((position($0.integer(2)) - position($0.integer(1))) / length))
         }
     }
 
@@ -279,14 +283,9 @@ extension SparkFunctions {
         use: "try_make_timestamp")
 
     private static func days(in call: RowCall) throws -> Int64 {
-        guard (0...9999).contains(call.integer(0)) else {
-            throw DataError(
-                "[DATETIME_FIELD_OUT_OF_BOUNDS.WITH_SUGGESTION] the year \(call.integer(0)) is not "
-                    + "supported; use one from 0 to 9999")
-        }
         guard
             let days = Civil.validDays(
-                year: call.integer(0), month: call.integer(1), day: call.integer(2))
+                year: call.integer(0), month: call.integer(1), day: call.integer(2), in: .spark)
         else { throw invalidField }
         return days
     }
@@ -325,7 +324,7 @@ extension SparkFunctions {
     }
 
     private static let dateAndTime = Kernel("DATE AND TIME", traits: .neverFails) { _ in
-        { $0.set(integer: $0.integer(0) &* Civil.microsPerDay &+ $0.integer(1)) }
+        { try $0.set(micros: WallTime(days: $0.integer(0), micros: $0.integer(1)).micros) }
     }
 
     private static let wallClock = FallibleKernel("MAKE_TIMESTAMP") { _ in
@@ -334,7 +333,7 @@ extension SparkFunctions {
                 (0...60_000_000).contains(call.decimal(5))
             else { throw invalidField }
             let minutes: Int64 = (try days(in: call) * 24 + call.integer(3)) * 60 + call.integer(4)
-            call.set(integer: minutes * 60_000_000 + Int64(call.decimal(5)))
+            try call.set(micros: Int128(minutes) * 60_000_000 + call.decimal(5))
         }
     }
 }

@@ -25,7 +25,11 @@ extension SparkFunctions {
                     letters.append(byte: byte)
                 }
                 while letters.count % 4 != 0 { letters.append(ascii: "=") }
-                guard let bytes = Base64.decode(letters.bytes, in: arena) else {
+
+                let padding = call.text(0).drop { $0 != UInt8(ascii: "=") }
+                guard !padding.contains(where: \.isAlphanumeric),
+                    let bytes = Base64.decode(letters.bytes, in: arena)
+                else {
                     throw DataError("the value \(call.text(0).excerpt) is not valid base64")
                 }
                 output.append(raw: bytes)

@@ -65,11 +65,12 @@ extension SparkFunctions {
                 let kept = min(places, scale)
                 let value = Rounding.halfEven.apply(call.decimal(0), dropping: scale - kept)
                 text = ValueText.string { ValueText.write(decimal: value, scale: kept, to: $0) }
+                if value == 0, call.decimal(0) < 0 { text = "-" + text }
                 text +=
                     (kept == 0 && places > 0 ? "." : "")
                     + String(repeating: "0", count: places - kept)
             } else if call.real(0).isFinite {
-                text = printed("%.*f", places, call.real(0))
+                text = printed(call.real(0), places: places)
             } else {
                 text = call.real(0).isNaN ? "NaN" : call.real(0) < 0 ? "-∞" : "∞"
             }
@@ -79,7 +80,7 @@ extension SparkFunctions {
 
     private static let formattedString = Kernel("FORMAT_STRING", traits: .acceptsNull) { site in
         let (types, value) = (site.operands.map(\.type), ValueWriter())
-        let shown = SparkText(zone: site.frame.zone, isForDisplay: false)
+        let shown = SparkText(zone: site.frame.zone, isForDisplay: false, usesExponents: true)
         let format = site.building { [frame = site.frame] call, output in
             var (cursor, position) = (TextCursor(call.text(0)), 0)
             while let byte = cursor.next() {
@@ -97,8 +98,10 @@ extension SparkFunctions {
                     }
                     call.append(index, types[index].storage, to: value.reset())
                     var reader = ValueReader(value.bytes)
-                    output.append(
-                        text: try field.text(reader.value(types[index]), types[index], shown))
+                    var argument = reader.value(types[index])
+                    // The encoding has no negative zero.
+                    if case .real = argument { argument = .real(call.real(index)) }
+                    output.append(text: try field.text(argument, types[index], shown))
                     try frame.checkSize(output.count)
                 }
             }
@@ -107,10 +110,21 @@ extension SparkFunctions {
     }
 }
 
-/// C's `printf` for one number with a precision of at most 340.
-private func printed(_ format: String, _ precision: Int, _ value: Double) -> String {
+/// A finite number with at most 340 places. As in Java, zeros follow its shortest digits.
+private func printed(_ value: Double, places: Int) -> String {
+    let parts = ValueText.string { ValueText.write(real: abs(value), to: $0) }.split(separator: "E")
+    let exponent: Int = parts.count == 2 ? Int(parts[1]) ?? 0 : 0
+    let scale: Int = parts[0].drop { $0 != "." }.count - 1 - exponent
+    if scale <= places {
+        var digits: String = String(parts[0]).filter { $0 != "." }
+        digits += String(repeating: "0", count: places - scale)
+        digits = String(repeating: "0", count: max(places + 1 - digits.count, 0)) + digits
+        if places > 0 { digits.insert(".", at: digits.index(digits.endIndex, offsetBy: -places)) }
+        return value.sign == .minus ? "-" + digits : digits
+    }
+
     var buffer = [CChar](repeating: 0, count: 700)
-    let count = withVaList([Int32(precision), value]) { vsnprintf(&buffer, 700, format, $0) }
+    let count = withVaList([Int32(places), value]) { vsnprintf(&buffer, 700, "%.*f", $0) }
     return String(decoding: buffer.prefix(Int(count)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
 }
 
@@ -148,14 +162,14 @@ private struct FormatField {
 
     func text(_ value: SQLValue, _ type: SQLType, _ shown: SparkText) throws -> String {
         var text = try unpadded(value, type, shown)
-        let isNumber = value != .null && "dfxXo".unicodeScalars.contains(letter)
+        let isNumber = value != .null && "dfxXo".unicodeScalars.contains(letter) && text != "NaN"
         if isNumber, flags.contains(",") { text = grouped(text) }
         if isNumber, !text.hasPrefix("-"), let sign = flags.first(where: { $0 == "+" || $0 == " " })
         {
             text = String(sign) + text
         }
         let missing = max(width - text.utf16.count, 0)
-        if isNumber, flags.contains("0") {
+        if isNumber, flags.contains("0"), !text.hasSuffix("Infinity") {
             let sign = text.prefix { "+- ".contains($0) }
             return sign + String(repeating: "0", count: missing) + text.dropFirst(sign.count)
         }
@@ -168,8 +182,8 @@ private struct FormatField {
         case ("b", _):
             return value == .null || type == .boolean && value == .integer(0) ? "false" : "true"
         case (_, .null), ("s", _), ("S", _):
-            // Spark passes dates and timestamps as their numbers.
-            let whole = shown.show(value, type.isTemporal ? .bigint : type)
+            // Spark passes dates, timestamps and intervals as their numbers.
+            let whole = shown.show(value, type.isTemporal || type.isInterval ? .bigint : type)
             let text = String(whole.unicodeScalars.prefix(precision ?? .max))
             return letter == "S" ? text.uppercased() : text
         case ("d", .integer(let number)) where type != .boolean: return String(number)
@@ -182,7 +196,7 @@ private struct FormatField {
             // Java rounds the shortest decimal form half up.
             let places = precision ?? 6
             guard places <= 38, let digits = Decimals.from(number.magnitude, scale: places) else {
-                return printed("%.*f", places, number)
+                return printed(number, places: places)
             }
             return (number.sign == .minus ? "-" : "")
                 + ValueText.string { ValueText.write(decimal: digits, scale: places, to: $0) }

@@ -107,7 +107,8 @@ extension Kernel {
     /// Gets a time, a calendar interval and a sign.
     fileprivate static let calendarShift = FallibleKernel("ADD INTERVAL") { site in
         let (isDate, isANSI) = (site.type == .date, site.frame.settings.isANSI)
-        let zone = isDate ? site.frame.zone : site.zone(of: site.type)
+        let times = LocalTimes(site.type, site.frame)
+        let zone = site.frame.zone
         return { call in
             let (interval, sign) = (CalendarInterval(call.text(1)), call.integer(2))
             let (months, days) = (interval.months * sign, interval.days * sign)
@@ -118,25 +119,15 @@ extension Kernel {
                     "hours, minutes or seconds cannot be added to a date",
                     use: nil)
             }
-            func checked(_ micros: Int128?) throws -> Int64 {
-                guard let time = micros.flatMap({ Int64(exactly: $0) }),
-                    Civil.microsRange.contains(time)
-                else { throw DataError.timeOverflow }
-                return time
+
+            let moved = times.adding(months: months, days: days, to: call.integer(0))
+            guard isDate, micros != 0 else {
+                return try call.set(micros: moved.map { Int128($0) + micros })
             }
-            let time = call.integer(0)
-            let wall =
-                isDate ? time * Civil.microsPerDay : zone?.wallMicros(ofInstant: time) ?? time
-            let shift = Int128(days) * Int128(Civil.microsPerDay)
-            let moved = try checked(
-                Civil.adding(months: months, to: wall).map { Int128($0) + shift })
-            let instant =
-                moved == wall && !isDate ? time : zone?.instantMicros(ofWall: moved) ?? moved
-            let end = try checked(Int128(instant) + micros)
-            guard isDate else { return call.set(integer: end) }
-            try call.set(
-                days: Civil.floorDivide(zone?.wallMicros(ofInstant: end) ?? end, Civil.microsPerDay)
-            )
+
+            let midnight = moved.flatMap { WallTime(days: $0).timestamp(in: zone) }
+            let end = midnight.flatMap { Int64(exactly: Int128($0) + micros) }
+            try call.set(time: end.map { WallTime($0, in: zone).days })
         }
     }
 }

@@ -126,6 +126,7 @@ extension SparkFunctions {
                     type.isInteger
                     ? SparkCoercion.decimalType(type)
                     : .decimal(precision: 2 * digits, scale: digits)
+                if call.operands[0].type == .null { type = .decimal(precision: 38, scale: 18) }
                 value = try call.cast(value, to: type)
             }
             if type.storage == .decimal, let (whole, scale) = type.digits {

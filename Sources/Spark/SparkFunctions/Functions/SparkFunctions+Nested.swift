@@ -188,11 +188,17 @@ extension SparkFunctions {
             try call.expect(2...2)
             let container = call.operands[0]
             switch container.type {
-            case .map(let key, _):
+            case .map(let key, let value):
                 guard !(key.isInteger && call.operands[1].type.isInteger) else {
                     return try flink("ITEM", call.operands)
                 }
-                return try flink("ITEM", [container, try call.operand(1, as: key)])
+
+                // Only brackets narrow the index to the type of the keys.
+                let common = SparkCoercion.wider(
+                    key, call.operands[1].type, isANSI: call.settings.isANSI, convertsText: false)
+                let type = name == "ITEM" ? key : common ?? key
+                let map = try call.cast(container, to: .map(key: type, value: value))
+                return try flink("ITEM", [map, try call.operand(1, as: type)])
             case .row(let fields) where name == "ITEM":
                 let wanted = try call.constantText(1)
                 guard

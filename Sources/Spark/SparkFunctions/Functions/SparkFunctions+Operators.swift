@@ -31,7 +31,10 @@ extension SparkFunctions {
             guard type.digits != nil || type.isInterval || type == .null else {
                 throw call.mismatch(0, "an integer or a decimal")
             }
-            return quotient.call(values, .bigint, fails: call.settings.isANSI)
+
+            // The common type of two long decimals has fewer places than one of them.
+            let operands = zip(call.operands, values).map { $0.type.scale > type.scale ? $0 : $1 }
+            return quotient.call(operands, .bigint, fails: call.settings.isANSI)
         },
         .spark("PMOD") { call throws(ScriptError) in
             let remainder = try call.resolve("%", call.operands)
@@ -47,24 +50,49 @@ extension SparkFunctions {
     private static let quotient = FallibleKernel("DIV") { site in
         let isDecimal = site.operands[0].type.storage == .decimal
         let (wraps, overflow) = (!site.frame.settings.isANSI, Arithmetic.divide.overflow(.bigint))
+        let shift = site.operands[1].type.scale - site.operands[0].type.scale
         return { call in
             let dividend = isDecimal ? call.decimal(0) : Int128(call.integer(0))
             let divisor = isDecimal ? call.decimal(1) : Int128(call.integer(1))
             guard divisor != 0 else { throw Arithmetic.divide.divisionByZero }
-            guard wraps || Int64(exactly: dividend / divisor) != nil else { throw overflow }
-            call.set(integer: Int64(truncatingIfNeeded: dividend / divisor))
+            guard let whole = wholeQuotient(dividend, by: divisor, shift: shift),
+                wraps || Int64(exactly: whole) != nil
+            else { throw overflow }
+            call.set(integer: Int64(truncatingIfNeeded: whole))
         }
+    }
+
+    /// `dividend` × 10^`shift` / `divisor`, rounded toward zero; nil if it has over 38 digits.
+    private static func wholeQuotient(_ dividend: Int128, by divisor: Int128, shift: Int) -> Int128?
+    {
+        if shift == 0 { return dividend / divisor }
+        if shift < 0 { return dividend / Decimals.power(-shift) / divisor }
+
+        let scaled = dividend.magnitude.multipliedFullWidth(by: Decimals.power(shift).magnitude)
+        guard scaled.high < divisor.magnitude else { return nil }
+
+        let size = divisor.magnitude.dividingFullWidth(scaled).quotient
+        guard size < Decimals.power(38).magnitude else { return nil }
+        return Int128(size) * dividend.signum() * divisor.signum()
     }
 
     /// Gets the remainder and the divisor.
     private static let positiveRemainder = Kernel("PMOD") { site in
         let type = site.type
+        let limit = site.decimalLimit
+        let isANSI = site.frame.settings.isANSI
         return { call in
             switch type.storage {
             case .integer where call.integer(0) < 0 && call.integer(1) > 0:
                 call.set(integer: call.integer(0) + call.integer(1))
+            case .integer where call.integer(0) < 0 && (type == .int || type == .bigint):
+                // Spark also adds a negative divisor, which can wrap around.
+                call.set(
+                    integer: type.wrapping(call.integer(0) &+ call.integer(1)) % call.integer(1))
             case .decimal where call.decimal(0) < 0 && call.decimal(1) > 0:
-                call.set(decimal: call.decimal(0) + call.decimal(1))
+                let sum = call.decimal(0) + call.decimal(1)
+                if sum.magnitude < limit { return call.set(decimal: sum) }
+                if isANSI { throw Arithmetic.remainder.overflow(type) }
             case .real where call.real(0) < 0:
                 let sum = (call.real(0) + call.real(1)).truncatingRemainder(
                     dividingBy: call.real(1))
@@ -268,8 +296,16 @@ private struct Arithmetic {
         guard symbol == "-", left.type.isTemporal || right.type.isTemporal,
             let type = SparkCoercion.wider(left.type, right.type, isANSI: true)
         else { return nil }
-        let times = [try call.cast(left, to: type), try call.cast(right, to: type)]
-        return Kernel.timeDifference.call(times, type == .date ? .wholeDays : .dayToSecond)
+        var times = [try call.cast(left, to: type), try call.cast(right, to: type)]
+        guard type.isInstant,
+            let index = [left.type, right.type].firstIndex(of: SparkFunctions.localTimestamp)
+        else { return Kernel.timeDifference.call(times, type == .date ? .wholeDays : .dayToSecond) }
+
+        let local = [left, right][index]
+        if try call.cast(times[index], to: local.type).literalValue != local.literalValue {
+            times[index] = local
+        }
+        return Kernel.mixedTimeDifferences[index].call(times, .dayToSecond)
     }
 
     /// A sum has the fields of both intervals. A product or a quotient has all fields.
@@ -296,37 +332,45 @@ private struct Arithmetic {
 }
 
 extension Kernel {
+    static let timeDifference = subtractingTimes(local: nil)
+    /// By the position of the operand without a zone.
+    fileprivate static let mixedTimeDifferences = [0, 1].map { subtractingTimes(local: $0) }
+
     /// Spark subtracts the wall-clock times of instants.
-    static let timeDifference = Kernel("TIME DIFFERENCE", traits: .neverFails) { site in
-        let zone = site.zone(of: site.operands[0].type)
-        let unit = site.operands[0].type == .date ? Civil.microsPerDay : 1
-        return { call in
-            func wall(_ index: Int) -> Int64 {
-                zone?.wallMicros(ofInstant: call.integer(index)) ?? call.integer(index) &* unit
+    /// - Parameter local: the operand whose cast is skipped, because it would move a time that the
+    ///   zone lacks. Checkpoints hold the text with the cast.
+    private static func subtractingTimes(local: Int?) -> Kernel {
+        Kernel(compiled: "TIME DIFFERENCE", traits: .neverFails) { compiler, site in
+            var operands = site.operands
+            if let local, operands[local].kind == .cast(orNull: false) {
+                operands[local] = operands[local].operands[0]
             }
-            call.set(integer: wall(0) &- wall(1))
+
+            let left = LocalTimes(operands[0].type, site.frame)
+            let right = LocalTimes(operands[1].type, site.frame)
+            let overflow = DataError(
+                "[DATETIME_OVERFLOW] the times are too far apart for an interval; use datediff")
+            return compiler.apply(operands, type: site.type) { call in
+                let length = left.wall(call.integer(0)).micros - right.wall(call.integer(1)).micros
+                guard let micros = Int64(exactly: length) else { throw overflow }
+                call.set(integer: micros)
+            }
         }
     }
 
     static let dayDifference = Kernel("DATEDIFF", traits: .neverFails) { _ in
-        { $0.set(integer: $0.integer(0) &- $0.integer(1)) }
+        { $0.set(integer: Int64(Int32(truncatingIfNeeded: $0.integer(0) &- $0.integer(1)))) }
     }
 }
 
 extension FunctionFactory {
     /// The whole days of an interval move the wall clock, and the rest moves the instant.
     fileprivate func shiftingByLocalDays(sign: Int64) -> RowFunction {
-        let zone = frame.zone
+        let times = LocalTimes(type, frame)
         return { call in
-            let length = call.integer(1) &* sign
-            let rest = length % Civil.microsPerDay
-            var time = call.integer(0)
-            if length != rest {
-                try call.set(
-                    micros: Int128(zone.wallMicros(ofInstant: time)) + Int128(length - rest))
-                time = zone.instantMicros(ofWall: call.integer(-1))
-            }
-            try call.set(micros: Int128(time) + Int128(rest))
+            let (days, rest) = call.integer(1).quotientAndRemainder(dividingBy: Civil.microsPerDay)
+            let moved = times.adding(days: days * sign, to: call.integer(0))
+            try call.set(micros: moved.map { Int128($0) + Int128(rest * sign) })
         }
     }
 }

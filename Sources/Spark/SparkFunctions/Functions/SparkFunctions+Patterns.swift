@@ -70,9 +70,12 @@ extension SparkFunctions {
         return site.building { [frame = site.frame] call, output in
             let text = try call.text(0).validUTF8(frame)
             let inner = try separators[1].compiled(call.text(2))
-            try separators[0].compiled(call.text(1)).split(text, limit: .max) { pair in
+            // An empty separator gives no empty part at the end.
+            let limit = call.text(1).isEmpty ? text.codePointCount : Int.max
+            try separators[0].compiled(call.text(1)).split(text, limit: limit) { pair in
                 var count = 0
-                try inner.split(pair, limit: 2) {
+                let parts = call.text(2).isEmpty ? min(pair.codePointCount, 2) : 2
+                try inner.split(pair, limit: parts) {
                     output.append(bytes: $0)
                     count += 1
                 }

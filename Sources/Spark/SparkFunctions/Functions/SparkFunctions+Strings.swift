@@ -33,7 +33,8 @@ extension SparkFunctions {
         },
         .spark(
             "INSTR", of: [.string, .string, .int, .int], defaults: [.int(1), .int(1)],
-            sameAs: "INSTR"),
+            gives: .int
+        ) { $0.sparkOccurrence() },
         .spark(
             "LOCATE", "POSITION", of: [.string, .string, .int], defaults: [.int(1)], gives: .int,
             traits: [.acceptsNull, .neverFails]
@@ -329,6 +330,28 @@ extension UnsafeBufferPointer<UInt8> {
 }
 
 extension FunctionFactory {
+    /// A negative start counts from the end, and is the last place where the match can begin.
+    fileprivate func sparkOccurrence() -> RowFunction {
+        let forward = flinkFunction("INSTR")
+        return { call in
+            let text = call.text(0)
+            let part = call.text(1)
+            var missing = call.count(3)
+            if part.isEmpty, missing > 0 { return call.set(integer: 1) }
+            guard call.count(2) < 0, missing > 0 else { return try forward(call) }
+
+            let last = text.codePointCount + call.count(2)
+            guard last >= 0 else { return call.set(integer: 0) }
+
+            for offset in (0...text.skipping(last)).reversed() {
+                if text[offset...].starts(with: part) { missing -= 1 }
+                guard missing == 0 else { continue }
+                return call.set(integer: Int64(Bytes(rebasing: text[..<offset]).codePointCount + 1))
+            }
+            call.set(integer: 0)
+        }
+    }
+
     fileprivate func masking() -> RowFunction {
         let mask = building { call, output in
             for scalar in call.text(0).decoded.unicodeScalars {

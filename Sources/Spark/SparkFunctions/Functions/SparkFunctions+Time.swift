@@ -49,7 +49,7 @@ extension SparkFunctions {
         .spark("FROM_UNIXTIME") { call throws(ScriptError) in
             let operands = try call.converted([.bigint, .string], defaults: [defaultPattern])
             return try format(
-                [try call.resolve("TIMESTAMP_SECONDS", [operands[0]]), operands[1]], call)
+                [instant(from: operands[0], with: wrappingSecondsToTime, call), operands[1]], call)
         },
     ]
 
@@ -79,6 +79,11 @@ extension SparkFunctions {
         .spark(names: names) { call throws(ScriptError) in
             try call.expect(1...2)
             let value = call.operands[0]
+            if call.operands.count == 1, value.type.storage == .real, type.isInstant,
+                failure == .null
+            {
+                return instant(from: value, with: CastMode.saturatingKernel, call)
+            }
             if call.operands.count == 1 || value.type.isTemporal {
                 let isText = !value.type.isTemporal && !(value.type.isNumeric && type.isInstant)
                 let source = isText ? try call.operand(0, as: .string) : value
@@ -108,9 +113,7 @@ extension SparkFunctions {
             guard let time = try cache.compiled(call.text(1)).parse(call.text(0)) else {
                 throw unparsable(call)
             }
-            call.set(
-                integer: zone.map { (time.zone ?? $0).instantMicros(ofWall: time.wall) }
-                    ?? time.wall)
+            try call.set(time: time.wall.timestamp(in: zone.map { time.zone ?? $0 }))
         }
     }
 
@@ -147,13 +150,10 @@ extension SparkFunctions {
     private static let epochs: [ScalarFunction] = [
         .spark("TIMESTAMP_SECONDS") { call throws(ScriptError) in
             try call.expect(1...1)
-            var settings = call.settings
-            // NaN and infinity give NULL in both modes, and other failures are errors.
-            settings.isANSI = true
             let value = try call.number(0)
             let finite =
                 value.type.storage == .real ? finiteNumber.call([value], value.type) : value
-            return try Functions.cast(finite, to: timestamp, in: settings)
+            return instant(from: finite, with: secondsToTime, call)
         },
         .spark("TIMESTAMP_MILLIS", of: [.bigint], gives: timestamp) { _ in
             { try $0.set(micros: Int128($0.integer(0)) * 1000) }
@@ -170,6 +170,35 @@ extension SparkFunctions {
             { try $0.set(days: $0.integer(0)) }
         },
     ]
+
+    /// A cast of a number with its own rule for an overflow. Checkpoints hold the kernel's name.
+    private static func instant(
+        from seconds: BoundExpression, with kernel: Kernel, _ call: FunctionCall
+    ) -> BoundExpression {
+        let result = kernel.call([seconds], timestamp)
+        guard seconds.literalValue != nil else { return result }
+        return Functions.folded(result, in: call.settings)
+            .written(as: WrittenCall(WrittenCall.implicitCast, [seconds]))
+    }
+
+    private static let wrappingSecondsToTime = Kernel("CAST") { _ in
+        { $0.set(integer: $0.integer(0) &* 1_000_000) }
+    }
+
+    /// Unlike a cast, it fails for an exact number that does not fit.
+    private static let secondsToTime = Kernel("CAST") { site in
+        let scale = site.operands[0].type.scale
+        switch site.operands[0].type.storage {
+        case .integer: return { try $0.set(micros: Int128($0.integer(0)) &* 1_000_000) }
+        case .real: return { $0.set(integer: Int64(saturating: $0.real(0) * 1e6)) }
+        default:
+            let divisor = Decimals.power(max(scale - 6, 0))
+            return { call in
+                let digits = call.decimal(0) / divisor
+                try call.set(micros: Decimals.rescale(digits, from: min(scale, 6), to: 6))
+            }
+        }
+    }
 
     private static let finiteNumber = Kernel("FINITE", traits: .neverFails) { _ in
         { if $0.real(0).isFinite { $0.set(real: $0.real(0)) } }
@@ -219,15 +248,17 @@ extension SparkFunctions {
             }
         }
         return { call in
-            let instant = try zones[0].compiled(call.text(0)).instantMicros(ofWall: call.integer(2))
-            call.set(integer: try zones[1].compiled(call.text(1)).wallMicros(ofInstant: instant))
+            let source = try zones[0].compiled(call.text(0))
+            let target = try zones[1].compiled(call.text(1))
+            let instant = WallTime(micros: call.integer(2)).timestamp(in: source)
+            try call.set(micros: instant.map { WallTime($0, in: target).micros })
         }
     }
 }
 
 extension RowCall {
     func set(days: Int64) throws {
-        guard Civil.dayRange.contains(days) else { throw DataError.timeOverflow }
+        guard SQLDialect.spark.dayRange.contains(days) else { throw DataError.timeOverflow }
         set(integer: days)
     }
 }

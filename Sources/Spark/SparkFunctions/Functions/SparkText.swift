@@ -6,13 +6,16 @@ package struct SparkText {
     private let zone: ZoneRules?
     /// `show` writes NULL in upper case, and binary values in hexadecimal.
     private let isForDisplay: Bool
+    /// Whether a small decimal has an exponent, as in a cast without ANSI mode.
+    private let usesExponents: Bool
 
     /// - Parameter timeZone: the session's, which has been checked.
     package init(timeZone: String) {
         self.init(zone: try? SparkZones.rules(named: timeZone), isForDisplay: true)
     }
 
-    init(zone: ZoneRules?, isForDisplay: Bool) {
+    init(zone: ZoneRules?, isForDisplay: Bool, usesExponents: Bool = false) {
+        self.usesExponents = usesExponents
         (self.zone, self.isForDisplay) = (zone, isForDisplay)
     }
 
@@ -29,6 +32,8 @@ package struct SparkText {
         case .integer(let number): append(integer: number, type, to: output)
         case .real(let number):
             output.appendText { ValueText.write(real: number, isFloat: type == .float, to: $0) }
+        case .decimal(let number) where usesExponents:
+            output.appendText { ValueText.write(javaDecimal: number, scale: type.scale, to: $0) }
         case .decimal(let number):
             output.appendText { ValueText.write(decimal: number, scale: type.scale, to: $0) }
         case .bytes(let bytes) where type == .bytes && isForDisplay:
@@ -79,13 +84,13 @@ package struct SparkText {
     private func append(integer number: Int64, _ type: SQLType, to output: ValueWriter) {
         switch type {
         case .boolean: output.append(text: number == 0 ? "false" : "true")
-        case .date: output.appendText { ValueText.write(date: number, to: $0) }
+        case .date: output.appendText { ValueText.write(sparkDate: number, to: $0) }
         case .time: appendClock(number, to: output)
         case .timestamp, .timestampLTZ:
-            let wall = (type.isInstant ? zone?.wallMicros(ofInstant: number) : nil) ?? number
-            append(integer: Civil.floorDivide(wall, Civil.microsPerDay), .date, to: output)
+            let wall = WallTime(number, in: type.isInstant ? zone : nil)
+            append(integer: wall.days, .date, to: output)
             output.append(ascii: " ")
-            appendClock(wall, to: output)
+            appendClock(wall.clock, to: output)
         case .dayTimeInterval(let fields), .yearMonthInterval(let fields):
             fields.append(number, to: output)
         default: output.appendText { ValueText.write(integer: number, to: $0) }

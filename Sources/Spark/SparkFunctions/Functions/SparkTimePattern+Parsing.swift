@@ -4,7 +4,7 @@ internal import SQLValues
 extension SparkTimePattern {
     /// Reads the whole text. Missing fields are those of 1970-01-01 00:00:00.
     /// - Returns: the time as written, and the zone if the text has one.
-    func parse(_ text: Bytes) -> (wall: Int64, zone: ZoneRules?)? {
+    func parse(_ text: Bytes) -> (wall: WallTime, zone: ZoneRules?)? {
         var reader = TimeReader(text: text)
         guard reader.read(items), reader.offset == text.count, let wall = reader.wall else {
             return nil
@@ -28,6 +28,8 @@ private struct TimeReader {
     var offset = 0
     var zone: ZoneRules?
     var year: Int64 = 1970
+    /// Nil if the text has no era.
+    var isBeforeChrist: Bool?
     var month: Int64?
     var day: Int64?
     var dayOfYear: Int64?
@@ -42,8 +44,12 @@ private struct TimeReader {
     var seen: UInt64 = 0
 
     /// Nil if the fields contradict each other or the calendar.
-    var wall: Int64? {
-        guard var days = Civil.validDays(year: year, month: month ?? 1, day: day ?? 1) else {
+    var wall: WallTime? {
+        guard isBeforeChrist == nil || self.year > 0 else { return nil }
+
+        let year = isBeforeChrist == true ? 1 - self.year : self.year
+        guard var days = Civil.validDays(year: year, month: month ?? 1, day: day ?? 1, in: .spark)
+        else {
             return nil
         }
         if let dayOfYear {
@@ -53,7 +59,8 @@ private struct TimeReader {
         }
         let hour = hour ?? halfDayHour + (isAfternoon == true ? 12 : 0)
         guard isAfternoon ?? (hour >= 12) == (hour >= 12) else { return nil }
-        return (((days * 24 + hour) * 60 + minute) * 60 + second) * 1_000_000 + micros
+        let seconds: Int64 = (hour * 60 + minute) * 60 + second
+        return WallTime(days: days, micros: seconds * 1_000_000 + micros)
     }
 
     mutating func read(_ items: [SparkTimePattern.Item]) -> Bool {
@@ -109,21 +116,34 @@ private struct TimeReader {
         return text[offset..<offset + count].reduce(0) { $0 * 10 + Int64($1 - 48) }
     }
 
+    /// From `yyyy` on, a year with more digits than the pattern requires a sign.
+    private mutating func signedYear(_ count: Int, reserved: Int) -> Int64? {
+        if accept(UInt8(ascii: "-")) {
+            return digits(count, 18, reserved: reserved).flatMap { $0 == 0 ? nil : -$0 }
+        }
+        guard count >= 4 else { return digits(count, 18, reserved: reserved) }
+        return accept(UInt8(ascii: "+"))
+            ? digits(count + 1, 18, reserved: reserved) : digits(count, count)
+    }
+
     private mutating func readNumber(_ letter: Unicode.Scalar, _ count: Int, reserved: Int) -> Bool
     {
         let (start, isFraction) = (offset, letter == "S")
-        let isVariable = count == 1 || letter == "y" && count == 3 || letter == "D" && count == 2
+        let isVariable = count == 1 || letter == "D" && count == 2
         let most = isVariable && !isFraction ? 18 : count
         // A fraction takes all the digits that it can.
-        guard let value = digits(isFraction ? 1 : count, most, reserved: isFraction ? 0 : reserved)
-        else { return false }
+        let found =
+            letter == "y" && count != 2
+            ? signedYear(count, reserved: reserved)
+            : digits(isFraction ? 1 : count, most, reserved: isFraction ? 0 : reserved)
+        guard let value = found else { return false }
         // A repeated field must have the same value.
         let (earlier, mask) = (number(letter), UInt64(1) << (letter.value - 65))
         let isRepeated = seen & mask != 0
         seen |= mask
         var range: ClosedRange<Int64> = 0...59
         switch letter {
-        case "y": (year, range) = (count == 2 ? 2000 + value : value, 0...9999)
+        case "y": (year, range) = (count == 2 ? 2000 + value : value, Int64.min...Int64.max)
         case "M", "L": (month, range) = (value, 1...12)
         case "d": (day, range) = (value, 1...31)
         case "D": (dayOfYear, range) = (value, 1...366)
@@ -174,7 +194,10 @@ private struct TimeReader {
         case "a":
             isAfternoon = choose(["AM", "PM"]).map { $0 == 1 }
             return isAfternoon != nil
-        case "G": return choose([count == 4 ? "Anno Domini" : "AD"]) != nil
+        case "G":
+            let eras = count == 4 ? ["Anno Domini", "Before Christ"] : ["AD", "BC"]
+            isBeforeChrist = choose(eras).map { $0 == 1 }
+            return isBeforeChrist != nil
         case "V", "z":
             let name = text[offset...].prefix {
                 ($0 | 32) &- 97 < 26 || $0 &- 48 < 11 || "/_+-".utf8.contains($0)

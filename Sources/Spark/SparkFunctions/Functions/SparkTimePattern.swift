@@ -26,6 +26,8 @@ struct SparkTimePattern: Sendable {
     ]
 
     let items: [Item]
+    /// With an era, `y` counts its years. Without one, the year can be zero or negative.
+    private(set) var hasEra = false
 
     init(_ pattern: String) throws(ScriptError) {
         func invalid(_ cause: String) -> ScriptError {
@@ -70,6 +72,7 @@ struct SparkTimePattern: Sendable {
         guard !isQuoted else { throw invalid("has an unclosed quote; write a literal quote as ''") }
         while sections.count > 1 { add(.optional(sections.removeLast())) }
         items = sections[0]
+        hasEra = uses("G")
     }
 
     /// Whether the pattern has one of these fields.
@@ -86,19 +89,26 @@ struct SparkTimePattern: Sendable {
 
     /// - Parameter zone: nil for a time without a zone.
     func format(_ micros: Int64, _ zone: ZoneRules?, to output: ValueWriter) throws {
-        let wall = zone?.wallMicros(ofInstant: micros) ?? micros
+        let wall = WallTime(micros, in: zone)
+        let seconds = Int64(wall.micros - Int128(micros)) / 1_000_000
+        try format(wall, zone: zone, offset: seconds, to: output)
+    }
+
+    func format(
+        _ wall: WallTime, zone: ZoneRules? = nil, offset seconds: Int64 = 0, to output: ValueWriter
+    ) throws {
         func write(_ items: [Item]) throws {
             for item in items {
                 switch item {
                 case .literal(let byte): output.append(byte: byte)
                 case .optional(let inner): try write(inner)
+                case .field("y", let count): writeYear(of: wall, width: count, to: output)
                 case .field(let letter, let count):
                     if let number = Self.number(letter, count, wall) {
                         output.append(padded: number, width: count)
                     } else if let name = Self.name(letter, count, wall) {
                         output.append(text: name)
                     } else {
-                        let seconds = (wall &- micros) / 1_000_000
                         try Self.writeZone(letter, count, zone, seconds: seconds, to: output)
                     }
                 }
@@ -107,10 +117,19 @@ struct SparkTimePattern: Sendable {
         try write(items)
     }
 
-    static func number(_ letter: Unicode.Scalar, _ count: Int, _ wall: Int64) -> Int64? {
+    private func writeYear(of wall: WallTime, width: Int, to output: ValueWriter) {
+        var year = TimeUnit.year.extract(from: wall)
+        if hasEra, year < 1 { year = 1 - year }
+
+        if width >= 4, year > 9999, Int128(year) >= Decimals.power(width) {
+            output.append(ascii: "+")
+        }
+        output.append(padded: width == 2 ? abs(year) % 100 : year, width: width)
+    }
+
+    static func number(_ letter: Unicode.Scalar, _ count: Int, _ wall: WallTime) -> Int64? {
         func field(_ unit: TimeUnit) -> Int64 { unit.extract(from: wall) }
         switch letter {
-        case "y": return count == 2 ? field(.year) % 100 : field(.year)
         case "M", "L": return count < 3 ? field(.month) : nil
         case "Q", "q": return count < 3 ? field(.quarter) : nil
         case "d": return field(.day)
@@ -127,7 +146,7 @@ struct SparkTimePattern: Sendable {
         }
     }
 
-    static func name(_ letter: Unicode.Scalar, _ count: Int, _ wall: Int64) -> String? {
+    static func name(_ letter: Unicode.Scalar, _ count: Int, _ wall: WallTime) -> String? {
         func index(_ unit: TimeUnit) -> Int { Int(unit.extract(from: wall)) - 1 }
         switch letter {
         case "M", "L": return String(months[index(.month)].prefix(count == 4 ? 9 : 3))
@@ -136,6 +155,7 @@ struct SparkTimePattern: Sendable {
             let ordinal = ["1st", "2nd", "3rd", "4th"][index(.quarter)]
             return count == 4 ? "\(ordinal) quarter" : "Q\(ordinal.prefix(1))"
         case "a": return TimeUnit.hour.extract(from: wall) < 12 ? "AM" : "PM"
+        case "G" where index(.year) < 0: return count == 4 ? "Before Christ" : "BC"
         case "G": return count == 4 ? "Anno Domini" : "AD"
         default: return nil
         }

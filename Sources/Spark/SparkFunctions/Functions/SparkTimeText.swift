@@ -40,7 +40,7 @@ enum SparkTimeText {
     /// `yyyy`, `yyyy-m` or `yyyy-m-d`. Anything can follow a whole date after a space or `T`.
     static func date(_ text: Bytes) -> Int64? {
         var cursor = TextCursor(text)
-        guard let days = date(&cursor) else { return nil }
+        guard let days = date(&cursor, yearDigits: 7) else { return nil }
         return cursor.isAtEnd || cursor.accept(" ") || cursor.accept("T") ? days : nil
     }
 
@@ -48,11 +48,11 @@ enum SparkTimeText {
     /// - Parameter today: the zone whose current date completes a time; nil requires a date.
     static func timestamp(
         _ text: Bytes, today: ZoneRules? = nil
-    ) -> (wall: Int64, zone: ZoneRules?)? {
+    ) -> (wall: WallTime, zone: ZoneRules?)? {
         var cursor = TextCursor(text)
         let isClock = cursor.accept("T") || text.prefix(3).contains(UInt8(ascii: ":"))
-        guard let days = isClock ? 0 : date(&cursor) else { return nil }
-        if !isClock, cursor.isAtEnd { return (days * Civil.microsPerDay, nil) }
+        guard let days = isClock ? 0 : date(&cursor, yearDigits: 6) else { return nil }
+        if !isClock, cursor.isAtEnd { return (WallTime(days: days), nil) }
         guard isClock || cursor.accept(" ") || cursor.accept("T"), let micros = clock(&cursor)
         else { return nil }
         var zone: ZoneRules?
@@ -61,20 +61,20 @@ enum SparkTimeText {
             guard let rules = try? SparkZones.rules(named: name) else { return nil }
             zone = rules
         }
-        guard isClock else { return (days * Civil.microsPerDay + micros, zone) }
+        guard isClock else { return (WallTime(days: days, micros: micros), zone) }
         guard let today else { return nil }
-        let now = (zone ?? today).wallMicros(ofInstant: Int64(time(nil)) * 1_000_000)
-        return (now - Civil.modulo(now, Civil.microsPerDay) + micros, zone)
+        let now = WallTime(Int64(time(nil)) * 1_000_000, in: zone ?? today)
+        return (WallTime(days: now.days, micros: micros), zone)
     }
 
-    private static func date(_ cursor: inout TextCursor) -> Int64? {
-        _ = cursor.accept("+")
-        guard let year = cursor.number(4, 6) else { return nil }
+    private static func date(_ cursor: inout TextCursor, yearDigits: Int) -> Int64? {
+        let isNegative = !cursor.accept("+") && cursor.accept("-")
+        guard let year = cursor.number(4, yearDigits) else { return nil }
         func part() -> Int64? {
             cursor.isAtEnd ? 1 : cursor.accept("-") ? cursor.number(1, 2) : nil
         }
         guard let month = part(), let day = part() else { return nil }
-        return Civil.validDays(year: year, month: month, day: day)
+        return Civil.validDays(year: isNegative ? -year : year, month: month, day: day, in: .spark)
     }
 
     private static func clock(_ cursor: inout TextCursor) -> Int64? {

@@ -16,6 +16,7 @@ extension Proto {
     package enum SetCurrentDatabase: Int, ProtoField { case dbName = 1 }
     package enum ListDatabases: Int, ProtoField { case pattern = 1 }
     package enum ListTables: Int, ProtoField { case dbName = 1, pattern = 2 }
+    package enum ListFunctions: Int, ProtoField { case dbName = 1, pattern = 2 }
     package enum ListViews: Int, ProtoField { case dbName = 1, pattern = 2 }
     package enum ListColumns: Int, ProtoField { case tableName = 1, dbName = 2 }
     package enum GetDatabase: Int, ProtoField { case dbName = 1 }

@@ -6,9 +6,11 @@ internal import SQLValues
 final class DatumScalars {
     private let decoder: WireDecoder
     private let types: [WireSchema.Scalar]
+    private let dialect: SQLDialect
     private var printer = DatumPrinter()
 
-    init(_ decoder: WireDecoder) {
+    init(_ decoder: WireDecoder, dialect: SQLDialect) {
+        self.dialect = dialect
         (self.decoder, types) = (decoder, decoder.schema.nodes.map(\.scalar))
     }
 
@@ -45,7 +47,7 @@ final class DatumScalars {
         switch (stored.logical, isTimeOfDay, overflows) {
         case (.time, true, false): return (0..<Civil.microsPerDay).contains(micros) ? micros : nil
         case (.timestamp, false, false), (.localTimestamp, false, false):
-            return Civil.microsRange.contains(micros) ? micros : nil
+            return dialect.microsRange.contains(micros) ? micros : nil
         default: return nil
         }
     }
@@ -60,7 +62,7 @@ final class DatumScalars {
         switch (type.kind, datum.kind, types[Int(datum.type)].logical) {
         case (.date, _, .date):
             column.set(row, integer: datum.word)
-            return Civil.dayRange.contains(datum.word)
+            return dialect.dayRange.contains(datum.word)
         case (.decimal, _, .decimal):
             let scale = Int(datum.extra)
             guard abs(scale - type.scale) <= 38, let digits = datum.unscaled,

@@ -1,7 +1,7 @@
 /// A call of a function that gives rows, such as Spark's `explode`. Each one unnests an array or a
 /// map.
 struct Generator: Hashable {
-    private static let names: Set<String> = [
+    static let names: Set<String> = [
         "EXPLODE", "EXPLODE_OUTER", "POSEXPLODE", "POSEXPLODE_OUTER", "INLINE", "INLINE_OUTER",
         "STACK", "JSON_TUPLE",
     ]

@@ -1,7 +1,7 @@
 // The calls and operations that need Spark's syntax, and not only the values of their operands.
 extension SparkSelect {
     /// The functions that the binder turns into relations or their columns.
-    private static let clauseFunctions: Set<String> = [
+    fileprivate static let clauseFunctions: Set<String> = [
         "GROUPING", "GROUPING_ID", "WINDOW", "SESSION_WINDOW", "WINDOW_TIME",
     ]
     /// The functions that stand for a cast to the type with their name.
@@ -49,9 +49,7 @@ extension SparkSelect {
     ) throws(ScriptError) -> BoundExpression? {
         switch (name, operands.count) {
         case ("ROW", _): return try structure(operands)
-        case ("IN", _):
-            return try Functions.resolve(
-                name, try expandingStars(operands).map(expression), in: settings)
+        case ("IN", _): return try select.scalarCall(name, try expandingStars(operands))
         case ("TYPED LITERAL", 1):
             let value = try expression(operands[0])
             if let constant = Functions.constant(value, in: settings), constant != .null {
@@ -59,8 +57,7 @@ extension SparkSelect {
             }
             throw ScriptError(
                 "[INVALID_TYPED_LITERAL] The text is not a valid \(value.type.sparkName). Write "
-                    + "it like DATE '2026-03-02' or TIMESTAMP '2026-03-02 07:00:00'. Years outside "
-                    + "0 to 9999 are not supported.")
+                    + "it like DATE '2026-03-02' or TIMESTAMP '2026-03-02 07:00:00'.")
         case ("ITEM", 2):
             var values = try operands.map(expression)
             // An alias without elements does not hide an input column.
@@ -200,8 +197,7 @@ extension SparkSelect {
     }
 
     private static func unresolvedRoutine(_ name: Identifier) -> ScriptError {
-        let known = Functions.names(in: .spark) + AggregateFunction.all(in: .spark).map(\.name)
-        let near = known.first {
+        let near = Functions.sparkNames.first {
             MissingFunctions.isTypingError(Array(name.text.uppercased().utf8), of: Array($0.utf8))
         }
         return ScriptError(
@@ -210,6 +206,16 @@ extension SparkSelect {
                 + (near.map { "Did you mean \($0.lowercased().quotedName)?" }
                     ?? "Compute the value with other functions, or in foreachBatch."),
             at: name.position)
+    }
+}
+
+extension Functions {
+    /// The functions of all kinds that Spark SQL can call. A name can occur twice.
+    package static var sparkNames: [String] {
+        let special = SparkSelect.clauseFunctions.union(SparkSelect.castFunctions)
+            .union(Generator.names).union(HigherOrderFunctions.names)
+        let aggregates = AggregateFunction.all(in: .spark).map(\.name)
+        return names(in: .spark) + aggregates + special.sorted()
     }
 }
 
