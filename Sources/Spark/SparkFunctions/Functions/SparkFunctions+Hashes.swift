@@ -92,8 +92,8 @@ extension FixedWidthInteger where Self: UnsignedInteger {
 }
 
 /// The 32-bit MurmurHash3. In Spark's variant, each byte after the last whole word is a word.
-enum Murmur3 {
-    static func hash(_ bytes: Bytes, seed: UInt32) -> UInt32 {
+package enum Murmur3 {
+    package static func hash(_ bytes: UnsafeBufferPointer<UInt8>, seed: UInt32) -> UInt32 {
         var sum = seed
         func add(_ word: UInt32) {
             let mixed = (word &* 0xCC9E_2D51).rotated(15) &* 0x1B87_3593

@@ -110,7 +110,8 @@ extension KernelInput {
     }
 
     /// `HashingTF`, over an array of strings, numbers or booleans.
-    package func hashed(size: Int, isBinary: Bool) -> BoundExpression {
+    /// - Parameter asSpark2: Whether strings get the hash of the SQL function `hash`.
+    package func hashed(size: Int, isBinary: Bool, asSpark2: Bool) -> BoundExpression {
         let element = value.type.children.first ?? .string
         let (storage, isWide) = (element.storage, element == .bigint || element == .double)
         return counts(size: size, isBinary: isBinary, least: 0) { reader in
@@ -124,6 +125,8 @@ extension KernelInput {
                 case .integer: reader.integer().map { hash(UInt64(bitPattern: $0)) }
                 case .real:
                     reader.real().map { hash(isWide ? $0.bitPattern : .init(Float($0).bitPattern)) }
+                case _ where asSpark2:
+                    reader.bytes().map { Int32(bitPattern: Murmur3.hash($0, seed: 42)) }
                 default: reader.bytes().map { FeatureHasher.murmurHash3(.init($0), seed: 42) }
                 }
             let remainder = Int(code ?? 42) % size

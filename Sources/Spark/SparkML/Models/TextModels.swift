@@ -17,6 +17,13 @@ struct IDFModel: Model {
     }
 
     init(reading saved: SavedModel) throws {
+        guard !saved.isFromSpark2 else {
+            weights = try saved.row(["idf": .vector])[0].numbers()
+            frequencies = Array(repeating: 0, count: weights.count)
+            documents = 0
+            return
+        }
+
         let row = try saved.row(["idf": .vector, "docFreq": .array(.bigint), "numDocs": .bigint])
         (weights, frequencies, documents) = (
             try row[0].numbers(), try row[1].elements(\.count), row[2].count ?? 0

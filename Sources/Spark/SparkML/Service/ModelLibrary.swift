@@ -77,11 +77,8 @@ package final class ModelLibrary: LearningLibrary {
                     input, try fitted.params.replaced(by: try request.child(.params)))
             }
             let params = try Params(try request.child(.transformer), try request.child(.params))
-            guard case .transformer(let apply) = params.kind.role else {
-                throw params.error("it is not a transformer")
-            }
             var stage = Stage(params, over: input)
-            try apply(&stage)
+            try stage.applyTransformer()
             return stage.table
         }
     }

@@ -62,6 +62,7 @@ struct StageClass: Sendable {
         StageClass("feature.Bucketizer", .transformer { try $0.bucketize() }, invalid),
         StageClass("feature.IndexToString", .transformer { try $0.restoreLabels() }),
         StageClass("feature.Normalizer", .transformer { try $0.normalize() }, "'p': 2.0"),
+        StageClass("feature.Interaction", .transformer { try $0.interact() }),
         StageClass("feature.SQLTransformer", .transformer { try $0.runStatement() }),
         StageClass("feature.Tokenizer", .transformer { try $0.tokenize() }),
         StageClass(
@@ -92,6 +93,16 @@ struct StageClass: Sendable {
             "feature.CountVectorizer", CountVectorizerModel.self,
             "'minTF': 1.0, 'minDF': 1.0, 'maxDF': 9.223372036854776E18, 'vocabSize': 262144, "
                 + "'binary': false"),
+        fitted(
+            "feature.RFormula", RFormulaModel.self,
+            "\(invalid), 'featuresCol': 'features', 'labelCol': 'label', "
+                + "'forceIndexLabel': false, 'stringIndexerOrderType': 'frequencyDesc'"),
+        formulaHelpers,
+    ]
+
+    private static let formulaHelpers = [
+        StageClass("feature.ColumnPruner", .model(ColumnPruner.self)),
+        StageClass("feature.VectorAttributeRewriter", .model(VectorAttributeRewriter.self)),
     ]
 
     private static let clusterer = "'featuresCol': 'features', 'predictionCol': 'prediction'"

@@ -66,7 +66,7 @@ extension Stage {
     }
 
     /// The size of a column's first vector; nil in a stream, whose rows then keep their own sizes.
-    private func firstSize(of vectors: KernelInput, _ invalid: KernelInput.Invalid) throws -> Int? {
+    func firstSize(of vectors: KernelInput, _ invalid: KernelInput.Invalid) throws -> Int? {
         let query = "SELECT size FROM __THIS__ WHERE size IS NOT NULL LIMIT 1"
         let size =
             table.isStreaming

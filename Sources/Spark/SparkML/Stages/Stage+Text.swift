@@ -78,7 +78,8 @@ extension Stage {
             throw mismatch(terms, "an array of strings or numbers; create one with a Tokenizer")
         }
         let hashed = input(terms.field.name, value: terms.value).hashed(
-            size: size, isBinary: try params.bool("binary"))
+            size: size, isBinary: try params.bool("binary"),
+            asSpark2: params[SavedModel.spark2Hash] == .bool(true))
         try add(hashed, size: size)
     }
 }

@@ -22,6 +22,13 @@ struct Stage {
         get throws { try params.choice("handleInvalid", of: [.error, .skip, .keep]) }
     }
 
+    mutating func applyTransformer() throws {
+        guard case .transformer(let apply) = params.kind.role else {
+            throw params.error("it is not a transformer")
+        }
+        try apply(&self)
+    }
+
     // MARK: Inputs
 
     func column(_ name: String) throws -> PlanTable.Column {

@@ -19,11 +19,10 @@ struct ModelFiles {
     func load(_ kind: StageClass) throws -> (Params, (any Model)?) {
         var part = "metadata"
         do {
-            let lines = try read(part, format: "text").rows
-            let json = lines.first { _ in true }?.first?.stringValue ?? ""
+            let json = try read(part).line
             let saved = try SavedModel(metadata: json, expected: kind) { name in
                 part = name
-                return try read(name, format: "parquet")
+                return try read(name)
             }
             return (saved.params, try saved.model())
         } catch let error as DataError {
@@ -40,11 +39,14 @@ struct ModelFiles {
         }
     }
 
-    private func read(_ part: String, format: String) throws -> ModelTable {
+    /// Whether the part is the metadata of the stage, or of a stage in it.
+    private func isText(_ part: String) -> Bool { part.split(separator: "/").last == "metadata" }
+
+    private func read(_ part: String) throws -> ModelTable {
         let relation = MessageWriter<Proto.Relation> {
             $0.add(.read, as: Proto.Read.self) {
                 $0.add(.dataSource, as: Proto.Read.DataSource.self) {
-                    $0.add(.format, string: format)
+                    $0.add(.format, string: isText(part) ? "text" : "parquet")
                     $0.add(.paths, string: location(part))
                 }
             }
@@ -64,9 +66,9 @@ struct ModelFiles {
         let tables = try (model?.tables(params) ?? [:]).mapValues { ($0.fields, try $0.stored()) }
         for (fields, rows) in tables.values { try Self.checkSizes(of: rows, fields, params) }
         try clear(overwrites: overwrites)
-        for (name, (fields, rows)) in tables { try write(rows, fields, to: name, as: .parquet) }
-        let line = ModelTable(["value": .string], rows: [[.string(metadata)]])
-        try write(try line.stored(), line.fields, to: "metadata", as: .text)
+        for (name, (fields, rows)) in tables { try write(rows, fields, to: name) }
+        let line = ModelTable(line: metadata)
+        try write(try line.stored(), line.fields, to: "metadata")
     }
 
     /// Refuses a value that the Parquet reader would refuse, before an old model is deleted.
@@ -91,11 +93,9 @@ struct ModelFiles {
         session.didWrite(below: path)
     }
 
-    private func write(
-        _ rows: StoredRows, _ fields: [SparkField], to part: String, as format: FileFormat
-    ) throws {
+    private func write(_ rows: StoredRows, _ fields: [SparkField], to part: String) throws {
         let limits = session.trainingLimits
-        try writer(format, path: location(part), fields).run(
+        try writer(isText(part) ? .text : .parquet, path: location(part), fields).run(
             mode: .append, isCancelled: { (try? limits.checkCancellation()) == nil },
             rows: { rows })
     }

@@ -20,6 +20,11 @@ struct ModelTable {
         self.init(columns.map { SparkField($0.key, $0.value) }, rows: rows)
     }
 
+    /// The content of a directory `metadata`.
+    init(line: String) { self.init(["value": .string], rows: [[.string(line)]]) }
+
+    var line: String { rows.first { _ in true }?.first?.stringValue ?? "" }
+
     func stored() throws -> StoredRows { try StoredRows(types: fields.map(\.type), rows: rows) }
 
     /// The values of these columns in each row. None is NULL.
@@ -52,8 +57,13 @@ struct SavedModel {
         "missingValue", "splits", "splitsArray", "p", "maxDF",
     ]
 
+    /// A parameter that marks a `HashingTF` of Spark 2, which hashes strings differently. The files
+    /// have only the version. `classic/stages.py` keeps the parameter in the client.
+    static let spark2Hash = "spark2Hash"
+
     let params: Params
     let metadata: Value
+    let isFromSpark2: Bool
     let table: (_ name: String) throws -> ModelTable
 
     /// - Parameter expected: nil to accept any class.
@@ -65,10 +75,11 @@ struct SavedModel {
             let version = metadata["sparkVersion"]?.text,
             let major = Int(version.prefix { $0 != "." })
         else { throw DataError("it is not the JSON of a saved stage") }
-        guard major >= 3 else {
+        let isFromSpark2 = version.hasPrefix("2.4.")
+        guard major >= 3 || isFromSpark2 else {
             throw SparkError.unsupported(
                 "models that Spark \(version) has saved",
-                instead: "fit the model again with Spark 3 or 4, or here")
+                instead: "load and save the model with Spark 2.4, or fit it again")
         }
         let kind = try expected ?? StageClass.named(name)
         guard name == kind.javaName else {
@@ -80,7 +91,8 @@ struct SavedModel {
         // The client gets no defaults, so a saved default that differs from ours counts as set.
         var values = (metadata["defaultParamMap"]?.members ?? [:]).filter { key, value in
             key == "outputCol"
-                ? given["inputCol"] != nil || kind.name == "VectorAssembler"
+                ? given["inputCol"] != nil
+                    || ["VectorAssembler", "Interaction"].contains(kind.name)
                 : key == "seed" || kind.defaults[key].map { $0.json != value.json } == true
         }
         // Objects are the bounds of coefficients, which only a fit would use.
@@ -92,17 +104,27 @@ struct SavedModel {
             }
             values[key] = uniform
         }
-        (params, self.metadata, self.table) = (
-            Params(kind, uid: uid, given: values), metadata, table
-        )
+        if isFromSpark2, kind.name == "HashingTF" { values[Self.spark2Hash] = .bool(true) }
+        // Spark 2 names the impurity gini for boosted trees, although it uses the variance.
+        if isFromSpark2, kind.name.hasPrefix("GBT") { values["impurity"] = nil }
+
+        params = Params(kind, uid: uid, given: values)
+        self.metadata = metadata
+        self.isFromSpark2 = isFromSpark2
+        self.table = { name in
+            let rows = try table(name)
+            return isFromSpark2 && name == "data" ? rows.upgradedFromSpark2(kind) : rows
+        }
     }
 
     /// The line of JSON that Spark keeps in a stage's directory `metadata`.
     static func metadata(_ params: Params, members: [String: Value] = [:]) -> String {
+        var given = params.given
+        let version = given.removeValue(forKey: spark2Hash) == .bool(true) ? "2.4.8" : "4.3.0"
         let own: [String: Value] = [
             "class": .text(params.kind.javaName), "uid": .text(params.uid),
-            "timestamp": .integer(time(nil) * 1000), "sparkVersion": .text("4.3.0"),
-            "paramMap": .object(params.given), "defaultParamMap": .object(params.kind.defaults),
+            "timestamp": .integer(time(nil) * 1000), "sparkVersion": .text(version),
+            "paramMap": .object(given), "defaultParamMap": .object(params.kind.defaults),
         ]
         return Value.object(own.merging(members) { $1 }).json
     }

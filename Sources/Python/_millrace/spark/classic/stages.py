@@ -5,6 +5,7 @@ import functools
 import importlib
 import json
 from collections.abc import Callable
+from types import ModuleType
 from typing import Any
 
 import pyspark.sql
@@ -16,6 +17,8 @@ from _millrace.spark.imports import after_import
 
 # The methods of a model whose results depend on its parameters.
 WITH_PARAMS = {"predict", "evaluate", "evaluateEachIteration", "toString"}
+# The parameter with which the server marks a HashingTF that Spark 2 has saved.
+SPARK_2_HASH = "spark2Hash"
 
 
 def send_params(wrapper: Any) -> None:
@@ -61,6 +64,8 @@ def check_pipelines(pipeline: Any) -> None:
             raise IllegalArgumentException(f"the saved class in {path} is {found}, not {expected}; use {found}.load")
         result = original(reader, path)
         if expected == "PipelineModel" and any(isinstance(stage, pipeline.Estimator) for stage in result.stages):
+            if str(metadata["class"]).endswith("PipelineModel") and str(metadata.get("sparkVersion")).startswith("2."):
+                refuse(f"Spark 2's OneHotEncoder in {path}", "fit the pipeline again, here or with OneHotEncoderEstimator")
             raise IllegalArgumentException(f"the Pipeline in {path} is not fitted; use Pipeline.load, or save the result of fit")
         return result
 
@@ -86,10 +91,20 @@ def add_index_of(feature: Any) -> None:
         is_int = type(term) is int and -1 << 31 <= term < 1 << 31
         session = pyspark.sql.SparkSession.builder.getOrCreate()
         terms = session.createDataFrame([([term],)], "terms array<int>" if is_int else ["terms"])
-        hashing = feature.HashingTF(inputCol="terms", outputCol="counts", numFeatures=stage.getNumFeatures())
+        hashing = stage.copy().setParams(inputCol="terms", outputCol="counts")
         return int(hashing.transform(terms).first().counts.indices[0])
 
     feature.HashingTF.indexOf = index_of
+
+
+def keep_hash_version(feature: ModuleType) -> None:
+    @wraps(feature.HashingTF, "_set")
+    def set_params(original: Callable[..., object], stage: object, **values: object) -> object:
+        if SPARK_2_HASH in values and not hasattr(stage, SPARK_2_HASH):
+            param = feature.Param(stage, SPARK_2_HASH, "whether strings are hashed as in Spark 2")
+            # `_params` caches the list of parameters.
+            vars(stage).update({SPARK_2_HASH: param, "_params": None})
+        return original(stage, **values)
 
 
 def install_stages() -> None:
@@ -100,3 +115,4 @@ def install_stages() -> None:
     after_import("pyspark.ml.pipeline", check_pipelines)
     after_import("pyspark.ml.stat", refuse_summarizer)
     after_import("pyspark.ml.feature", add_index_of)
+    after_import("pyspark.ml.feature", keep_hash_version)
