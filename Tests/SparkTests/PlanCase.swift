@@ -32,7 +32,7 @@ struct PlanCase {
     var requests: [Request]
     /// The lines of Spark's result.
     var spark: [String] = []
-    /// The lines of Millrace's result that are known to differ from Spark's.
+    /// The lines of Millrace's result, if it is known to differ from Spark's.
     var differences: [String] = []
 
     var isOrdered: Bool { source.hasSuffix("# ordered") }

@@ -16,20 +16,21 @@ struct PlanReplayTests {
 
     @Test func knownDifferenceFailsWhenItDisappearsOrChanges() throws {
         var test = try #require(try PlanCase.readAll().first { $0.source == "spark.range(0)" })
-        test.differences = ["rows none"]
+        test.differences = test.spark
         #expect(Self.problem(of: test)?.contains("now gives Spark's result") == true)
         test.spark[1] = "rows (0)"
         #expect(Self.problem(of: test) == nil)
-        test.differences = ["rows (1)"]
+        test.differences[1] = "rows (1)"
         #expect(Self.problem(of: test)?.hasSuffix("millrace rows none") == true)
     }
 
-    /// Nil if Millrace's result differs from Spark's in exactly the known lines.
+    /// Nil if Millrace's result is Spark's, or the one that the case marks as known.
     private static func problem(of test: PlanCase) -> String? {
         guard !test.requests.isEmpty, !test.spark.isEmpty else {
             return "the case is not recorded; run Tests/SparkTests/Plans/record.py"
         }
-        let differences = result(of: test).filter { !test.spark.contains($0) }
+        let found = result(of: test)
+        let differences = found == test.spark ? [] : found
         guard differences != test.differences else { return nil }
         guard !differences.isEmpty else {
             return "Millrace now gives Spark's result; remove the case's `millrace` lines"

@@ -1,19 +1,19 @@
 """Programs of several steps, whose results depend on when a DataFrame is bound. They write to the working directory.
 
-binding_cases.txt is the output of Apache Spark 4.3: run this file with the full `pyspark` package.
+A case of binding_cases.txt is the name of a function in this file.
 """
 import functools
 import os
 import threading
-import warnings
 from pathlib import Path
 
 import pandas
+from harness.recorded import Suite, each
 from pyspark.errors import AnalysisException, PySparkException
 from pyspark.sql import SparkSession, Window
 from pyspark.sql import functions as F
 
-CASES = {}
+PROGRAMS = {}
 
 
 def people_of(spark):
@@ -40,11 +40,11 @@ def outcome(action):
 
 
 def case(function):
-    CASES[function.__name__] = function
+    PROGRAMS[function.__name__] = function
 
 
 def result_of(spark, name):
-    return str(outcome(lambda: CASES[name](spark)))
+    return [str(outcome(lambda: PROGRAMS[name](spark)))]
 
 
 def in_session(spark, settings, action):
@@ -367,13 +367,4 @@ def a_pandas_aggregate_of_no_rows(spark):
     return [rows(people.where(test).agg(size("id"))) for test in ("id > 0", "id > 9")]
 
 
-def main():
-    warnings.simplefilter("ignore")
-    spark = (SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1)
-             .config("spark.sql.session.timeZone", "UTC").getOrCreate())
-    for name in CASES:
-        print(f"{name}: {result_of(spark, name)}")
-
-
-if __name__ == "__main__":
-    main()
+CASES = Suite(__file__, each(result_of), settings={"spark.sql.shuffle.partitions": 1, "spark.sql.session.timeZone": "UTC"})

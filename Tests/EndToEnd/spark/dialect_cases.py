@@ -1,18 +1,9 @@
-"""Run the statements of dialect_cases.txt, and print each with its columns and rows or its error condition.
-
-The file is this program's output on Apache Spark. To add a statement, append it and run this with Java and the full
-`pyspark` package:
-
-    TZ=UTC python dialect_cases.py > new.txt && mv new.txt dialect_cases.txt
-"""
-import logging
+"""The suite of dialect_cases.txt. A case is a statement, and its result the columns and rows, or an error's condition."""
 import re
-from pathlib import Path
 
+from harness.recorded import Suite, each
 from pyspark.errors import PySparkException
-from pyspark.sql import SparkSession
 
-CASES = Path(__file__).with_suffix(".txt")
 PARAMETERS = {"named": {"low": 1, "name": "Bob", "n": 2}, "positional": [2, "it's"]}
 
 
@@ -32,15 +23,5 @@ def outcome(spark, statement):
     return [header, " ".join(rows if is_ordered(statement) else sorted(rows)) or "no rows"] if header else []
 
 
-def main():
-    logging.disable()
-    spark = (SparkSession.builder.master("local[1]").config("spark.ui.enabled", "false")
-             .config("spark.driver.bindAddress", "127.0.0.1").config("spark.sql.shuffle.partitions", "1")
-             .config("spark.sql.session.timeZone", "UTC").getOrCreate())
-    for line in CASES.read_text("utf-8").splitlines():
-        if not line.startswith(" "):
-            print(line, *outcome(spark, line), sep="\n    ")
-
-
-if __name__ == "__main__":
-    main()
+CASES = Suite(__file__, each(outcome), settings={"spark.sql.shuffle.partitions": 1, "spark.sql.session.timeZone": "UTC"},
+              is_setup=lambda case: case.source.startswith(("CREATE ", "DROP ", "SET ", "RESET ")))

@@ -1,18 +1,19 @@
 """Reads and writes files in the working directory, and prints the results.
 
-file_cases.txt is the output of Apache Spark 4.3: run this file with the full `pyspark` package and TZ=UTC.
+A case of file_cases.txt is a name in `PROGRAMS`.
 """
+import contextlib
 import gzip
+import io
 import os
 import re
 from pathlib import Path
 
 import pyarrow as pa
 import pyarrow.parquet as pq
+from harness.recorded import Suite, each, lines_of
 from pyspark.errors import PySparkException
-from pyspark.sql import SparkSession
 
-TIME_ZONE = "Europe/Berlin"
 HEADER, INFER = {"header": True}, {"header": True, "inferSchema": True}
 BAD_CSV, BAD_JSON = "1,a\nx,b\n3\n4,d,e\n", '{"n":1,"s":"a"}\n{"n":"x","s":"b"}\n{"n":\n7\n'
 TREE = {"y=1/c=a%2Fb/f": "1\n", "y=2/c=__HIVE_DEFAULT_PARTITION__/f": "2\n", "y=2/c=x y/f": "3\n"}
@@ -145,12 +146,12 @@ def refused_writes(spark):
     show("same names", lambda: numbers.select("id", "id").write.json("refused"))
 
 
-# Each case has the start of the first line that it prints, and a function of the session.
-CASES = {case[0].replace(" ", "_"): (f"== {case[0]}\n", lambda spark, case=case: read(spark, *case)) for case in READS} | {
-    "parquet_reads": ("== parquet\n", parquet_reads), "writes": ("out/", writes), "save_modes": ("== ignore", save_modes),
-    "refused_writes": ("== nested csv", refused_writes)}
+def output_of(spark, name):
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        PROGRAMS[name](spark)
+    return lines_of(output.getvalue())
 
-if __name__ == "__main__":
-    session = SparkSession.builder.config("spark.sql.session.timeZone", TIME_ZONE).getOrCreate()
-    for _, function in CASES.values():
-        function(session)
+
+PROGRAMS = {case[0].replace(" ", "_"): lambda spark, case=case: read(spark, *case) for case in READS} | {
+    function.__name__: function for function in (parquet_reads, writes, save_modes, refused_writes)}
+CASES = Suite(__file__, each(output_of), settings={"spark.sql.session.timeZone": "Europe/Berlin"})

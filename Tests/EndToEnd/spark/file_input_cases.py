@@ -1,6 +1,6 @@
 """Reads damaged files, strings and file streams in the working directory, and prints the results.
 
-file_input_cases.txt is the output of Apache Spark 4.3: run this file with the full `pyspark` package and TZ=UTC.
+file_input_cases.txt has those of Apache Spark.
 """
 import datetime
 import gzip
@@ -230,4 +230,5 @@ def check_state():
 
 for check in (check_json_text, check_unused_columns, check_damaged_files, check_settings, check_file_names, check_strings,
               check_streams, check_state):
+    print("==", check.__name__)
     check()

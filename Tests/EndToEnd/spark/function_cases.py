@@ -1,16 +1,10 @@
-"""Evaluates the expressions of test_functions.py, and records their results on Spark 4.3, with ANSI mode on and off.
+"""The suite of function_cases.txt. A case is an expression; an aggregate is followed by its FROM clause.
 
-A line of function_cases.tsv has an expression, its result in ANSI mode and, if that differs, its result in the legacy mode.
-A result is a type and a value, or the condition of an error. An aggregate is followed by its FROM clause.
-To record the results, run this file with the full pyspark package.
+A result is a type and a value, or the condition of an error. If it differs without ANSI mode, a line `legacy RESULT` follows.
 """
-from pathlib import Path
-
+from harness.recorded import Suite
 from pyspark.errors import PySparkException
-from pyspark.sql import SparkSession
 
-CASES = Path(__file__).with_name("function_cases.tsv")
-TIME_ZONE = "America/Los_Angeles"
 FROM = " FROM VALUES "
 
 
@@ -27,16 +21,30 @@ def evaluate(spark, cases):
     return [f"{rows[0][2 * index]} " + " ".join(repr(row[2 * index + 1]) for row in rows) for index in range(len(cases))]
 
 
-def record():
-    spark = SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1).getOrCreate()
-    spark.conf.set("spark.sql.session.timeZone", TIME_ZONE)
-    lines = [[line.split("\t")[0]] for line in CASES.read_text().splitlines()]
-    for is_ansi in (True, False):
-        spark.conf.set("spark.sql.ansi.enabled", is_ansi)
-        for line in lines:
-            line += [result for result in evaluate(spark, line[:1]) if result not in line[1:]]
-    CASES.write_text("".join("\t".join(line) + "\n" for line in lines))
+def evaluate_in_mode(spark, cases, is_ansi):
+    """The result by case. The expressions that are expected to succeed share as few queries as possible."""
+    spark.conf.set("spark.sql.ansi.enabled", is_ansi)
+    queries = {}
+    for case in cases:
+        is_alone = not case.spark or case.spark[0 if is_ansi else -1].removeprefix("legacy ").startswith("error")
+        queries.setdefault(case if is_alone else case.source.partition(FROM)[2], []).append(case)
+
+    return {case: result for group in queries.values()
+            for case, result in zip(group, evaluate(spark, [case.source for case in group]), strict=True)}
 
 
-if __name__ == "__main__":
-    record()
+def always_fails(case):
+    return case.millrace is None and len(case.spark) == 1 and case.spark[0].startswith("error")
+
+
+def run(spark, cases):
+    legacy = evaluate_in_mode(spark, [case for case in cases if not always_fails(case)], False)
+    ansi = evaluate_in_mode(spark, cases, True)
+    return [in_both_modes(ansi[case], legacy.get(case, ansi[case])) for case in cases]
+
+
+def in_both_modes(ansi, legacy):
+    return [ansi] if legacy == ansi else [ansi, f"legacy {legacy}"]
+
+
+CASES = Suite(__file__, run, settings={"spark.sql.session.timeZone": "America/Los_Angeles"})

@@ -1,21 +1,17 @@
-"""Composes programs of 3 to 8 steps from a seed, and prints a digest of each program's results.
+"""Composes programs of 3 to 8 steps. A case of generated_programs.txt is a seed, and its result a digest of the program's.
 
-    generated_programs.py FIRST COUNT [--show]
-
-generated_programs.txt is the output of Apache Spark 4.3 for the seeds from 0: run this file with the full `pyspark` package.
-`--show` prints the programs and their results instead. Each step turns DataFrames with the columns k, s and v into another.
+A run prints the programs and their results. Each step turns DataFrames with the columns k, s and v into another.
 """
 import hashlib
 import random
-import sys
 import tempfile
-import warnings
 from decimal import Decimal
 
 import pyarrow as pa
+from harness.recorded import Suite, each
 from py4j.protocol import Py4JJavaError
 from pyspark.errors import PySparkException
-from pyspark.sql import SparkSession, Window, functions
+from pyspark.sql import Window, functions
 
 # Doubles are multiples of 1/4, so that the order of a sum does not matter.
 VALUES = {"int": [0, 1, 2, 2, -3, 7], "bigint": [0, 1, 5, 5, -1, 40], "double": [0.0, 0.25, 1.5, 1.5, -2.0],
@@ -174,20 +170,11 @@ def results(source, spark):
 
 
 def outcome(spark, seed):
-    source = "\n".join(Program(seed).lines)
+    source = "\n".join(Program(int(seed)).lines)
     text = "\n".join(results(source, spark) or [])
-    digest = hashlib.sha256(text.encode()).hexdigest()[:12] if text else "crash"
-    return source, text, digest
+    print(f"# seed {seed}", source, text, sep="\n")
+    return [hashlib.sha256(text.encode()).hexdigest()[:12] if text else "crash"]
 
 
-def main():
-    warnings.simplefilter("ignore")
-    spark = SparkSession.builder.master("local[1]").config("spark.sql.shuffle.partitions", 1).getOrCreate()
-    first, count = map(int, sys.argv[1:3])
-    for seed in range(first, first + count):
-        source, text, digest = outcome(spark, seed)
-        print(f"{seed} {digest}" + (f"\n{source}\n{text}\n" if "--show" in sys.argv else ""), flush=True)
-
-
-if __name__ == "__main__":
-    main()
+CASES = Suite(__file__, each(outcome), settings={"spark.sql.shuffle.partitions": 1},
+              agrees=lambda _, recorded, found: recorded in (found, ["crash"]))

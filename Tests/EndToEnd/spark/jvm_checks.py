@@ -1,4 +1,4 @@
-"""Uses the JVM helpers of classic programs. jvm_checks.txt is the output of this program on Spark 4.3."""
+"""Uses the JVM helpers of classic programs. jvm_checks.txt has the results of this program on Spark 4.3."""
 import os
 from pathlib import Path as LocalPath
 
@@ -108,4 +108,5 @@ def frames():
 
 
 for part in (paths, file_system, loggers, frames):
+    print("==", part.__name__)
     part()

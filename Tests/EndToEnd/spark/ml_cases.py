@@ -4,17 +4,18 @@
     millrace spark submit ml_cases.py compare [PATTERN...]
     .venv/pyspark/bin/python ml_cases.py record [PATTERN...]
 
-A pattern is a regular expression for the start of a case's name; `list` prints the names, and `show` the results. The cases
-`spark3/NAME` and `spark4/NAME` load a model that Spark saved, and `spark3-stream/NAME` and `spark4-stream/NAME` apply it to a
-stream. `record-models` replaces the archive of the running Spark's major version; run it with pyspark 3.5 and 4.3.
+A pattern is a regular expression for the start of a case's name; `list` prints the names, and `show` the results. A case is a
+section of ml_cases.txt, with the JSON of each value. The cases `sparkN/NAME` load a model that Spark N saved, and
+`sparkN-stream/NAME` apply it to a stream. `record-models` replaces the archive of the running Spark's major version; run it with
+pyspark 3.5 and 4.3. `record-models PYTHON` replaces that of Spark 2; see ml_spark2.py.
 `save DIRECTORY` writes the same models and their results, and `load DIRECTORY` compares them, on either engine.
 """
 import functools
 import importlib
 import json
-import lzma
 import os
 import re
+import subprocess
 import sys
 import tarfile
 import warnings
@@ -22,6 +23,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from harness import recorded
+from pyspark.ml import Pipeline
 from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
 from spark import ml_data, ml_models
@@ -30,16 +33,15 @@ from spark.ml_stages import STAGES
 from spark.ml_values import EXACT, Observations, compare, is_failure, observe
 
 RECORDED = Path(__file__).resolve().with_name("recorded")
-RESULTS = RECORDED / "ml_cases.json.xz"
 SAVED = [name for name, stage in STAGES.items() if stage.is_saved]
-# Patterns for the name of a case and of a value, where Millrace differs on purpose.
-ACCEPTED = [
-    # A batch takes the size from its first row. Spark fails.
-    ("VectorAssembler-keep-without-size", "rows"),
-    # As with Spark Connect, the client chooses the uid of these models.
-    (".*-from-(labels|arrays|vocabulary)", "repr"),
-    # Classic Spark does not save these.
-    ("CrossValidator-pipeline", "loaded stdMetrics"),
+# PySpark 2.4 cannot create these models.
+NOT_IN_SPARK_2 = (r".*-from-.*|(StringIndexer|StopWordsRemover|Bucketizer)-several|Imputer-median|Interaction.*"
+                  r"|NaiveBayes-(complement|gaussian)|Pipeline-nested")
+# The models in each archive.
+SAVED_BY = {"spark2": [name for name in SAVED if not re.fullmatch(NOT_IN_SPARK_2, name)],
+            "spark3": [name for name in SAVED if not name.startswith(("RFormula", "Interaction"))], "spark4": SAVED}
+# Patterns for the name of a case and of a value that is not the same in each run.
+UNSTABLE = [
     # Spark takes the default from its host.
     ("(.*/)?StopWordsRemover.*", "parameter locale"),
     # A seed that is not set comes from the hash function of the client's process.
@@ -59,13 +61,21 @@ CLASSIC = {"spark.master": "local[1]", "spark.ui.enabled": "false", "spark.ui.sh
 
 class Case(NamedTuple):
     run: Callable[[], Observations]
-    expected: Callable[[], dict[str, Any]]
+    expected: Callable[[], list[recorded.Case]]
     tolerance: float = EXACT
 
 
 @functools.cache
-def recorded() -> dict[str, Any]:
-    return json.loads(lzma.decompress(RESULTS.read_bytes())) if RESULTS.exists() else {}
+def recording() -> recorded.Recording:
+    return recorded.Recording(RECORDED.with_name("ml_cases.txt"))
+
+
+def as_lines(values: dict[str, Any]) -> dict[str, list[str]]:
+    return {what: [json.dumps(value, sort_keys=True)] for what, value in sorted(values.items())}
+
+
+def as_cases(values: dict[str, Any]) -> list[recorded.Case]:
+    return [recorded.Case(what, lines) for what, lines in as_lines(values).items()]
 
 
 @functools.cache
@@ -118,29 +128,29 @@ def from_topic(data: DataFrame) -> DataFrame:
 def batch_case(directory: Callable[[], Path], name: str) -> Case:
     def run() -> Observations:
         yield from ml_models.loaded(STAGES[name], load(directory(), name))
-    return Case(run, lambda: results_of(directory(), name))
+    return Case(run, lambda: as_cases(results_of(directory(), name)))
 
 
 def stream_case(directory: Callable[[], Path], name: str, source: Callable[[DataFrame], DataFrame]) -> Case:
     def run() -> Observations:
         data = STAGES[name].input()
         yield "rows", lambda: streamed(load(directory(), name).transform(source(data)), data)
-    return Case(run, lambda: {"rows": results_of(directory(), name)["rows"]})
+    return Case(run, lambda: as_cases({"rows": results_of(directory(), name)["rows"]}))
 
 
 def fit_cases() -> dict[str, Case]:
     runs = {name: (functools.partial(ml_models.fitted, stage), stage.tolerance) for name, stage in STAGES.items()
             if stage.tolerance}
-    return {name: Case(run, lambda name=name: recorded()[name], tolerance)
+    return {name: Case(run, lambda name=name: recording().section(name), tolerance)
             for name, (run, tolerance) in (runs | SCENARIOS).items()}
 
 
 def all_cases() -> dict[str, Case]:
     cases = fit_cases()
-    for version in "spark3", "spark4":
+    for version, names in SAVED_BY.items():
         directory = functools.partial(unpacked, version)
-        cases |= {f"{version}/{name}": batch_case(directory, name) for name in SAVED}
-        cases |= {f"{version}-stream/{name}": stream_case(directory, name, from_files) for name in SAVED}
+        cases |= {f"{version}/{name}": batch_case(directory, name) for name in names}
+        cases |= {f"{version}-stream/{name}": stream_case(directory, name, from_files) for name in names}
         cases |= {f"{version}-topic/{name}": stream_case(directory, name, from_topic)
                   for name in ("Pipeline-text", "Pipeline-forest")}
     return cases
@@ -152,8 +162,8 @@ def select(cases: dict[str, Case], patterns: tuple[str, ...]) -> dict[str, Case]
     return {name: case for name, case in cases.items() if not patterns or any(re.match(pattern, name) for pattern in patterns)}
 
 
-def is_accepted(name: str, what: str) -> bool:
-    return any(re.fullmatch(case, name) and re.fullmatch(value, what) for case, value in ACCEPTED)
+def is_unstable(name: str, what: str) -> bool:
+    return any(re.fullmatch(case, name) and re.fullmatch(value, what) for case, value in UNSTABLE)
 
 
 def brief(value: Any) -> str:
@@ -161,18 +171,31 @@ def brief(value: Any) -> str:
     return text if len(text) <= 400 else f"{text[:400]}… ({len(value)} items)"
 
 
-def differences(name: str, case: Case) -> list[tuple[str, Any, Any]]:
-    """The first difference of each value: its place, and the results of Spark and of this session."""
-    expected, got = case.expected(), observe(case.run())
+def problem_of(value: recorded.Case, got: Any, tolerance: float) -> str | None:
+    def first_difference(expected: list[str], found: list[str]) -> list[tuple[str, Any, Any]]:
+        return compare(value.source, json.loads(expected[0]), json.loads(found[0]), tolerance)[:1]
+
+    lines = [json.dumps(got, sort_keys=True)]
+    problem = value.problem(lines, lambda _, expected, found: not first_difference(expected, found))
+    return problem and f"{value.source}: {problem[:1000]}\n    first difference: {brief(first_difference(value.spark, lines))}"
+
+
+def differences(name: str, case: Case) -> list[str]:
+    # ml_cases.txt also has the known differences from the results in an archive.
+    values = list({value.source: value for value in case.expected() + recording().section(name)}.values())
+    assert values, f"{name} is not recorded"
+    expected = {value.source: json.loads(value.spark[0]) for value in values}
+
+    got = observe(case.run())
     if "setup" in expected or "setup" in got:
         # What Spark rejects in a constructor or a fit can be rejected by the transform, and the reverse.
         both_fail = all(is_failure(each.get("setup") or each.get("rows")) for each in (expected, got))
-        return [] if both_fail else [("setup", expected.get("setup", "no error"), got.get("setup", "no error"))]
+        return [] if both_fail else [f"setup: expected {expected.get('setup', 'no error')}, got {got.get('setup', 'no error')}"]
 
     # Without rows, there is no schema to report.
-    names = [what for what in expected if what in got or not is_failure(got.get("rows"))]
-    names = [what for what in names if not is_accepted(name, what)]
-    return [first for what in names for first in compare(what, expected[what], got.get(what), case.tolerance)[:1]]
+    values = [value for value in values if value.source in got or not is_failure(got.get("rows"))]
+    values = [value for value in values if not is_unstable(name, value.source)]
+    return [problem for value in values if (problem := problem_of(value, got.get(value.source), case.tolerance))]
 
 
 def report(cases: dict[str, Case]) -> int:
@@ -180,8 +203,8 @@ def report(cases: dict[str, Case]) -> int:
     failed = 0
     for name, case in cases.items():
         found = differences(name, case)
-        for what, wanted, value in found:
-            print(f"{name}: {what}\n    expected {brief(wanted)}\n    got      {brief(value)}", flush=True)
+        for problem in found:
+            print(f"{name}: {problem}", flush=True)
         failed += bool(found)
     print(f"{failed} of {len(cases)} cases differ")
     return failed
@@ -201,22 +224,51 @@ def save(directory: Path) -> None:
     (directory / "results.json").write_text(json.dumps(entries))
 
 
-def record_models() -> None:
+def description(stage: Any) -> Any:
+    """What ml_spark2.py needs to create the stage."""
+    if isinstance(stage, Pipeline):
+        return [description(each) for each in stage.getStages()]
+    return {"module": type(stage).__module__, "class": type(stage).__name__,
+            "params": {param.name: stage.getOrDefault(param) for param in stage.params if stage.isSet(param)}}
+
+
+def save_with_spark_2(directory: Path, python: str) -> None:
+    """The results are those of the running Spark, after it has loaded the models."""
+    stages = {name: STAGES[name] for name in SAVED_BY["spark2"]}
+    inputs = {stage.training: ml_data.temporary(f"training-{name}") for name, stage in stages.items()}
+    for data, path in inputs.items():
+        data().coalesce(1).write.parquet(path)
+
+    requests = {name: [description(stage.create()), inputs[stage.training]] for name, stage in stages.items()}
+    subprocess.run([python, RECORDED.with_name("ml_spark2.py"), directory], input=json.dumps(requests), text=True, check=True,
+                   env={"PATH": f"{Path(python).parent}:{os.defpath}", "SPARK_LOCAL_IP": "127.0.0.1", "LC_ALL": "C.UTF-8"})
+
+    for name, entry in index(directory).items():
+        entry["results"] = observe(ml_models.loaded(stages[name], load(directory, name)))
+    (directory / "results.json").write_text(json.dumps(index(directory)))
+
+
+def record_models(spark2_python: str | None = None) -> None:
     directory = Path(ml_data.temporary("models"))
-    save(directory)
-    with tarfile.open(RECORDED / f"ml_models_spark{ml_data.session().version[0]}.tar.xz", "w:xz") as archive:
+    if spark2_python:
+        save_with_spark_2(directory, spark2_python)
+    else:
+        save(directory)
+
+    major = 2 if spark2_python else ml_data.session().version[0]
+    with tarfile.open(RECORDED / f"ml_models_spark{major}.tar.xz", "w:xz") as archive:
         for path in sorted(directory.iterdir()):
             archive.add(path, path.name)
 
 
 def record(cases: dict[str, Case]) -> None:
     assert ml_data.is_classic(), "record with the full pyspark package, and not with millrace spark submit"
-    results = {name: recorded()[name] for name in fit_cases() if name in recorded()}
     for name, case in cases.items():
-        results[name] = observe(case.run())
-        errors = [f"    {what}: {value['error']}" for what, value in results[name].items() if is_failure(value)]
+        results = observe(case.run())
+        recording().replace(as_lines(results), name)
+        errors = [f"    {what}: {value['error']}" for what, value in results.items() if is_failure(value)]
         print(name, *errors, sep="\n", flush=True)
-    RESULTS.write_bytes(lzma.compress(json.dumps(results, sort_keys=True).encode()))
+    recording().write()
 
 
 def run(command: str, arguments: tuple[str, ...]) -> int:
@@ -233,7 +285,7 @@ def run(command: str, arguments: tuple[str, ...]) -> int:
     elif command == "record":
         record(select(fit_cases(), arguments))
     elif command == "record-models":
-        record_models()
+        record_models(*arguments)
     else:
         sys.exit(__doc__)
     return 0

@@ -37,6 +37,13 @@ def temporary(name: str) -> str:
     return f"{scratch().name}/{name}"
 
 
+def forget_session() -> None:
+    """Drop the cached session and DataFrames, because each test file has its own server."""
+    for function in globals().values():
+        if hasattr(function, "cache_clear") and function is not scratch:
+            function.cache_clear()
+
+
 def is_classic() -> bool:
     return "connect" not in type(session()).__module__
 

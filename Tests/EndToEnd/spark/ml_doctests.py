@@ -12,7 +12,7 @@ from spark.doctest_runner import Runner
 CLASSES = {
     feature: "VectorAssembler StringIndexer StandardScaler OneHotEncoder MinMaxScaler IndexToString Imputer Bucketizer "
              "Normalizer VectorIndexer VectorSizeHint SQLTransformer Tokenizer StopWordsRemover IDF HashingTF CountVectorizer "
-             "NGram RegexTokenizer",
+             "NGram RegexTokenizer RFormula Interaction",
     classification: "LogisticRegression NaiveBayes DecisionTreeClassifier RandomForestClassifier GBTClassifier",
     regression: "LinearRegression DecisionTreeRegressor RandomForestRegressor GBTRegressor",
     clustering: "KMeans",

@@ -17,7 +17,7 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 from pyspark.errors import PySparkException
-from spark.ml_cases import SAVED, model_class, unpacked
+from spark.ml_cases import SAVED_BY, model_class, unpacked
 from spark.ml_data import session, temporary
 from spark.ml_models import properties
 from spark.ml_stages import STAGES
@@ -146,9 +146,10 @@ def fuzz(seed: int, rounds: int) -> collections.Counter[str]:
     """Return the number of rounds that ended at each step."""
     random, outcomes, faults = Random(seed), collections.Counter[str](), []
     # The client itself reads the metadata of a pipeline.
-    names = [name for name in SAVED if not name.startswith("Pipeline")]
+    models = [(version, name) for version, names in SAVED_BY.items() for name in names if not name.startswith("Pipeline")]
     for number in range(rounds):
-        source, name = unpacked(random.choice(["spark3", "spark4"])), random.choice(names)
+        version, name = random.choice(models)
+        source = unpacked(version)
         directory = Path(temporary(f"damaged-{seed}-{number}"))
         shutil.copytree(source / name, directory, ignore=shutil.ignore_patterns("*.crc"))
         description = f"fuzz {seed}.{number}: {source.name}/{name}/{damage(random, directory)}"

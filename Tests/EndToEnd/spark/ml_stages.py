@@ -10,6 +10,7 @@ from pyspark.ml import feature as F
 from pyspark.ml import regression as R
 from pyspark.ml.clustering import KMeans
 from pyspark.sql import DataFrame
+from spark import ml_data
 from spark.ml_data import blobs, documents, gaps, new_reviews, novel, reviews, sentences, table, tokens, train, unseen
 from spark.ml_values import CONVERGED, EXACT
 
@@ -171,6 +172,38 @@ add = family(F.SQLTransformer, table)
 add("columns", statement="SELECT *, x + n AS total, upper(city) AS loud FROM __THIS__ WHERE n > 0", saved=True)
 add("groups", statement="SELECT level AS id, avg(x) AS mean, count(*) AS total FROM __THIS__ GROUP BY level")
 add("join", statement="SELECT a.id, b.name AS next FROM __THIS__ a JOIN __THIS__ b ON a.id + 1 = b.id")
+
+add = family(F.Interaction, table, outputCol="out")
+add("numbers", inputCols=["x", "n", "f"])
+add("categories", inputCols=["mixed", "weight"], on=unseen, saved=True)
+add("one", inputCols=["mixed"], on=unseen)
+add("sparse", inputCols=["v"], on=lambda: ml_data.frame("v vector", [(ml_data.sparse([0, 2, 0]),)], v=ml_data.MIXED))
+add("null", inputCols=["x", "n"], on=gaps)
+add("repeated", inputCols=["x", "x"])
+
+add = family(F.RFormula, table, formula="x ~ city + n")
+add("plain")
+add("all", formula="x ~ . - id - name", saved=True)
+add("interactions", formula="name ~ city + x + city:x + n:f:city - 1", saved=True)
+add("crossed", formula="x ~ city * n * f")
+add("powers", formula="flag~(x + n + f - level)^2 - f:x + 1:n")
+add("dots", formula="price ~ .:. - id:.", fit_on=lambda: reviews().drop("text").where("id < 12"))
+add("no-intercept", formula="id ~ 0 + name + city:name + city", stringIndexerOrderType="alphabetAsc",
+    fit_on=where(table, "id < 10"))
+add("no-label", formula="~ n + n + big - (big - f)")
+add("no-terms", formula="x ~ 1")
+add("indexed-label", formula="level ~ x", forceIndexLabel=True, labelCol="y", featuresCol="z")
+add("existing-label", labelCol="n")
+add("existing-indexed-label", labelCol="n", forceIndexLabel=True)
+add("existing-text-label", labelCol="name")
+add("existing-features", featuresCol="v")
+add("missing-label", formula="rating ~ city + price", handleInvalid="keep", fit_on=reviews, on=new_reviews, saved=True)
+add("missing-column", formula="x ~ absent")
+add("vector-label", formula="v ~ x")
+add("function", formula="x ~ log(n)")
+for mode in "error", "skip", "keep":
+    add(f"unseen-{mode}", formula="name ~ city + city:n", handleInvalid=mode, on=novel)
+    add(f"gaps-{mode}", formula="y ~ name + x", handleInvalid=mode, fit_on=gaps)
 
 # Text
 

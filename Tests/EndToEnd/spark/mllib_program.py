@@ -2,8 +2,7 @@
 
 To record them on Apache Spark, which requires Java and an interval that no batch exceeds:
 
-    BATCH_SECONDS=70 PYSPARK_PYTHON=$PWD/.venv/pyspark/bin/python .venv/pyspark/bin/python \
-        Tests/EndToEnd/spark/mllib_program.py --dense > Tests/EndToEnd/spark/recorded/mllib_program.jsonl
+    BATCH_SECONDS=70 python record_cases.py program spark/mllib_program.py --dense
 
 Spark's k-means fails on sparse points, so `--dense` gives it the same points as dense vectors.
 """
@@ -68,7 +67,7 @@ def describe(model):
 
 
 def report(name, batch, **values):
-    print(json.dumps({"case": name, "batch": batch, **values}), flush=True)
+    print(f"== {name}, batch {batch}\n{json.dumps(values)}", flush=True)
 
 
 def train(name, algorithm, training, probes, each):

@@ -1,12 +1,13 @@
-"""Records the results of Spark's GraphX in recorded/graphx.json, for test_graph_results.py.
+"""Records the results of Spark's GraphX in recorded/graphx.txt, for test_graph_results.py.
 
-Run it with .venv/pyspark/bin/python.
+Run it with .venv/pyspark/bin/python, and with Tests/EndToEnd on PYTHONPATH.
 """
 import json
 import random
 import tempfile
 from pathlib import Path
 
+from harness.recorded import store
 from pyspark import SparkContext
 
 sc = SparkContext("local[1]", "graphx")
@@ -54,4 +55,7 @@ with tempfile.TemporaryDirectory() as directory:
     graph = load(labeled["vertices"], [(source, target) for source, target, count in labeled["edges"] for _ in range(count)],
                  directory)
     labeled["calls"] = [({"maxIter": count}, values(graphx.lib.LabelPropagation.run(graph, count, tag))) for count in (1, 2, 5)]
-Path(__file__).with_name("recorded").joinpath("graphx.json").write_text(json.dumps({"ranked": ranked, "labeled": labeled}) + "\n")
+
+for section, results in ("ranked", ranked), ("labeled", labeled):
+    results |= {json.dumps(arguments): result for arguments, result in results.pop("calls")}
+    store(Path(__file__).parent / "recorded/graphx.txt", {name: [json.dumps(value)] for name, value in results.items()}, section)

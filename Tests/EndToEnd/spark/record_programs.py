@@ -1,6 +1,6 @@
 """Record what the programs print and write on Apache Spark. It requires Java and the full `pyspark` package.
 
-    python record_programs.py [PROGRAM...]
+    PYTHONPATH=.. python record_programs.py [PROGRAM...]
 
 A program is a name from programs/ or rdd_programs/. That package has no Kafka connector, so files take the place of topics.
 """
@@ -14,6 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.recorded import lines_of, printed, store
 from program_inputs import PARTITIONS, ROUNDS, records
 from pyspark.sql import SparkSession
 from pyspark.sql.streaming import DataStreamReader, DataStreamWriter
@@ -83,7 +84,7 @@ def record_rdd_programs(programs):
     output = subprocess.check_output([sys.executable, HERE / "program_host.py"], env=variables, encoding="utf-8",
                                      input="".join(f"{program}\n" for program in programs))
     for program, text in zip(programs, output.split("END OF PROGRAM\n")[:-1], strict=True):
-        (HERE / f"recorded/rdd_programs/{program.stem}.txt").write_text(text, encoding="utf-8")
+        store(HERE / f"recorded/rdd_programs/{program.stem}.txt", {"output": lines_of(text)})
 
 
 def record_programs(programs):
@@ -104,9 +105,9 @@ def record_programs(programs):
                 spark.conf.unset(key)
             output.seek(0)
             lines = sorted(f"{json.dumps(record, ensure_ascii=False)}\n" for record in written)
-            results[program] += f"=== round {number}\n{output.read()}=== topic\n{''.join(lines)}"
+            results[program] += f"== round {number}\n{output.read()}== topic {number}\n{''.join(lines)}"
     for program, text in results.items():
-        (HERE / f"recorded/{program.stem}.txt").write_text(text, encoding="utf-8")
+        store(HERE / f"recorded/{program.stem}.txt", printed(text))
 
 
 def main(names):

@@ -1,23 +1,20 @@
 """DataFrames keep their meaning: the cases of binding_cases.py give the results that were recorded on Apache Spark."""
-from pathlib import Path
-
 import pytest
-from spark.binding_cases import CASES, result_of
-
-RECORDED = dict(line.split(": ", 1) for line in Path(__file__).with_name("binding_cases.txt").read_text().splitlines())
+from harness.recorded import source_of
+from spark.binding_cases import CASES, PROGRAMS
 
 pytestmark = [pytest.mark.core, pytest.mark.filterwarnings("ignore")]
 
 
 @pytest.fixture(scope="module")
 def spark_flags():
-    return ["--conf=spark.sql.shuffle.partitions=1", "--conf=spark.sql.ansi.enbaled=false",
-            "--conf=spark.sql.session.timeZone=UTC"]
+    return [*CASES.flags, "--conf=spark.sql.ansi.enbaled=false"]
 
 
-@pytest.mark.parametrize("name", list(CASES | RECORDED))
-def test_result_matches_spark(spark, name):
-    assert result_of(spark, name) == RECORDED[name]
+@pytest.mark.parametrize("case", CASES.cases, ids=source_of)
+def test_result_matches_spark(spark, case):
+    assert set(map(source_of, CASES.cases)) == set(PROGRAMS)
+    CASES.check(spark, [case])
 
 
 def test_only_a_misspelled_setting_is_reported(spark, spark_server):

@@ -208,15 +208,13 @@ def test_rdd_numeric_examples(example, cluster, directory):
 
 
 @pytest.mark.parametrize("part", range(3))
-def test_ml_examples(example, cluster, directory, part):
-    bootstrap = cluster().bootstrap
+def test_ml_examples(millrace, run, cluster, directory, part):
+    command = [millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", CLIENT / "bin/python", "example.py"]
     (directory / "data").symlink_to(installed("data"))
-    for name in ml_examples.NAMES[part::3]:
-        output, expected = ml_examples.results(example(f"ml/{name}", bootstrap).output()), ml_examples.recorded(name)
-        compared = ml_examples.DIFFERENCES.get(name, ml_examples.words)
-        assert compared(output) == pytest.approx(compared(expected), abs=1e-4), f"{name}:\n{output}"
-        # Guessing has an error of 0.43. A tree has about 0.04 on these 30 random rows.
-        errors = [float(root) ** 2 for root in re.findall(r"on test data = (.*)", output)]
-        assert all(error < 0.3 for error in errors + list(map(float, re.findall(r"Test Error = (.*)", output)))), name
-        losses = [re.findall(r"(?m)^[01]\.\d+$", text) for text in (output, expected)]
-        assert not losses[1] or float(losses[0][-1]) <= 1.02 * float(losses[1][-1]), name
+
+    def output(case):
+        (directory / "example.py").write_text(ml_examples.program(case.source))
+        return ml_examples.results(run(*command, cwd=directory, env={"JAVA_HOME": str(directory / "absent")}).stdout)
+
+    cases = ml_examples.CASES.cases[part::3]
+    ml_examples.CASES.compare(cases, map(output, cases))

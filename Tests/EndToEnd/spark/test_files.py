@@ -4,15 +4,19 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT
+from harness.recorded import Recording, printed
+from harness.spark_session import serving
+from spark import file_cases
 
 HERE = Path(__file__).parent
+SMALL_PIECES = ["--conf", "spark.millrace.splitBytes=16b", "--conf", "spark.millrace.lanes=4"]
 
 
 def test_damaged_files_strings_and_restarts_match_spark(millrace, cluster, directory, run):
     (directory / "work").mkdir()
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", ROOT / ".venv/spark/bin/python",
                  HERE / "file_input_cases.py", cwd=directory / "work", env={"TZ": "UTC"}, timeout=240)
-    assert result.stdout.splitlines() == (HERE / "file_input_cases.txt").read_text().splitlines()
+    Recording(HERE / "file_input_cases.txt").compare_named(printed(result.stdout))
     for warning in ["skipping the rest of", "a restart gets a new checkpoint", "keeps the multipleWatermarkPolicy"]:
         assert warning in result.stderr
 
@@ -39,11 +43,15 @@ def test_pieces_of_files_keep_rows_order_and_record_numbers(millrace, cluster, d
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cases", ["file_cases", "file_input_cases"])
-def test_small_pieces_on_four_lanes_match_spark(millrace, cluster, directory, run, cases):
-    result = submit(millrace, cluster, directory, run, f"{cases}.py",
-                    "--conf", "spark.millrace.splitBytes=16b", "--conf", "spark.millrace.lanes=4")
-    assert result.stdout.splitlines() == (HERE / f"{cases}.txt").read_text().splitlines()
+def test_small_pieces_on_four_lanes_match_spark(millrace, cluster, directory):
+    with serving(millrace, directory, "-b", cluster().bootstrap, *file_cases.CASES.flags, *SMALL_PIECES) as server:
+        file_cases.CASES.check(server.session())
+
+
+@pytest.mark.slow
+def test_small_pieces_of_damaged_files_and_streams_match_spark(millrace, cluster, directory, run):
+    result = submit(millrace, cluster, directory, run, "file_input_cases.py", *SMALL_PIECES)
+    Recording(HERE / "file_input_cases.txt").compare_named(printed(result.stdout))
 
 
 def test_a_stream_caches_its_listing_and_forgets_old_files(millrace, cluster, directory, run):

@@ -1,29 +1,34 @@
-"""Operators, casts and functions give the results that function_cases.py has recorded on Apache Spark."""
+"""Operators, casts and functions give the results that were recorded on Apache Spark."""
 import pytest
-from spark.function_cases import CASES, FROM, TIME_ZONE, evaluate
+from harness.spark_session import settings
+from pyspark.errors import PySparkException
+from spark import function_cases, json_cases
 
-LINES = [line.split("\t") for line in CASES.read_text().splitlines()]
-# The expressions of a test share as few queries as possible.
 GROUP = 50
 
 
+def in_groups(suite):
+    groups = [suite.cases[start:start + GROUP] for start in range(0, len(suite.cases), GROUP)]
+    return pytest.mark.parametrize("cases", groups, ids=lambda cases: f"lines-{cases[0].line}-{cases[-1].line}")
+
+
+@pytest.fixture(scope="module")
+def spark_flags():
+    return function_cases.CASES.flags
+
+
 @pytest.mark.core
-@pytest.mark.parametrize("start", range(0, len(LINES), GROUP), ids=lambda start: f"lines-{start + 1}-{start + GROUP}")
-@pytest.mark.parametrize("is_ansi", [True, False], ids=["ansi", "legacy"])
-def test_expressions_match_spark(spark, is_ansi, start):
-    spark.conf.set("spark.sql.session.timeZone", TIME_ZONE)
-    spark.conf.set("spark.sql.ansi.enabled", is_ansi)
+@in_groups(function_cases.CASES)
+def test_expressions_match_spark(spark, cases):
+    function_cases.CASES.check(spark, cases)
 
-    expected, queries = {}, {}
-    for expression, *results in LINES[start:start + GROUP]:
-        result = results[0 if is_ansi else -1]
-        is_error = result.startswith("error")
-        if is_error and not is_ansi and len(results) == 1:
-            continue
-        expected[expression] = result
-        queries.setdefault(expression if is_error else expression.partition(FROM)[2], []).append(expression)
 
-    found = {}
-    for expressions in queries.values():
-        found.update(zip(expressions, evaluate(spark, expressions), strict=True))
-    assert found == expected
+@in_groups(json_cases.CASES)
+def test_json_and_csv_functions_match_spark(spark, cases):
+    with settings(spark, json_cases.CASES.settings):
+        json_cases.CASES.check(spark, cases)
+
+
+def test_an_unknown_json_option_is_named(spark):
+    with pytest.raises(PySparkException, match="'nosuch'"):
+        spark.sql("SELECT from_json('{}', 'a INT', map('noSuch', 'x'))").collect()

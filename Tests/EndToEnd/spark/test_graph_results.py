@@ -13,6 +13,7 @@ from pathlib import Path
 import networkx as nx
 import pytest
 from graphframes import GraphFrame
+from harness.recorded import Recording, json_within
 from harness.spark_session import serving
 from pyspark.sql import SparkSession
 from pyspark.sql import functions as F
@@ -39,7 +40,13 @@ def spark_server(millrace, shared_directory):
 
 @pytest.fixture(scope="module")
 def recorded():
-    return json.loads((Path(__file__).parent / "recorded/graphx.json").read_text())
+    return Recording(Path(__file__).parent / "recorded/graphx.txt", json_within(0, relative=1e-9))
+
+
+def graph_and_calls(recorded, section):
+    """The vertices and edges of a section, and its other cases, which are the arguments of calls."""
+    vertices, edges, *calls = recorded.section(section)
+    return json.loads(vertices.spark[0]), json.loads(edges.spark[0]), calls
 
 
 def graph(vertices, edges, kind="long"):
@@ -74,27 +81,30 @@ def fails(action, *words):
 
 
 def test_page_rank_equals_graphx(spark, recorded):
-    case = recorded["ranked"]
-    g = graph(case["vertices"], case["edges"], "int")
-    for arguments, ranks in case["calls"]:
-        result = g.pageRank(**arguments)
-        close(values(result.vertices), {each: ranks[str(each)] for each in case["vertices"]})
+    vertices, edges, calls = graph_and_calls(recorded, "ranked")
+    g = graph(vertices, edges, "int")
+    for call in calls:
+        result = g.pageRank(**json.loads(call.source))
+        # GraphX also ranks the unknown vertices of edges.
+        unknown = {each: rank for each, rank in json.loads(call.spark[0]).items() if int(each) not in vertices}
+        ranks = values(result.vertices)
+        assert sorted(ranks) == vertices
+        recorded.compare([call], [[json.dumps(unknown | ranks)]])
 
     # The stock client of `spark serve` has no SparkContext.
     if hasattr(spark, "sparkContext"):
-        degrees = Counter(source for source, _ in case["edges"])
-        assert sorted(map(tuple, result.edges.collect())) == sorted((*edge, 1 / degrees[edge[0]]) for edge in case["edges"])
+        degrees = Counter(source for source, _ in edges)
+        assert sorted(map(tuple, result.edges.collect())) == sorted((*edge, 1 / degrees[edge[0]]) for edge in edges)
         vectors = values(g.parallelPersonalizedPageRank(sourceIds=[14, 4], maxIter=4).vertices)
-        ranks = next(ranks for arguments, ranks in case["calls"] if arguments == {"maxIter": 4, "sourceId": 4})
-        close({each: vector[1] for each, vector in vectors.items()}, {each: ranks[str(each)] for each in case["vertices"]})
+        ranks = next(json.loads(call.spark[0]) for call in calls if json.loads(call.source) == {"maxIter": 4, "sourceId": 4})
+        close({each: vector[1] for each, vector in vectors.items()}, {each: ranks[str(each)] for each in vertices})
         assert {each for each, vector in vectors.items() if vector[0]} == {14}
 
 
 def test_label_propagation_equals_graphx(recorded):
-    case = recorded["labeled"]
-    g = graph(case["vertices"], [edge[:2] for edge in case["edges"] for _ in range(edge[2])])
-    for arguments, labels in case["calls"]:
-        assert values(g.labelPropagation(**arguments)) == {int(each): label for each, label in labels.items()}
+    vertices, edges, calls = graph_and_calls(recorded, "labeled")
+    g = graph(vertices, [edge[:2] for edge in edges for _ in range(edge[2])])
+    recorded.compare(calls, [[json.dumps(values(g.labelPropagation(**json.loads(call.source))))] for call in calls])
 
 
 def test_results_equal_networkx(spark, seed):

@@ -22,7 +22,7 @@ def assert_no_difference(result):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("pattern", ["(?!spark)", "spark3", "spark4"], ids=["fits", "spark3", "spark4"])
+@pytest.mark.parametrize("pattern", ["(?!spark)", "spark2", "spark3", "spark4"], ids=["fits", "spark2", "spark3", "spark4"])
 def test_results_equal_those_of_spark(submit, run, directory, pattern):
     assert_no_difference(run(*submit, HERE / "ml_cases.py", "compare", pattern, cwd=directory, timeout=900))
 

@@ -15,7 +15,7 @@ from pyspark.ml.functions import array_to_vector
 from pyspark.ml.linalg import Matrices, Vectors
 from pyspark.ml.recommendation import ALS
 from spark import ml_cases
-from spark.ml_data import frame, gaps, novel, table, temporary, train, unseen
+from spark.ml_data import forget_session, frame, gaps, novel, table, temporary, train, unseen
 from spark.ml_fuzz import fuzz
 from spark.ml_models import rows_of
 from spark.ml_stages import STAGES
@@ -35,6 +35,7 @@ def limited_server(spark_server, spark):
     resource.prlimit(spark_server.server.process, resource.RLIMIT_DATA, (4 << 30, 4 << 30))
     before = resource.prlimit(0, resource.RLIMIT_DATA, (4 << 30, resource.getrlimit(resource.RLIMIT_DATA)[1]))
     yield
+    forget_session()
     resource.setrlimit(resource.RLIMIT_DATA, before)
 
 
@@ -118,11 +119,11 @@ def test_a_damaged_tree_is_refused(name):
     fails(lambda: load(str(model)), f"{model}/data", "(?i)again")
 
 
-def test_a_model_of_spark_2_is_refused():
+def test_a_model_of_spark_2_3_is_refused():
     old = copy_of("HashingTF-default", "old", "spark3")
     metadata = part(old / "metadata")
-    metadata.write_text(json.dumps({**json.loads(metadata.read_text()), "sparkVersion": "2.4.8"}))
-    fails(lambda: F.HashingTF.load(str(old)), str(old), r"2\.4\.8", "Spark 3")
+    metadata.write_text(json.dumps({**json.loads(metadata.read_text()), "sparkVersion": "2.3.4"}))
+    fails(lambda: F.HashingTF.load(str(old)), str(old), r"2\.3\.4", r"Spark 2\.4")
 
 
 def test_a_model_in_several_files_is_loaded():

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from harness import ROOT
 from harness.bare_job import BareJob
+from harness.recorded import Recording, json_within, printed
 from harness.waiting import wait_until
 from spark.full_package import installed
 from spark.test_examples import Example
@@ -24,22 +25,10 @@ def submit(millrace, cluster):
     return [millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON]
 
 
-def leaves(value, path=""):
-    """Flatten nested values, which `pytest.approx` cannot compare."""
-    if not isinstance(value, dict | list):
-        return {path: value}
-    members = value.items() if isinstance(value, dict) else enumerate(value)
-    return {name: leaf for key, member in members for name, leaf in leaves(member, f"{path}/{key}").items()}
-
-
-def reports(text):
-    return {(report["case"], report["batch"]): report for report in map(json.loads, text.splitlines())}
-
-
 def assert_like_spark(output, is_selected=lambda case, batch: True):
-    recorded = reports((HERE / "recorded/mllib_program.jsonl").read_text())
-    expected = {key: report for key, report in recorded.items() if is_selected(*key)}
-    assert leaves(reports(output)) == pytest.approx(leaves(expected), abs=1e-9)
+    recording = Recording(HERE / "mllib_program.txt", json_within(1e-9))
+    names = {case: case.source.split(", batch ") for case in recording.cases}
+    recording.compare_named(printed(output), [case for case, (name, batch) in names.items() if is_selected(name, int(batch))])
 
 
 @pytest.mark.core

@@ -1,5 +1,4 @@
 """The programs in programs/ and rdd_programs/ give the results that record_programs.py has recorded on Apache Spark."""
-import difflib
 import json
 import os
 import queue
@@ -17,6 +16,7 @@ from confluent_kafka.admin import NewTopic
 from harness import ROOT
 from harness.bare_job import BareJob
 from harness.marks import core, slow
+from harness.recorded import Recording, exactly, lines_of, printed
 from spark.program_inputs import PARTITIONS, ROUNDS, records
 
 HERE = Path(__file__).parent
@@ -143,9 +143,8 @@ def merged(killed, resumed):
     return start + "".join(before + after)
 
 
-def difference(program, expected, found):
-    texts = expected.splitlines(), found.splitlines()
-    return list(difflib.unified_diff(*texts, f"{program} on Spark", "on Millrace", n=2, lineterm=""))[:40]
+def in_any_row_order(_, recorded, found):
+    return sorted_tables("\n".join([*recorded, ""])) == sorted_tables("\n".join([*found, ""]))
 
 
 def check(millrace, node, directory, setup, programs, victims=()):
@@ -165,20 +164,16 @@ def check(millrace, node, directory, setup, programs, victims=()):
                     output = host.run(program)
                     seconds[program] = time.monotonic() - started
                 writes = f'"out.{program}"' in (HERE / f"programs/{program}.py").read_text()
-                results[program] += f"=== round {number}\n{output}=== topic\n{topics.take(f'out.{program}') if writes else ''}"
+                records_written = topics.take(f"out.{program}") if writes else ""
+                results[program] += f"== round {number}\n{output}== topic {number}\n{records_written}"
     finally:
         host.kill()
         topics.consumer.close()
         if host.job:
             host.job.stop_executors()
-    differences = []
     for program, found in results.items():
-        texts = [(HERE / f"recorded/{program}.txt").read_text(encoding="utf-8"), found]
-        if not re.search("orderBy|ORDER BY", (HERE / f"programs/{program}.py").read_text()):
-            texts = map(sorted_tables, texts)
-        differences += difference(program, *texts)
-    if differences:
-        pytest.fail("\n".join(differences), pytrace=False)
+        is_ordered = re.search("orderBy|ORDER BY", (HERE / f"programs/{program}.py").read_text())
+        Recording(HERE / f"recorded/{program}.txt", exactly if is_ordered else in_any_row_order).compare_named(printed(found))
     if host.job:
         assert "cannot repeat its plan" not in host.job.log()
         assert any(status["query"].get("processes") == 4 for status in host.job.statuses()), host.job.log()
@@ -219,4 +214,4 @@ def test_rdd_program_gives_the_results_of_spark(rdd_hosts, setup, program):
         # The next program must not wait for this one.
         rdd_hosts[setup].kill()
         raise
-    assert output.splitlines() == (HERE / f"recorded/rdd_programs/{program}.txt").read_text(encoding="utf-8").splitlines()
+    Recording(HERE / f"recorded/rdd_programs/{program}.txt").compare_named({"output": lines_of(output)})

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT
+from harness.recorded import Recording, printed
 
 HERE = Path(__file__).parent
 TIMEOUT = 120
@@ -122,7 +123,7 @@ def environment(millrace, shared_directory):
 @pytest.mark.core
 def test_python_runs_a_program_with_jvm_helpers(environment):
     result = environment.run("python", HERE / "jvm_checks.py")
-    assert result.stdout == (HERE / "jvm_checks.txt").read_text()
+    Recording(HERE / "jvm_checks.txt").compare_named(printed(result.stdout))
     assert [line.split(" ", 2)[2] for line in result.stderr.splitlines()] == [
         "WARN orders: first message", "INFO orders: second message", "ERROR other: message 3 of 3"]
 
@@ -202,4 +203,5 @@ def test_full_pyspark_runs_on_millrace_after_an_opt_in(millrace, directory):
     environment.use_packages_of("pyspark")
     code = "import pyspark; print(pyspark.SparkContext.__module__)"
     assert environment.run("python", "-c", code).stdout == "pyspark.core.context\n"
-    assert environment.run("python", HERE / "jvm_checks.py", MILLRACE_SPARK="1").stdout == (HERE / "jvm_checks.txt").read_text()
+    result = environment.run("python", HERE / "jvm_checks.py", MILLRACE_SPARK="1")
+    Recording(HERE / "jvm_checks.txt").compare_named(printed(result.stdout))

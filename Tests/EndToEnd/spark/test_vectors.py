@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from harness import ROOT
 from harness.ports import free_port
+from harness.recorded import Recording, printed
 from spark.test_jobs import PYTHON, pool  # noqa: F401
 from spark.test_starting import Environment
 
@@ -55,7 +56,7 @@ def uses_both_workers(job):
 
 def test_vectors_and_metadata_give_the_results_of_spark(submit, cluster):
     result = submit(HERE / "vector_cases.py", node=cluster())
-    assert result.stdout.splitlines() == (HERE / "vector_cases.txt").read_text(encoding="utf-8").splitlines(), result.stderr
+    Recording(HERE / "vector_cases.txt").compare_named(printed(result.stdout))
     assert "cannot convert builtins.list to vector; use a class of pyspark.ml.linalg" in result.stderr
     assert "csv files cannot hold the column `v` of type vector" in result.stderr
 

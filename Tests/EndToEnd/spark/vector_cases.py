@@ -1,7 +1,4 @@
-"""Prints the results of DataFrames with vectors and column metadata. vector_cases.txt has the output on Apache Spark:
-
-    cd "$(mktemp -d)" && $ROOT/.venv/pyspark/bin/python $ROOT/Tests/EndToEnd/spark/vector_cases.py
-"""
+"""Prints the results of DataFrames with vectors and column metadata. vector_cases.txt has those of Apache Spark."""
 # ruff: noqa: E501, F401 (each case is one line of text, which uses the imports)
 import glob
 import json
@@ -190,9 +187,9 @@ batch_of(marked, lambda batch: batch.sparkSession.createDataFrame([], batch.sche
 """
 for cases, describe in (VALUES, repr), (METADATA, marks):
     for case in cases.strip().splitlines():
-        print(case, flush=True)
+        print("==", case, flush=True)
         try:
-            print("   ", describe(eval(case)), flush=True)
+            print(describe(eval(case)), flush=True)
         except Exception as error:
-            print("    error", flush=True)
+            print("error", flush=True)
             print(f"{case}: {str(error)[:1500]}", file=sys.stderr)

@@ -1,5 +1,4 @@
 """A PySpark program for test_wire.py. It prints the name of each check that has passed."""
-import json
 import os
 import re
 import socket
@@ -7,7 +6,6 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date, datetime, timedelta
 from decimal import Decimal
-from pathlib import Path
 
 import grpc
 import pandas as pd
@@ -87,24 +85,6 @@ def arrow():
     assert [tuple(row) for row in spark.createDataFrame(large, "b BINARY").collect()] == large
 
 
-def recorded_cases():
-    def evaluate(expressions):
-        return spark.sql("SELECT " + ", ".join(f"CAST({text} AS STRING) AS c" for text in expressions)).first()
-
-    spark.conf.set("spark.sql.session.timeZone", "Europe/Berlin")
-    lines = Path(__file__).with_name("json_cases.tsv").read_text(encoding="utf-8").rstrip().split("\n")
-    cases = [line.split("\t") for line in lines[1:]]
-    values = [(expression, json.loads(result)) for expression, result in cases if not result.startswith("error ")]
-    found = [value for start in range(0, len(values), 50) for value in evaluate(text for text, _ in values[start:start + 50])]
-    faults = [f"{text}: {value!r}, not {wanted!r}"
-              for (text, wanted), value in zip(values, found, strict=True) if value != wanted]
-    for text, result in cases:
-        if result.startswith("error ") and f"[{result[6:]}]" not in (message := error_of(lambda text=text: evaluate([text]))):
-            faults.append(f"{text}: {message}, not {result}")
-    assert not faults, "\n".join(faults)
-    assert "'nosuch'" in error_of(lambda: evaluate(["from_json('{}', 'a INT', map('noSuch', 'x'))"]))
-
-
 def parsed_fields():
     """Fields that are read directly equal those of the whole struct, also in branches and over several batches."""
     samples = ['{"a":%d,"s":{"x":1,"y":"p"},"l":[1]}', '{"s":{"y":%d},"a":"x"}', '{"s":%d,"l":["x"]}', '{"a":%d', "", None,
@@ -124,6 +104,6 @@ def parsed_fields():
     assert "MALFORMED_RECORD" in error_of(source.where("id = 2").select(strict.a).collect)
 
 
-for check in guards, arrow, recorded_cases, parsed_fields:
+for check in guards, arrow, parsed_fields:
     check()
     print(check.__name__)

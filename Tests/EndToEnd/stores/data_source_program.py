@@ -1,6 +1,6 @@
-"""Uses Python data sources, and prints what they did as JSON. Spark 4.3 prints the content of data_source_results.json.
+"""Uses Python data sources, and prints what they did as JSON. data_source_program.txt has the results of Spark 4.3.
 
-    data_source_program.py DIRECTORY
+    TZ=America/New_York data_source_program.py DIRECTORY
 """
 import datetime
 import decimal
@@ -194,5 +194,5 @@ def streams(spark):
 session = SparkSession.builder.master("local[1]").config("spark.ui.enabled", "false").getOrCreate()
 session.dataSource.register(Sample)
 session.dataSource.register(Pairs)
-results = {**batches(session), **streams(session)}
-print("{\n" + ",\n".join(f' "{name}": {json.dumps(value)}' for name, value in results.items()) + "\n}")
+for case, result in {**batches(session), **streams(session)}.items():
+    print(f"== {case}\n{json.dumps(result)}")

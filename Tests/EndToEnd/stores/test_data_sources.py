@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from harness.ports import free_port
+from harness.recorded import Recording, json_within, printed
 from spark.test_jobs import PYTHON, pool  # noqa: F401
 
 HERE = Path(__file__).parent
@@ -93,10 +94,7 @@ assert spark.read.format("slices").load().toArrow().to_pylist() == rows[11:31]
 def test_readers_and_writers_behave_as_in_spark(cluster, millrace, run, directory):
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, *PYTHON, HERE / "data_source_program.py", directory,
                  env={"TZ": "America/New_York"}, cwd=directory)
-    # Spark's `collect` orders the keys of a map by their hashes.
-    recorded = (HERE / "data_source_results.json").read_text()
-    recorded = recorded.replace("{'l': None, 'k': [1, None]}", "{'k': [1, None], 'l': None}")
-    assert json.loads(result.stdout) == json.loads(recorded)
+    Recording(HERE / "data_source_program.txt", json_within(0)).compare_named(printed(result.stdout))
 
 
 def test_faults_and_missing_stores_have_a_cause_and_a_fix(millrace, run, directory):

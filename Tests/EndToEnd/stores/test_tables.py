@@ -4,8 +4,10 @@ from pathlib import Path
 
 import pytest
 from harness.ports import free_port
+from harness.spark_session import serving
 from spark.test_jobs import pool  # noqa: F401
 from stores.store_checks import PYTHON
+from stores.table_cases import CASES
 
 HERE = Path(__file__).parent
 JOB = """import sys
@@ -38,13 +40,15 @@ def submit(millrace, run, directory):
 
 
 @pytest.mark.core
-def test_tables_match_spark(submit):
-    assert submit("table_cases.py", "quick") == ""
+def test_tables_match_spark(millrace, directory):
+    with serving(millrace, directory, "-b", f"127.0.0.1:{free_port()}", *CASES.flags, python=PYTHON) as server:
+        CASES.check(server.session(), CASES.section("core"))
 
 
 @pytest.mark.slow
-def test_all_table_statements_match_spark(submit, cluster):
-    assert submit("table_cases.py", bootstrap=cluster().bootstrap) == ""
+def test_all_table_statements_match_spark(millrace, directory, cluster):
+    with serving(millrace, directory, "-b", cluster().bootstrap, *CASES.flags, python=PYTHON) as server:
+        CASES.check(server.session())
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 """Record the new cases of cases.txt: their results on Apache Spark, and the plans that pyspark-client builds.
 
     .ci/deps pyspark
-    .venv/pyspark/bin/python Tests/SparkTests/Plans/record.py [TEXT]
+    PYTHONPATH=Tests/EndToEnd .venv/pyspark/bin/python Tests/SparkTests/Plans/record.py [TEXT]
 
 With TEXT, the cases that contain it are recorded again; '' selects all. The results come from classic PySpark and go
 into cases.txt. The plans come from a second process in .venv/spark and go into requests.tsv. That client is connected
@@ -24,6 +24,7 @@ import warnings
 from pathlib import Path
 
 import numpy
+from harness.recorded import Recording
 from pyspark.errors import PySparkException
 from pyspark.sql import SparkSession, Window, functions, types
 
@@ -31,21 +32,6 @@ HERE = Path(__file__).resolve().parent
 CASES, REQUESTS = HERE / "cases.txt", HERE / "requests.tsv"
 CLIENT_PYTHON = HERE.parents[2] / ".venv/spark/bin/python"
 DEFINITION = re.compile(r"def (\w+) = (.*)")
-
-
-def read_cases():
-    """Each unindented line of cases.txt with the indented lines that follow it."""
-    blocks = []
-    for line in CASES.read_text("utf-8").splitlines():
-        if line.startswith(" "):
-            blocks[-1][1].append(line.strip())
-        else:
-            blocks.append((line, []))
-    return blocks
-
-
-def is_case(line):
-    return bool(line) and not line.startswith("#") and not DEFINITION.match(line)
 
 
 def evaluate(case, spark, definitions):
@@ -199,10 +185,10 @@ def start_spark(port, directory):
 
 
 def record(selection):
-    blocks = read_cases()
-    definitions = dict(match.groups() for line, _ in blocks if (match := DEFINITION.match(line)))
+    recording = Recording(CASES)
+    definitions = dict(match.groups() for case in recording.cases if (match := DEFINITION.match(case.source)))
     requests = {case: rest for case, *rest in (line.split("\t") for line in REQUESTS.read_text("utf-8").splitlines())}
-    cases = {line: results for line, results in blocks if is_case(line)}
+    cases = {case.source: case.spark for case in recording.cases if not DEFINITION.match(case.source)}
     chosen = [case for case, results in cases.items()
               if not results or case not in requests or selection is not None and selection in case]
     with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -212,14 +198,13 @@ def record(selection):
                                 stdout=subprocess.PIPE, text=True, check=True)
         built = json.loads(client.stdout)
         for case in [case for case in built if not case.endswith("# written by hand")]:
-            differences = [line for line in cases[case] if line.startswith("millrace ")]
             try:
-                cases[case][:] = outcome(case, spark, definitions) + differences
+                cases[case][:] = outcome(case, spark, definitions)
             except Exception as error:
                 print(f"classic PySpark cannot run {case}: {error!r:.300}", file=sys.stderr)
                 del built[case]
     requests |= built
-    CASES.write_text("".join("\n    ".join([line, *results]) + "\n" for line, results in blocks), "utf-8")
+    recording.write()
     REQUESTS.write_text("".join("\t".join([case, *requests[case]]) + "\n" for case in cases if case in requests), "utf-8")
     print(f"recorded {len(built)} of {len(chosen)} cases")
     return len(built) == len(chosen)
@@ -229,7 +214,7 @@ if __name__ == "__main__":
     logging.disable()
     warnings.simplefilter("ignore")
     os.chdir(HERE)
-    os.environ["TZ"] = "UTC"
+    os.environ.update(TZ="UTC", PYTHONPATH=str(HERE.parents[1] / "EndToEnd"))
     time.tzset()
     if sys.argv[1:2] == ["--client"]:
         run_client(sys.argv[2])
