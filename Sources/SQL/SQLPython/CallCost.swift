@@ -12,16 +12,14 @@ struct RecentTime {
     }
 }
 
-/// Decides from the measured calls of a function how to divide its requests. An *item* is a row or
-/// a group, and a *piece* is the range of items that one process gets at once. Times are seconds.
+/// Decides from the measured calls of a function how to divide its requests. An *item* is a row, a
+/// Series or a group, and a *piece* is the items that one process gets at once. Times are seconds.
 struct CallCost {
     /// How the items of a request can be divided.
     enum Division {
         case never
         /// Each item is a call. A process that takes long returns only the first results.
         case items
-        /// Each piece is a call, so there should be few.
-        case batches
     }
 
     /// A first call that is shorter than this may only have imported modules.
@@ -36,7 +34,6 @@ struct CallCost {
 
     let division: Division
     private var perItem = 0.0
-    private var lastPiece = 0.0
     /// The measured time of the current request.
     private var sample = 0.0
     private var recent = RecentTime()
@@ -48,7 +45,7 @@ struct CallCost {
     mutating func record(items: Int, since start: ContinuousClock.Instant, isFirstCall: Bool) {
         let time = (ContinuousClock.now - start) / .seconds(1)
         guard !isFirstCall || time > Self.warmUp else { return }
-        (perItem, lastPiece) = (time / Double(max(items, 1)), time)
+        perItem = time / Double(max(items, 1))
         sample += time
         recent.add(since: start)
     }
@@ -58,7 +55,6 @@ struct CallCost {
         switch division {
         case .never: false
         case .items: items > 1 && perItem * Double(items) >= Self.helpMin * Double(processes)
-        case .batches: items > processes && lastPiece >= Self.sampleMin
         }
     }
 

@@ -45,9 +45,7 @@ final class PickleCaller {
         (self.key, self.pool, self.query) = (key, pool, query)
         (self.isCancelled, self.describe) = (isCancelled, describe)
         number = pool.addFunction(key, of: query)
-        let evaluation = key.function.pickled?.evaluation
-        cost = CallCost(
-            evaluation == .seriesIterator ? .never : evaluation == .series ? .batches : .items)
+        cost = CallCost(key.function.pickled?.evaluation == .seriesIterator ? .never : .items)
     }
 
     deinit {
@@ -62,7 +60,7 @@ final class PickleCaller {
 
     // MARK: Requests
 
-    /// Calls the function for `count` rows or groups. It may process only the first groups.
+    /// Calls the function for `count` rows, Series or groups. It may process only the first groups.
     /// - Parameter body: appends the arguments of some items to `request`.
     func run(
         _ operation: Unicode.Scalar, count: Int, _ body: (Range<Int>) -> Void
@@ -122,13 +120,14 @@ final class PickleCaller {
     }
 
     /// Lets a suspended iterator function run to its end.
-    func endInput() throws(PythonFailure) {
+    /// - Returns: the response, with its last results.
+    func endInput() throws(PythonFailure) -> [UInt8] {
         var worker = try borrowAny()
         defer { pool.giveBack(worker, of: query) }
         worker.suspended.remove(number)
         isSuspended = false
         begin("E")
-        _ = try worker.process.send(request)
+        return try worker.process.send(request)
     }
 
     /// Starts or continues a streamed call, which keeps its process until the response `R`.

@@ -29,7 +29,11 @@ final class PickleHost: FunctionHost {
         reject: (_ row: Int, DataError) -> Void
     ) throws {
         for row in rows { result.nulls[row] = true }
-        let caller = try caller(of: function, result: result)
+        guard !function.takesSeries else {
+            return try callSeries(function, (arguments, rows), result: result)
+        }
+
+        let caller = try caller(of: function)
         let outcome = try reporting(function) {
             try caller.run("C", count: rows.count) { items in
                 caller.request.append(fixed: UInt32(items.count))
@@ -57,6 +61,55 @@ final class PickleHost: FunctionHost {
         guard cause.kind == .row else { throw error }
         let rejection = DataError("\(error)")
         for row in rows[items.lowerBound...] { reject(row, rejection) }
+    }
+
+    func callSeries(_ request: SeriesRequest, next: () -> (column: Column, row: Int)?) throws {
+        let function = request.function
+        let caller = try caller(of: function, use: request.use)
+        func append(_ items: Range<Int>) {
+            caller.request.append(fixed: UInt32(items.count))
+            for parts in request.series[items] {
+                caller.request.append(fixed: UInt32(parts.count))
+                for (arguments, rows) in parts {
+                    caller.request.append(fixed: UInt32(rows.count))
+                    for column in arguments { caller.request.appendForPython(column, rows) }
+                }
+            }
+        }
+
+        let responses = try reporting(function) { () -> [[UInt8]] in
+            guard !request.series.isEmpty else { return [try caller.endInput()] }
+            let outcome = try caller.run("C", count: request.series.count, append)
+            if let failure = outcome.failure { throw failure.error }
+            return outcome.pieces.map(\.response)
+        }
+
+        for response in responses {
+            try response.withUnsafeBufferPointer { bytes in
+                var reader = ResponseReader(bytes)
+                _ = try reader.take(5)
+                let count = try reader.counts(1).sum
+                var values = try ResultColumn(
+                    &reader, function.results[0].type.storage, count: count)
+                for _ in 0..<count {
+                    guard let place = next() else { throw PythonFailure.malformed }
+                    values.read(into: place.column, at: place.row)
+                }
+            }
+        }
+    }
+
+    /// A call within an expression cannot wait, so an iterator function that reads ahead ends.
+    private func callSeries(_ function: PythonFunction, _ part: SeriesRequest.Part, result: Column)
+        throws
+    {
+        var waiting = part.rows[...]
+        var request = SeriesRequest(function, use: result, series: [[part]])
+        func next() -> (column: Column, row: Int)? { waiting.popFirst().map { (result, $0) } }
+
+        try callSeries(request, next: next)
+        request.series = []
+        if !waiting.isEmpty { try callSeries(request, next: next) }
     }
 
     func callGroups(
@@ -100,7 +153,7 @@ final class PickleHost: FunctionHost {
     func endInput() throws {
         guard failure == nil else { return }
         for (function, caller) in iterators.reversed() where caller.isSuspended {
-            try reporting(function) { try caller.endInput() }
+            _ = try reporting(function) { try caller.endInput() }
         }
     }
 
@@ -175,13 +228,13 @@ final class PickleHost: FunctionHost {
     }
 
     private func caller(
-        of function: PythonFunction, groups: PythonGroupCall? = nil, result: Column? = nil
+        of function: PythonFunction, groups: PythonGroupCall? = nil, use: ObjectIdentifier? = nil
     ) throws -> PickleCaller {
         if let failure { throw failure }
         let isIterator = function.pickled?.evaluation == .seriesIterator
         let key = PythonPool.Key(
             function: function, groups: groups,
-            use: isIterator ? result.map { ObjectIdentifier($0) } : nil)
+            use: isIterator ? use : nil)
         if let caller = callers[key] { return caller }
         guard let pickled = function.pickled, let pool = pickled.interpreter as? PythonPool
         else { throw Self.notSupported }

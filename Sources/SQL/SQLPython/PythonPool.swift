@@ -47,7 +47,7 @@ package final class PythonPool: PythonInterpreter {
     struct Key: Hashable {
         var function: PythonFunction
         var groups: PythonGroupCall?
-        /// The result column of an iterator function. Each use in each lane has its own copy.
+        /// Set for an iterator function. Each use in each lane has its own copy.
         var use: ObjectIdentifier?
     }
 

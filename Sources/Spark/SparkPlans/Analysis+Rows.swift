@@ -17,14 +17,14 @@ extension Analysis {
     /// `sortWithinPartitions` also sorts all rows, but keeps their partitioning.
     func sort(_ body: ProtoMessage<Proto.Sort>, _ input: Frame) throws -> Frame {
         let order = try body.messages(.order, as: Proto.Expression.SortOrder.self)
-        return try rowStep(input) { wide in
+        let sorted = try rowStep(input) { wide in
             try binder.sort(wide.input, by: try order.map(translator(wide).order))
         } orAggregating: { syntax, source in
             try select(
                 syntax, order: try order.map(translator(source).order), over: source,
                 isAggregation: true)
         }
-        .following(input, sortsWithin: body.bool(.isGlobal) != true)
+        return body.bool(.isGlobal) == true ? sorted : sorted.marked(Partitioning(.sortedWithin))
     }
 
     /// Applies a filter or a sort, whose expressions can also use the columns that earlier steps
@@ -62,13 +62,11 @@ extension Analysis {
         ).withStatefulNullability
     }
 
-    /// Only two hints have an effect: classic/sessions.py marks a table from pandas, and
-    /// classic/frames.py requests the number of partitions.
+    /// classic/sessions.py marks a table from pandas with a hint.
     func hint(_ body: ProtoMessage<Proto.Hint>, _ input: Frame) throws -> Frame {
         switch body.string(.name) {
         case "millrace-local": input.keepingColumns(input.relation.asLocalTable)
-        case "millrace-partitions": try partitionCount(of: input)
-        default: input.keepingColumns(input.relation)
+        default: try partitioningHint(body, input) ?? input.keepingColumns(input.relation)
         }
     }
 

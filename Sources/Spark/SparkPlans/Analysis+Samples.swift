@@ -23,6 +23,7 @@ extension Analysis {
                 OrderSyntax(input.reference($0), isDescending: false, nullsFirst: nil)
             }
             rows = input.keepingColumns(try binder.sort(input.input, by: order))
+                .marked(Partitioning(.sortedWithin))
         }
         return try keep(rows, by: "SAMPLE", seed: body.int(.seed)) { draw, _ in
             let tests = [(">=", lower), ("<", upper)].map {
@@ -90,7 +91,6 @@ extension Analysis {
         }
         return input.keepingColumns(
             try input.relation.observed(as: name, planID: planID ?? 0, metrics: metrics),
-            isTransparent: false
-        ).following(input)
+            isTransparent: false)
     }
 }

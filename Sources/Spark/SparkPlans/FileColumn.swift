@@ -77,7 +77,11 @@ extension Relation {
             return Relation(
                 .project(expressions + wide.references.suffix(calls.count)), inputs: [wide],
                 fields: all)
-        case .filter, .tableFunction, .spark(.watermark), .spark(.observe):
+        case .filter, .tableFunction, .spark(.watermark), .spark(.observe), .spark(.partitioning):
+            return passing(kind, over: try inputs[0].appending(calls))
+        // The operators that find the partitions of `repartition` and `repartitionByRange`.
+        case .spark(.shares): return passing(kind, over: try inputs[0].appending(calls))
+        case .sort(_, nil, 0) where inputs[0].isPartitioningMark:
             return passing(kind, over: try inputs[0].appending(calls))
         case .union where !kinds.contains(.metadata):
             let wide = try inputs.map { input throws(SparkError) in try input.appending(calls) }

@@ -65,7 +65,8 @@ struct OptimizedNullability {
         case .project(let values) where values.allSatisfy(\.randomCalls.isEmpty):
             let below = rejected.reduce(Set<Int>()) { $0.union(values[$1].rejectedColumns) }
             return ([below], rejected.filter { values[$0].callsPython })
-        case .union, .sort(_, nil, 0): return (relation.inputs.map { _ in rejected }, [])
+        case .union, .sort(_, nil, 0), .spark(.partitioning):
+            return (relation.inputs.map { _ in rejected }, [])
         case .spark(.watermark(let time, _, _)):
             return ([rejected.subtracting([time])], rejected.intersection([time]))
         case .aggregate(let keys, _): return ([], rejected.filter { $0 >= keys.count })

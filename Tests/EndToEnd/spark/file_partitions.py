@@ -46,10 +46,10 @@ def check_even_partitions(source):
     assert list(map(len, parts)) == [10] * 4 and sorted(sum(parts, [])) == list(range(40)), parts
     assert [file.name[:11] for file in files("out")] == [f"part-0000{number}-" for number in range(4)]
     # Without a chosen number, a small result is one file, but its RDD uses all cores.
-    for frame in [source, source.coalesce(3), four.orderBy("k"), four.limit(30), four.groupBy("k").count(),
-                  four.selectExpr("rank() over (order by id) r")]:
+    for frame in [source, source.coalesce(300), four.orderBy("k"), four.groupBy("k").count()]:
         assert (len(written(frame)), frame.rdd.getNumPartitions()) == (1, spark.sparkContext.defaultParallelism), frame
     for count, frame in [(1, four.coalesce(1)), (1, four.repartition(1)), (2, four.coalesce(2)), (4, four.coalesce(9)),
+                         (1, four.limit(30)), (1, four.selectExpr("rank() over (order by id) r")),
                          (4, four.withColumn("x", F.lit(1)).where("id > 3").drop("k").alias("a"))]:
         assert len(written(frame)) == count == frame.rdd.getNumPartitions(), (count, frame)
     assert ids(written(four.where("id < 2"))) == [[0], [1]]
@@ -87,8 +87,9 @@ def check_keys(source):
     assert written(keyed.where("id < 0")) == [[]]
     parts = written(source.repartition(50, "k").coalesce(2))
     assert len(parts) <= 2 and sum(len({row["k"] for row in part}) for part in parts) == 5, parts
-    for frame in [source.repartition("k"), source.repartitionByRange(3, "k"), source.select("id").repartition(3, "k")]:
-        assert ids(written(frame)) == [list(range(40))], frame
+    assert ids(written(source.repartition("k"))) == [list(range(40))]
+    assert ids(written(source.select("id").repartition(3, "k"))) == expected
+    assert [{row["k"] for row in part} for part in written(source.repartitionByRange(3, "k"))] == [{0, 1}, {2, 3}, {4}]
 
     # The key column must not make a write compute cached rows again.
     cached = keyed.withColumn("token", F.udf(lambda: __import__("uuid").uuid4().hex)()).cache()
@@ -107,12 +108,13 @@ def check_partition_ids(source):
     assert numbered.schema.toDDL() == "id BIGINT NOT NULL,`SPARK_PARTITION_ID()` INT NOT NULL"
     assert dict(numbered.collect()) == {0: 5, 1: 69, 2: 128, 3: 107, 4: 140}
     four = source.repartition(4)
-    for frame in [source, four.coalesce(1), four.orderBy("k"), source.repartitionByRange(2, "k")]:
+    for frame in [source, four.orderBy("k")]:
         try:
             raise AssertionError(sizes(frame))
         except PySparkException as error:
             assert "after repartition(n)" in str(error), error
     assert sizes(four) == dict.fromkeys(range(4), 10) and sizes(four.coalesce(2)) == {0: 20, 1: 20}
+    assert sizes(four.coalesce(1)) == {0: 40} and sizes(source.repartitionByRange(2, "k")) == {0: 24, 1: 16}
     assert four.where("spark_partition_id() = 3").count() == 10
     for frame in [four, source.repartition(3, "k").drop("k")]:
         first = frame.withColumn("p", F.spark_partition_id()).where("id > 0")

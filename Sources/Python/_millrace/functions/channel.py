@@ -12,6 +12,7 @@ import select
 import signal
 import struct
 import sys
+import threading
 from collections.abc import Callable
 from typing import BinaryIO
 
@@ -20,6 +21,12 @@ from _millrace.functions.values import Reader
 CHANNEL = 3
 LIFELINE = 4
 F_SETSIG = 10
+# The loop of `serve`, once it has started.
+loops: list[Callable[[], None]] = []
+
+
+class HandedOver(BaseException):
+    """Ends a call for which `hand_over` has already responded."""
 
 
 def exit_with_parent() -> None:
@@ -53,6 +60,22 @@ def exchange(response: bytes | bytearray) -> Reader:
     return Reader(requests.read(int.from_bytes(header, "little")))
 
 
+def hand_over(response: bytes) -> None:
+    """Respond in the middle of a call that keeps its thread, and serve all later requests on another one."""
+    def run() -> None:
+        try:
+            send(response)
+            loops[0]()
+        except HandedOver:
+            return
+        except BaseException:
+            sys.excepthook(*sys.exc_info())
+            os._exit(1)
+        os._exit(0)
+
+    threading.Thread(target=run, daemon=True).start()
+
+
 def serve(respond: Callable[[Reader], bytes | bytearray], explain: Callable[[Exception], str]) -> None:
     exit_with_parent()
     for descriptor in map(int, os.listdir("/proc/self/fd")):
@@ -62,10 +85,20 @@ def serve(respond: Callable[[Reader], bytes | bytearray], explain: Callable[[Exc
             os.set_inheritable(descriptor, False)
     sys.stdout = sys.stderr
     sys.dont_write_bytecode = True
-    requests = files()[0]
-    while header := requests.read(4):
-        try:
-            response = respond(Reader(requests.read(int.from_bytes(header, "little"))))
-        except Exception as error:
-            response = b"F" + explain(error).encode(errors="replace")
-        send(response)
+
+    def loop() -> None:
+        requests = files()[0]
+        while header := requests.read(4):
+            try:
+                response = respond(Reader(requests.read(int.from_bytes(header, "little"))))
+            except Exception as error:
+                response = b"F" + explain(error).encode(errors="replace")
+            send(response)
+
+    loops.append(loop)
+    try:
+        return loop()
+    except HandedOver:
+        pass
+    # Another thread ends the process.
+    threading.Event().wait()

@@ -38,10 +38,10 @@ class ProgramWriter(StoreWriter):
         method, action = ("streamWriter", "writeStream") if is_stream else ("writer", "df.write")
         self.writer = call.create(method, action, call.schema, mode in ("overwrite", "complete"))
         self.pickled = cloudpickle.dumps(self.writer)
+        # The rows of each partition. A batch of a stream has one.
+        self.sizes = [int(size) for size in call.entries.all.get("SIZES", "").split()] or [1 << 62]
 
     def partitions(self, source: Iterator[Any]) -> Iterator[Iterator[Any]]:
-        """Divide the rows evenly."""
-        rows, count = int(self.call.entries.all.get("ROWS", 1 << 62)), int(self.call.entries.all.get("PARTS", 1))
         rest: list[Any] = []
 
         def take(wanted: int) -> Iterator[Any]:
@@ -52,8 +52,8 @@ class ProgramWriter(StoreWriter):
                 wanted -= size
                 yield batch.slice(0, size)
 
-        for number in range(count):
-            part = take(rows * (number + 1) // count - rows * number // count)
+        for rows in self.sizes:
+            part = take(rows)
             yield part
             for _ in part:
                 pass
@@ -62,7 +62,7 @@ class ProgramWriter(StoreWriter):
         arguments = [step.end - 1] if self.is_stream else []
         properties = {"streaming.sql.batchId": str(step.end - 1)} if self.is_stream else {}
         takes_arrow = isinstance(self.writer, (datasource.DataSourceArrowWriter, datasource.DataSourceStreamArrowWriter))
-        messages: list[Any] = [None] * int(self.call.entries.all.get("PARTS", 1))
+        messages: list[Any] = [None] * len(self.sizes)
         try:
             for number, part in enumerate(self.partitions(source)):
                 TaskContext._setTaskContext(shared.task_context(step.end - 1, properties, number))

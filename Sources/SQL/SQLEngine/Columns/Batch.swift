@@ -82,6 +82,8 @@ package final class BatchBuilder {
     deinit { details.deallocate() }
 
     package var count: Int { selection.count }
+    /// The size of the strings and nested values.
+    var byteCount: Int { arena.byteCount }
 
     /// Whether `addRow` would first pass on the batch.
     package var isFull: Bool { count == Batch.capacity || arena.byteCount > Self.bytesMax }

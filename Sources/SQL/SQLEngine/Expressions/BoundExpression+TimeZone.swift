@@ -25,7 +25,7 @@ extension SQLType {
 
 extension Kernel {
     /// Evaluates its first operand in the zone that the second one names.
-    fileprivate static let inTimeZone = Kernel(compiled: "IN TIME ZONE", traits: .neverFails) {
+    static let inTimeZone = Kernel(compiled: "IN TIME ZONE", traits: .neverFails) {
         compiler, site in
         let (frame, name) = (compiler.frame, site.operands[1].literalValue?.stringValue ?? "")
         let zone = (try? SparkZones.rules(named: name)) ?? frame.zone

@@ -28,8 +28,10 @@ extension QueryBuilder {
         -> RowStream
     {
         let repeats = expressions.allSatisfy(\.isDeterministic)
-        return try addTransform("project", relation, isDeterministic: repeats) { context, emit in
-            let program = ExpressionProgram(expressions, context)
+        let series = SeriesCalls(in: expressions, of: relation, query.settings)
+        return try addTransform("project", relation, series, isDeterministic: repeats) {
+            context, emit in
+            let program = ExpressionProgram(series.expressions, context)
             return { program.run($0) { _, results in emit(results) } }
         }
     }
@@ -37,10 +39,18 @@ extension QueryBuilder {
     func addFilter(_ relation: Relation, _ condition: BoundExpression) throws(ScriptError)
         -> RowStream
     {
-        try addTransform("filter", relation, isDeterministic: condition.isDeterministic) {
+        let series = SeriesCalls(in: [condition], of: relation, query.settings)
+        return try addTransform(
+            "filter", relation, series, isDeterministic: condition.isDeterministic
+        ) {
             context, emit in
-            let program = ExpressionProgram([condition], context)
-            return { emit(program.filter($0)) }
+            let program = ExpressionProgram(series.expressions, context)
+            let added = series.calls.count
+            return { batch in
+                var passed = program.filter(batch)
+                if added > 0 { passed.columns.removeLast(added) }
+                emit(passed)
+            }
         }
     }
 
@@ -49,15 +59,28 @@ extension QueryBuilder {
     ) throws(ScriptError) -> RowStream {
         var repeats = arguments.allSatisfy(\.isDeterministic)
         if case .python = function { repeats = false }
-        return try addTransform("tableFunction", relation, isDeterministic: repeats) {
-            context, emit in
+        let series = SeriesCalls(in: arguments, of: relation, query.settings)
+        let added = series.input.count..<series.input.count + series.calls.count
+        return try addTransform("tableFunction", relation, series, isDeterministic: repeats) {
+            context, output in
+            var types = relation.types
+            types.insert(
+                contentsOf: series.calls.map { $0.function.results[0].type }, at: added.lowerBound)
+            let emit = { (wide: Batch) in
+                var batch = wide
+                if !added.isEmpty { batch.columns.removeSubrange(added) }
+                output(batch)
+            }
+
             if case .sparkWindows(let windows) = function {
-                return SparkWindowAssigner(context, windows, arguments: arguments, emit: emit)
-                    .receive
+                return SparkWindowAssigner(
+                    context, windows, arguments: series.expressions, emit: emit
+                )
+                .receive
             }
             return TableFunctionOperator(
-                context, function, arguments: arguments, isOuter: isOuter,
-                output: BatchBuilder(relation.types, receive: emit)
+                context, function, arguments: series.expressions, isOuter: isOuter,
+                output: BatchBuilder(types, receive: emit)
             ).receive
         }
     }
@@ -65,8 +88,13 @@ extension QueryBuilder {
     /// A retraction must undo exactly what its row produced. If computing it again could give
     /// another result, the rows are shuffled and their results stored.
     private func addTransform(
-        _ kind: String, _ relation: Relation, isDeterministic: Bool, _ make: @escaping RowTransform
+        _ kind: String, _ relation: Relation, _ series: SeriesCalls, isDeterministic: Bool,
+        _ make: @escaping RowTransform
     ) throws(ScriptError) -> RowStream {
+        guard series.calls.isEmpty else {
+            return try addSeriesTransform(kind, relation, series, make)
+        }
+
         let source = relation.inputs[0]
         let input = try stream(of: source)
         guard !isDeterministic, !source.isAppendOnly else {

@@ -51,6 +51,10 @@ package protocol FunctionHost: AnyObject {
         reject: (_ row: Int, DataError) -> Void
     ) throws
 
+    /// Calls a scalar `pandas_udf`. An iterator function can return results with a later request.
+    /// - Parameter next: returns the place of the next result; nil if all rows have theirs.
+    func callSeries(_ request: SeriesRequest, next: () -> (column: Column, row: Int)?) throws
+
     /// Calls a table function for the selected rows.
     /// - Parameter emit: gets the result rows in order, each as `ValueWriter` encodes its columns.
     func callTable(
@@ -82,6 +86,10 @@ package protocol FunctionHost: AnyObject {
 
 extension FunctionHost {
     package func endInput() throws {}
+
+    package func callSeries(_: SeriesRequest, next: () -> (column: Column, row: Int)?) throws {
+        throw DataError("only Spark queries can call a pandas_udf")
+    }
 
     package func callGroups(
         _: PythonGroupCall, _: [PythonGroup], time: Int64, watermark: Int64?, emit: (Bytes) -> Void

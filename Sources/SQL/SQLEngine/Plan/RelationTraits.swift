@@ -11,7 +11,7 @@ extension Relation.Kind {
         case .aggregate(_, let calls): return calls.isEmpty && inputsAppend
         case .windowAggregate(let window, _, _): return !window.emitsUpdates
         case .sort: return true
-        case .match, .spark(.python): return true
+        case .match, .spark(.python), .spark(.shares): return true
         case .spark(let spark) where spark.base != nil: return true
         case .rank(let rank): return rank.timing != .continuous
         case .join(let join):
@@ -37,7 +37,7 @@ extension Relation.Kind {
                 return kept.count == key.count ? Set(kept) : nil
             }
         case .filter, .watermark, .processingTime, .over, .sort: return inputs[0].uniqueKeys
-        case .currentWatermark: return inputs[0].uniqueKeys
+        case .currentWatermark, .spark(.partitioning): return inputs[0].uniqueKeys
         case .match: return []
         case .aggregate(let keys, _): return [Set(keys.indices)]
         case .analytics(let call): return call.isPrediction ? inputs[0].uniqueKeys : [[0]]

@@ -3,7 +3,7 @@ package import SQLValues
 /// `applyInPandas`, `applyInPandasWithState` or `mapInPandas`, whose one group has all rows.
 ///
 /// The input has the keys and then the function's columns. The output has the input's columns,
-/// which are NULL, and then the function's results.
+/// and then the function's results. The former are NULL, apart from the key of `mapInPandas`.
 package struct PythonGroupCall: Hashable, Sendable {
     /// The clock of a group's timeout, by PySpark's name.
     package enum Timeout: String, Sendable {

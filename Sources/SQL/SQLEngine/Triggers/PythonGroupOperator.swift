@@ -31,6 +31,10 @@ final class PythonGroupOperator {
     /// The groups that have been read and wait for their call. They precede `stream`.
     private var waiting: [PythonGroup] = []
     private var stream: Stream?
+    /// The key of the running call of `mapInPandas`, if it has one.
+    private var partition: Int64?
+    /// The results that the function's schema declares as NOT NULL.
+    private let requiredResults: [Int]
     /// Its keys are a timeout and the key of its group. It is rebuilt from the restored store.
     private let timeouts: StateStore
     private let timeoutKey = StoreKey()
@@ -47,6 +51,9 @@ final class PythonGroupOperator {
         requestBytes = min(context.wiring.memory?.bufferBytes ?? .max, Self.requestMax.bytes)
         rows = GroupedRows(context.wiring, chunkBytes: min(requestBytes, 64 << 10))
         timeouts = context.wiring.scratchStore()
+        requiredResults = call.function.results.indices.filter {
+            call.state == nil && call.function.pickled?.nullability[child: $0].isNullable == false
+        }
     }
 
     private var timestamp: Int64 { context.lane.triggers.times.timestamp }
@@ -142,6 +149,13 @@ final class PythonGroupOperator {
     /// - Returns: false if other lanes use all processes.
     private func continueStream() throws -> Bool {
         guard var open = stream.take() else { return true }
+        if call.keyCount == 1, call.function.pickled?.evaluation == .frameIterator {
+            partition = open.group.key.withUnsafeBufferPointer { key in
+                var reader = ValueReader(key)
+                return reader.integer()
+            }
+        }
+
         let step: PythonStreamStep
         do {
             step = try context.functionHost.streamGroup(
@@ -177,7 +191,16 @@ final class PythonGroupOperator {
         let row = output.addRow(RowDetails())
         for column in output.columns.prefix(call.input.count) { column.nulls[row] = true }
         reader.read(into: output.columns.dropFirst(call.input.count), at: row)
+        if let partition { output.columns[0].set(row, integer: partition) }
         context.wiring.spend(bytes.count)
+
+        for index in requiredResults where output.columns[call.input.count + index].nulls[row] {
+            output.removeLastRow()
+            return context.fail(
+                DataError(
+                    "the Python function '\(call.function.name)' has returned NULL in the NOT NULL "
+                        + "column '\(call.function.results[index].name)'; declare it as nullable"))
+        }
     }
 
     // MARK: State

@@ -13,6 +13,8 @@ extension QueryBuilder {
         case .python(let call): return addPythonGroups(relation, inputs[0], call)
         case .observe(let observation): return addObservation(relation, inputs[0], observation)
         case .partitioning: return inputs[0]
+        case .shares(let count, let keys):
+            return addShares(relation, inputs[0], count: count, keys: keys)
         case .staticRows(let rows): return addStaticRows(relation, rows)
         case .aggregate(let keys, let calls, let timeKey):
             let spec = AggregationSpec(calls, of: relation.inputs[0])

@@ -1,8 +1,8 @@
 package import SQLValues
 internal import Synchronization
 
-/// An operator that only Spark's plans have. A bound plan has `watermark`, `deduplicate`, `python`
-/// and `observe`; the planner adds the others.
+/// An operator that only Spark's plans have. A bound plan has `watermark`, `deduplicate`, `python`,
+/// `observe`, `partitioning` and `shares`; the planner adds the others.
 package enum SparkOperator: Hashable, Sendable {
     /// Makes a column the event time and records its maximum. The delay is in milliseconds.
     /// The copies of one `withWatermark` below different filters have the same `stream`, and share
@@ -11,6 +11,10 @@ package enum SparkOperator: Hashable, Sendable {
     case deduplicate(Deduplication)
     case python(PythonGroupCall)
     case observe(ObservationSpec)
+    case partitioning(Partitioning)
+    /// Appends which of `count` consecutive parts of about equal size has the row, as an INT.
+    /// Neighbors with equal keys, if there are any keys, stay together.
+    case shares(count: Int, keys: [Int])
     /// The rows of a batch query, which are the static side of a join.
     case staticRows(StaticInput)
     /// An aggregation that emits at the end of a trigger, as the output mode requires.
@@ -27,7 +31,7 @@ package enum SparkOperator: Hashable, Sendable {
     /// The ordinary operator that has the same columns, if there is one.
     var base: Relation.Kind? {
         switch self {
-        case .watermark, .deduplicate, .python, .observe, .staticRows: nil
+        case .watermark, .deduplicate, .python, .observe, .partitioning, .shares, .staticRows: nil
         case .aggregate(let keys, let calls, _), .sessions(let keys, let calls, _, _):
             .aggregate(keys: keys, calls: calls)
         case .sort(let order, let limit): .sort(order, limit: limit, offset: 0)
@@ -41,6 +45,7 @@ package enum SparkOperator: Hashable, Sendable {
         case .watermark(let column, _, _): [column]
         case .deduplicate(let spec): spec.keys + (spec.time.map { [$0] } ?? [])
         case .observe(let observation): observation.calls.flatMap(\.columns)
+        case .shares(_, let keys): keys
         // No column is pruned, so the indices never change.
         case .python(let call): Array(call.input.indices)
         default: []
@@ -55,6 +60,7 @@ package enum SparkOperator: Hashable, Sendable {
         case .deduplicate(var spec):
             (spec.keys, spec.time) = (spec.keys.map(map), spec.time.map(map))
             return .deduplicate(spec)
+        case .shares(let count, let keys): return .shares(count: count, keys: keys.map(map))
         case .observe(var observation):
             observation.calls = observation.calls.map { $0.mappingColumns(map) }
             return .observe(observation)
@@ -224,6 +230,8 @@ extension OperatorText {
         case .observe(let observation):
             return "Observe \(observation.name.asPlanName) "
                 + Self.list(observation.calls.map { text($0) })
+        case .partitioning(let partitioning): return "Partitioning \(partitioning.rule)"
+        case .shares(let count, _): return "Shares \(count)"
         case .staticRows: return "StaticRows " + Self.list(relation.fields.map(\.name.asPlanName))
         case .sessions: return "Session" + base
         case .aggregate, .sort: return base

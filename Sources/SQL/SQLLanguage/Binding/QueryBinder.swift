@@ -39,7 +39,25 @@ package struct QueryBinder {
     /// - Parameter keepsOrder: whether `ORDER BY` has an effect without `LIMIT` or `OFFSET`. In
     ///   Spark, it always has.
     func relation(of query: QuerySyntax, keepsOrder: Bool = false) throws(ScriptError) -> Relation {
-        try select(query, keepsOrder: keepsOrder || isSpark).finish()
+        let rows = try select(query, keepsOrder: keepsOrder || isSpark).finish()
+        return partitioning(of: query, columns: rows.names).map(rows.marked) ?? rows
+    }
+
+    /// What Spark's `DISTRIBUTE BY`, `CLUSTER BY` and `SORT BY` do to the partitions of a result.
+    private func partitioning(of query: QuerySyntax, columns: [String]) -> Partitioning? {
+        guard (query.limit ?? query.offset) == nil else { return nil }
+        guard !query.distribution.isEmpty else {
+            if query.sortsWithinPartitions { return Partitioning(.sortedWithin) }
+            guard case .nested(let inner) = query.body, query.order.isEmpty else { return nil }
+            return partitioning(of: inner, columns: columns)
+        }
+
+        let keys = query.distribution.compactMap { key -> Int? in
+            guard case .name(let parts) = key.kind, parts.count == 1 else { return nil }
+            return columns.firstIndex { dialect.folded($0) == dialect.folded(parts[0].text) }
+        }
+        let areColumns = keys.count == query.distribution.count
+        return areColumns ? Partitioning(.hash, columns: keys) : Partitioning(.whole)
     }
 
     /// Resolves the names of a query. Every form of query is treated as a `SELECT`.

@@ -21,8 +21,8 @@ extension Kernel {
         row: { _ in
             { _ in
                 throw DataError(
-                    "spark_partition_id() is supported only in a batch query, after "
-                        + "repartition(n) or repartition(n, columns) with n above 1; to find "
+                    "spark_partition_id() is supported only on a Kafka read, and after "
+                        + "repartition(n) in a batch query or repartition(n, columns); to find "
                         + "skewed keys, use groupBy(key).count()")
             }
         })

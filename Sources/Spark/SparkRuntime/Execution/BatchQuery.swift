@@ -127,7 +127,8 @@ package enum BatchQuery {
     static func plan(
         _ relation: Relation, _ settings: QuerySettings
     ) throws(SparkError) -> Relation {
-        let relation = try relation.resolvingFileColumns().separatingFileScans()
+        let unmarked = PlanGraph([try relation.resolvingFileColumns()]).unmarkedRoots[0]
+        let relation = unmarked.separatingFileScans()
         // Filters can then move into each input of the union.
         let isExpanded = relation.expandedSize <= expandedSizeMax && hasUnion(relation)
         let output = QueryPlan.Output(isExpanded ? relation.expanded : relation, into: nil)

@@ -15,7 +15,7 @@ extension ObservedMetrics {
     // A task-local value of a function type crashes in optimized builds.
     @TaskLocal private static var receiver: Receiver?
 
-    static var receive: (@Sendable ([UInt8]) throws -> Void)? { receiver?.receive }
+    package static var receive: (@Sendable ([UInt8]) throws -> Void)? { receiver?.receive }
 
     /// Passes an encoded `ExecutePlanResponse.ObservedMetrics` to `receive` for each observation of
     /// the batch queries that `body` runs.

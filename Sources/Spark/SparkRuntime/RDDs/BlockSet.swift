@@ -111,22 +111,15 @@ extension BlockSet {
 
     private static let columnBlockBytes = 1 << 20
 
-    /// Divides rows into consecutive partitions of equal size or, with `hasKey`, by their last
-    /// column.
-    package static func dividing(_ rows: StoredRows, into count: Int, hasKey: Bool, budget: Int)
-        throws -> BlockSet
-    {
-        let columns = 0..<rows.types.count - (hasKey ? 1 : 0)
-        var number = 0
-        return try encode(rows, columns: columns, budget: budget) { row in
-            number += 1
-            guard hasKey else { return (number * count - 1) / rows.count }
-            return Int((row.integer(columns.count) ?? 0).magnitude % UInt64(count))
-        }.finish(partitions: count)
+    package static func encode(_ division: RowDivision, budget: Int) throws -> BlockSet {
+        try encode(
+            division.rows, columns: 0..<division.width, budget: budget,
+            isConsecutive: division.ends != nil, partition: division.makeAssigner()
+        ).finish(partitions: division.count)
     }
 
     static func encode(
-        _ rows: StoredRows, columns: Range<Int>, budget: Int,
+        _ rows: StoredRows, columns: Range<Int>, budget: Int, isConsecutive: Bool = false,
         partition: (StoredRows.Cursor) -> Int
     ) -> Builder {
         let (result, writer, row) = (
@@ -138,6 +131,7 @@ extension BlockSet {
         while row.advance() {
             let number = partition(row)
             if current?.number != number {
+                if isConsecutive { open.popFirst()?.value.batch.flush() }
                 let block =
                     open[number]
                     ?? OpenBlock(

@@ -54,14 +54,14 @@ struct RDDCalls {
         var sets: [Int]?
         /// The partitions of the set to create.
         var count: Int?
-        /// For `put`, the partition of each block.
+        /// For `put`, the partition of each block. For `read`, the partitions to return.
         var partitions: [Int]?
         /// For `stage`, each task's inputs as a set and a partition.
         var tasks: [[[Int]]]?
         var live: [Int]?
         var maybeSlow: Bool?
         var threads: Int?
-        /// For `divide`, the size above which a partition is divided further.
+        /// For `divide` and `split`, the size above which a partition is divided further.
         var partitionBytes: Int?
         var run: String?
         /// For `keep`, the set of each name; 0 deletes it.
@@ -123,7 +123,10 @@ struct RDDCalls {
         case "join":
             return Reply(set: sets.add(BlockSet(joining: try (header.sets ?? []).map(sets.set))))
         case "stage": return try runStage(storing: count)
-        case "divide": return try divide(count: max(count ?? 1, 1))
+        case "partitions": return Reply(count: try partitionedFrame().count)
+        case "divide": return try divide()
+        case "split": return try splitLines()
+        case "read": return try read()
         case "frame":
             let schema = try SparkField(dataType: try ProtoMessage(parts.first ?? [])).fields
             let rows = try sets.set(header.sets?.first ?? 0).rows(types: schema.map(\.type))
@@ -148,15 +151,49 @@ struct RDDCalls {
         return try builder.finish(partitions: count)
     }
 
-    /// Runs a DataFrame. Its `repartition` decides the number of partitions if it has one.
-    private func divide(count wanted: Int) throws -> Reply {
-        let frame = try session.frame(of: try ProtoMessage(parts.first ?? []))
-        let (keyed, own, hasKey) = frame.partitioned(in: session.data)
-        let rows = try session.data.rows(of: keyed)
-        let large = header.partitionBytes.map { rows.byteCount / max($0, 1) + 1 } ?? 1
-        let count = hasKey ? own : max(wanted, large)
-        let set = try BlockSet.dividing(rows, into: count, hasKey: hasKey, budget: budget)
-        return Reply(set: sets.add(set), count: count)
+    private func frame() throws -> DataFrame {
+        try session.frame(of: try ProtoMessage(parts.first ?? []))
+    }
+
+    /// The request's count applies unless the program has chosen one.
+    private func partitionedFrame() throws -> PartitionedFrame {
+        try session.planner.partitioned(try frame(), parallelism: max(header.count ?? 1, 1))
+    }
+
+    /// Runs a DataFrame, and stores its partitions.
+    private func divide() throws -> Reply {
+        var frame = try partitionedFrame()
+        // An RDD keeps its number of partitions, although `unpersist` can give the DataFrame more.
+        if frame.count > max(header.count ?? 1, 1) {
+            frame = PartitionedFrame(rows: try self.frame())
+        }
+
+        let rows = try session.data.rows(of: frame.rows)
+        if let size = header.partitionBytes {
+            frame.count = max(frame.count, rows.byteCount / max(size, 1) + 1)
+        }
+        return try store(RowDivision(rows, as: frame))
+    }
+
+    private func splitLines() throws -> Reply {
+        try store(
+            RowDivision(
+                lines: try session.data.rows(of: try frame()), count: max(header.count ?? 1, 1),
+                splitBytesMax: header.partitionBytes ?? .max))
+    }
+
+    private func store(_ division: RowDivision) throws -> Reply {
+        Reply(set: sets.add(try BlockSet.encode(division, budget: budget)), count: division.count)
+    }
+
+    private mutating func read() throws -> Reply {
+        let all = try sets.set(header.sets?.first ?? 0).partitions
+        for number in header.partitions ?? [] where all.indices.contains(number) {
+            for block in all[number] {
+                try block.withBytes { try send($0, task: 0, partition: number) }
+            }
+        }
+        return Reply()
     }
 
     /// - Parameter count: The partitions of the set that gets the blocks. Blocks for a negative

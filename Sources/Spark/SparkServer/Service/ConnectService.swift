@@ -100,7 +100,8 @@ struct ConnectService: Sendable {
     private func interrupt(
         _ request: ProtoMessage<Proto.InterruptRequest>, _: GRPCCall
     ) throws(SparkError) -> MessageWriter<Proto.InterruptResponse> {
-        let ids = try server.session(request.sessionID).operations.interrupt(request)
+        let session = try server.session(request.sessionID)
+        let ids = session.streams.interrupt(request) + session.operations.interrupt(request)
         return MessageWriter { for id in ids { $0.add(.interruptedIDs, string: id) } }
     }
 

@@ -38,7 +38,7 @@ final class Session: Sendable {
 
     func setting(_ key: String) -> String? { data.config[key] }
     /// The settings that were set explicitly.
-    var configuration: [String: String] { data.config.values }
+    var configuration: [String: String] { data.config.chosen }
     var querySettings: QuerySettings { data.settings }
 
     func frame(of relation: ProtoMessage<Proto.Relation>) throws(SparkError) -> DataFrame {
@@ -64,8 +64,10 @@ final class Session: Sendable {
     }
 
     /// Stores rows, and returns the id of a CachedRemoteRelation that reads them.
-    func holdRemote(_ rows: StoredRows, schema: [SparkField]) -> String {
-        let (id, lease) = (randomUUID(), server.rows.add(rows))
+    /// - Parameter suffix: See `FramePlanner.partitioningSuffix`.
+    func holdRemote(_ rows: StoredRows, schema: [SparkField], suffix: String = "") -> String {
+        let id = randomUUID() + suffix
+        let lease = server.rows.add(rows)
         data.tables.withLock { $0.remote[id] = (lease, schema) }
         return id
     }

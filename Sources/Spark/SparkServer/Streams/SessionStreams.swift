@@ -18,6 +18,8 @@ final class SessionStreams: Sendable {
         let query: StreamingQuery
         let function: FunctionSink?
         let context: ContextSink?
+        /// The operation that has started it.
+        let origin: (id: String, tags: [String])
         /// Whether `resetTerminated` was called after its end.
         var isReset = false
     }
@@ -129,6 +131,19 @@ final class SessionStreams: Sendable {
         listeners.drain()
     }
 
+    /// Stops the queries that `interruptAll` or `interruptTag` selects, without waiting for them.
+    /// - Returns: the ids of the operations that have started them.
+    func interrupt(_ request: ProtoMessage<Proto.InterruptRequest>) -> [String] {
+        let type = request.value(.interruptType, as: Proto.InterruptRequest.InterruptType.self)
+        let tag = request.string(.operationTag) ?? ""
+        let selected = state.read(\.runs).filter {
+            $0.query.isActive && (type == .all || type == .tag && $0.origin.tags.contains(tag))
+        }
+
+        for run in selected { run.query.requestStop() }
+        return selected.map(\.origin.id)
+    }
+
     // MARK: Starting
 
     private func start(
@@ -152,7 +167,9 @@ final class SessionStreams: Sendable {
                 if case .terminated = event { function?.close() }
             }
             try register(
-                Run(query: query, function: writer.function, context: writer.context?.sink),
+                Run(
+                    query: query, function: writer.function, context: writer.context?.sink,
+                    origin: (operation.id, operation.tags)),
                 in: session)
             return query
         }

@@ -17,10 +17,19 @@ final class TableCatalog: Sendable {
     private let pool: DataSourcePool
     /// What Python has asked to keep; nil before the first request.
     private let state = Mutex<String?>(nil)
+    /// For each running request, the observed metrics of the session's queries since its start.
+    private let observations = Mutex<[String: [[UInt8]]]>([:])
 
     init(sessionID: String, server: ServerContext) {
         (self.sessionID, self.server) = (sessionID, server)
         pool = DataSourcePool(PythonRuntime(spark: server.options.interpreter), role: .tables)
+    }
+
+    /// Python runs the queries of a request, but the program waits for their observed metrics.
+    func note(observation: [UInt8]) {
+        observations.withLock { all in
+            all = all.mapValues { $0.contains(observation) ? $0 : $0 + [observation] }
+        }
     }
 
     func close() { pool.close() }
@@ -61,11 +70,19 @@ final class TableCatalog: Sendable {
         call["FUNCTION"] = scope?.function?.runID
         call["CHECK"] = server.options.job?.isCheck == true ? "" : nil
         let words = try call.words()
+        let id = randomUUID()
+        observations.withLock { $0[id] = [] }
+        defer { observations.withLock { $0[id] = nil } }
+
         var response: ArraySlice<UInt8>
         do {
             response = try pool.take(for: call) { scope?.isCancelled() ?? false }
                 .send(operation, words, [message])
         } catch { throw SparkError(error) }
+        for metrics in observations.withLock({ $0.removeValue(forKey: id) }) ?? [] {
+            try reportingErrors { try ObservedMetrics.receive?(metrics) }
+        }
+
         let new = String(decoding: response.takeFramed() ?? [], as: UTF8.self)
         // Another request may have changed the state meanwhile.
         state.withLock { if $0 == nil || new != known ?? "{}" { $0 = new } }

@@ -12,6 +12,7 @@ from typing import Any
 import grpc
 import pyspark
 from pyspark.errors import PySparkException
+from pyspark.errors.exceptions import base, captured, connect
 from pyspark.errors.exceptions.connect import SparkException, SparkRuntimeException, StreamingQueryException
 from pyspark.sql.connect.client import core
 
@@ -71,6 +72,12 @@ def add_java_class(error: Any) -> None:
 
 
 def install_errors() -> None:
+    # The client raises none of the classes for errors from Java. They have the same base classes as its own.
+    for name, kind in list(vars(captured).items()):
+        if isinstance(kind, type) and issubclass(kind, captured.CapturedException) and hasattr(base, name):
+            setattr(captured, name, getattr(base, name))
+    captured.CapturedException = pyspark.sql.utils.CapturedException = connect.SparkConnectGrpcException
+
     @wraps(core, "convert_exception")
     def convert(original: Callable[..., Any], *values: Any, **options: Any) -> Any:
         """Classic PySpark has no class for the failure of a file, a database or a broker, and raises Py4JJavaError."""

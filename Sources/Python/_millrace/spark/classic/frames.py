@@ -1,6 +1,7 @@
 """The methods of `DataFrame` that classic PySpark implements with RDDs, or otherwise than the client."""
 from __future__ import annotations
 
+import functools
 import importlib
 import re
 from collections.abc import Callable, Iterator
@@ -13,8 +14,9 @@ from pyspark.sql.connect.readwriter import DataFrameReader
 
 from _millrace.spark.classic.jvm import JavaFrame
 from _millrace.spark.classic.patching import wraps
+from _millrace.spark.imports import after_import
 from _millrace.spark.rdd.api import RDD
-from _millrace.spark.rdd.frames import FrameRDD, JSONLines, text_frame
+from _millrace.spark.rdd.frames import FrameRDD, JSONLines, local_partitions, text_frame
 
 
 def install_frames() -> None:
@@ -23,7 +25,8 @@ def install_frames() -> None:
             f(row)
 
     def foreach_partition(frame: Any, f: Callable[[Iterator[Any]], object]) -> None:
-        f(frame.toLocalIterator())
+        for rows in local_partitions(frame):
+            f(rows)
 
     functions = importlib.import_module("pyspark.sql.connect.functions")
     DataFrame.foreach, DataFrame.foreachPartition = foreach, foreach_partition
@@ -50,10 +53,17 @@ def install_frames() -> None:
 
     def print_schema(frame: Any, level: int | None = None) -> None:
         """The client would name a vector by its Python class."""
-        tree = frame.schema.treeString(level) if level else frame.schema.treeString()
+        tree = frame._schema.treeString(level) if level else frame._schema.treeString()
         print(re.sub(r"(?m): (vector|matrix)udt( \(\w+ = \w+\))?$", r": \1\2", tree))
 
     DataFrame.printSchema = print_schema
+
+    # The client would return a new copy each time, but libraries such as quinn edit the schema in place.
+    DataFrame.schema = functools.cached_property(DataFrame.schema.fget)
+    DataFrame.schema.__set_name__(DataFrame, "schema")
+
+    # narwhals refuses some of its methods for Spark Connect, and expects the errors of an analysis only from an action.
+    after_import("narwhals._namespace", lambda module: setattr(module, "is_native_pyspark_connect", lambda frame: False))
 
     @wraps(DataFrame, "__getattr__")
     def attribute(original: Callable[..., Any], frame: Any, name: str) -> Any:

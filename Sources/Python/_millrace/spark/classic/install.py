@@ -21,6 +21,7 @@ from _millrace.spark.classic.frames import install_frames
 from _millrace.spark.classic.graphs import install_edge_weights
 from _millrace.spark.classic.learning import install_releases
 from _millrace.spark.classic.modules import install_modules
+from _millrace.spark.classic.observations import install_observations
 from _millrace.spark.classic.patching import wraps
 from _millrace.spark.classic.sessions import install_sessions
 from _millrace.spark.classic.stages import install_stages
@@ -73,6 +74,7 @@ def install(url: str, settings: dict[str, str], paths: list[str]) -> None:
     install_context()
     install_errors()
     install_frames()
+    install_observations()
     install_binding()
     install_releases(SparkConnectClient)
     install_stages()

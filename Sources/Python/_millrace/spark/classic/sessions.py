@@ -20,7 +20,7 @@ from pyspark.sql.connect.plan import CachedRemoteRelation
 from pyspark.sql.connect.session import SparkSession
 from pyspark.sql.pandas.types import from_arrow_schema
 
-from _millrace.spark.classic import streams
+from _millrace.spark.classic import lists, streams
 from _millrace.spark.classic.patching import wraps
 from _millrace.spark.rdd import frames
 from _millrace.spark.rdd.api import RDD
@@ -81,6 +81,7 @@ def install_sessions(url: str, settings: dict[str, str]) -> None:
     global server_url
     server_url = url
     submitted_settings.update(settings)
+    lists.install_lists()
     builder = pyspark.sql.SparkSession.Builder
     builder._validate_startup_urls = lambda _: None
     for owner in (builder, SparkSession.Builder):
@@ -105,16 +106,19 @@ def install_sessions(url: str, settings: dict[str, str]) -> None:
         sessions.append(session)
 
     @wraps(SparkSession, "createDataFrame")
-    def create_frame(original: Callable[..., Any], session: Any, data: Any, schema: Any = None, *values: Any, **more: Any) -> Any:
+    def create_frame(original: Callable[..., Any], session: Any, data: Any, schema: Any = None,
+                     samplingRatio: float | None = None, verifySchema: bool | None = True) -> Any:
         """The client takes no RDD, and infers neither the schema of an Arrow table without rows nor vectors in pandas."""
         if isinstance(data, RDD):
-            return frames.create_frame(session, data, schema, *values, **more)
+            return frames.create_frame(session, data, schema, samplingRatio, verifySchema)
         if isinstance(data, pyarrow.Table) and not len(data) and (schema is None or isinstance(schema, (list, tuple))):
             schema = from_arrow_schema(data.rename_columns(schema or data.column_names).schema)
         rows = data
         if isinstance(data, pandas.DataFrame) and (schema is None or isinstance(schema, (list, tuple))) and has_vectors(data):
             rows, schema = data.to_dict("split")["data"], schema or list(map(str, data.columns))
-        frame = original(session, rows, schema, *values, **more)
+        is_inferred = schema is None or isinstance(schema, (list, tuple))
+        with lists.converting(is_verified=verifySchema is not False and not is_inferred):
+            frame = original(session, rows, schema)
         if type(data).__module__.partition(".")[0] in ("pandas", "numpy", "pyarrow"):
             # Classic PySpark computes the random values over such a table once, also on the static side of a join.
             frame = frame.hint("millrace-local")

@@ -10,8 +10,9 @@ from typing import Any
 
 from pyspark.sql import types
 
-from _millrace.functions.values import BadValue, Reader
+from _millrace.functions.values import Reader
 from _millrace.spark.rdd.blocks import BLOCK_BYTES, Output
+from _millrace.spark.rows import RowConverter
 from _millrace.spark.udf import values
 
 
@@ -59,30 +60,15 @@ def as_text(element: Any) -> tuple[str]:
     return (element.decode(errors="replace") if isinstance(element, bytes) else str(element),)
 
 
-def as_cells(element: Any, schema: Any) -> Sequence[Any]:
-    if isinstance(element, (tuple, list)):
-        if len(element) != len(schema):
-            raise BadValue(f"[STRUCT_ARRAY_LENGTH_MISMATCH] an element of the RDD has {len(element)} values, but the schema has "
-                           f"{len(schema)} fields: {', '.join(schema.names)}; filter such elements out")
-        return element
-    if isinstance(element, dict) or hasattr(element, "__dict__"):
-        return list(map((element if isinstance(element, dict) else vars(element)).get, schema.names))
-    raise BadValue(f"cannot convert an element of type {type(element).__name__} to a row; use tuples, Rows or dicts")
+def write_rows(index: int, elements: Iterable[Any], schema: Any, is_verified: bool, is_inferred: bool) -> Output:
+    converter = RowConverter(schema, is_verified, uses_str=is_inferred)
+    kinds = [values.raw_type(field.dataType) for field in schema]
+    iterator = iter(elements)
+    count = 64
 
-
-def write_rows(index: int, elements: Iterable[Any], schema: Any, is_verified: bool) -> Output:
-    """As in Spark, a value of another type becomes NULL unless the schema is verified."""
-    kinds = [field.dataType for field in schema]
-    fields = [(values.raw_type(kind), values.needs_no_conversion(kind), values.from_python(kind)) for kind in kinds]
-    verify = types._make_type_verifier(schema) if is_verified else None
-    iterator, count, width = iter(elements), 64, len(fields)
     while batch := list(islice(iterator, count)):
-        for element in batch if verify else ():
-            verify(element)  # type: ignore[misc]
-        rows = [row if isinstance(row, tuple) and len(row) == width else as_cells(row, schema) for row in batch]
-        block = bytearray(struct.pack("<I", len(rows)))
-        for number, column in enumerate(zip(*rows)):  # noqa: B905 (strict= requires Python 3.10)
-            kind, is_raw, convert = fields[number]
-            block += kind.write_column(column if is_raw(column) else list(map(convert, column)))
+        block = bytearray(struct.pack("<I", len(batch)))
+        for number, column in enumerate(converter.columns(batch)):
+            block += kinds[number].write_column(column)
         yield index, bytes(block)
         count = min(max(count * BLOCK_BYTES // len(block), 1), 8192)

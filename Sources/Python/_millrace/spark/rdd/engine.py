@@ -139,6 +139,9 @@ class Engine:
         responses, data = client._stub.ExecutePlan(message, metadata=client._builder.metadata()), bytearray()
         try:
             for response in responses:
+                if response.observed_metrics:
+                    # classic/observations.py takes them from there.
+                    client._verify_response_integrity(response)
                 data += response.extension.value
                 offset = 0
                 while len(data) - offset >= HEADER.size:

@@ -19,6 +19,8 @@ from _millrace.spark.rdd.blocks import Output, encode
 from _millrace.spark.rdd.datasets import Dataset, Plan, Stage, fetch
 
 PARTITION_BYTES = 32 << 20
+# A number for a line's file. It is negative for a gzip file, which Hadoop does not split.
+FILE_KEY = "shiftrightunsigned(xxhash64(input_file_name()), 1) * if(endswith(input_file_name(), '.gz'), -1, 1)"
 # The name in a DataFrameWriter, the file's suffix and the compressor. Joined streams are a valid file of both formats.
 CODECS: dict[str, tuple[str, str, Callable[[bytes], bytes]]] = {
     "": ("none", "", bytes), "GzipCodec": ("gzip", ".gz", gzip.compress), "BZip2Codec": ("bzip2", ".bz2", bz2.compress)}
@@ -29,10 +31,10 @@ caller = threading.local()
 class FileBlocks(Dataset):
     """The column blocks of files, which are read once, at the first use."""
 
-    def __init__(self, engine: Any, create_frame: Callable[[], Any], count: int) -> None:
+    def __init__(self, engine: Any, create_frame: Callable[[], Any], count: int, action: str) -> None:
         from _millrace.spark.rdd.frames import divide
 
-        read = self.read = functools.cache(lambda: divide(engine, create_frame(), count, PARTITION_BYTES))
+        read = self.read = functools.cache(lambda: divide(engine, create_frame(), count, PARTITION_BYTES, action))
         super().__init__(engine, lambda: read()[1])
 
     def compute(self, index: int, stage: Stage) -> Plan:
@@ -64,11 +66,13 @@ def read_text(context: Any, name: str, count: int, is_decoded: bool, is_whole: b
     def create_frame() -> Any:
         # A comma inside the braces of a pattern does not separate paths.
         session, patterns = context._session, re.split(r",(?![^{]*})", name)
-        frame = session.read.text(patterns, wholetext=is_whole).selectExpr(*(["input_file_name()"] if is_whole else []), "value")
+        selected = ["input_file_name()", "value"] if is_whole else ["value", FILE_KEY]
+        frame = session.read.text(patterns, wholetext=is_whole).selectExpr(*selected)
         empty = [(url, "") for url in empty_files(patterns)] if is_whole else []
         return frame.union(session.createDataFrame(empty, "name string, value string")) if empty else frame
 
-    rdd = RDD(context, FileBlocks(context._engine, create_frame, count), steps=((columns.read_text, 1 + is_whole, is_decoded),))
+    blocks = FileBlocks(context._engine, create_frame, count, "divide" if is_whole else "split")
+    rdd = RDD(context, blocks, steps=((columns.read_text, 1 + is_whole, is_decoded),))
     return (rdd.map(hadoop_name) if is_whole else rdd).setName(name)
 
 

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import copy
 import functools
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Iterator, Sized
 from typing import Any
 
 from pyspark.errors import AnalysisException, PySparkTypeError, PySparkValueError, PythonException
@@ -21,12 +21,31 @@ from _millrace.spark.rdd.engine import BlockSet, Engine
 INFERENCE_ROWS = 100
 
 
-def divide(engine: Engine, frame: Any, count: int, partition_bytes: int | None = None) -> tuple[BlockSet, int]:
-    """Run a DataFrame, and return its rows as column blocks, with the number of their partitions."""
+def request(engine: Engine, action: str, frame: DataFrame, count: int, partition_bytes: int | None = None) -> dict[str, int]:
+    """`count` is the number of partitions unless the program has chosen one."""
     client = frame.sparkSession.client
-    reply = engine.call("divide", {"count": count, "partitionBytes": partition_bytes},
-                        [frame._plan.plan(client).SerializeToString()], client)
+    plan = frame._plan.plan(client).SerializeToString()
+    return dict(engine.call(action, {"count": count, "partitionBytes": partition_bytes}, [plan], client))
+
+
+def divide(engine: Engine, frame: DataFrame, count: int, partition_bytes: int | None = None,
+           action: str = "divide") -> tuple[BlockSet, int]:
+    """Run a DataFrame, and return its rows as column blocks, with the number of their partitions."""
+    reply = request(engine, action, frame, count, partition_bytes)
     return BlockSet(engine, reply["set"]), reply["count"]
+
+
+def local_partitions(frame: DataFrame) -> Iterator[Iterator[types.Row]]:
+    """The rows of each partition, in the program's process."""
+    engine = frame.sparkSession.sparkContext._engine
+    if (count := request(engine, "partitions", frame, 1)["count"]) == 1:
+        yield frame.toLocalIterator()
+        return
+
+    stored, _ = divide(engine, frame, count)
+    for index in range(count):
+        blocks = engine.stream("read", {"sets": [stored.number], "partitions": [index]}, client=frame.sparkSession.client)
+        yield columns.read_rows(index, (block for task, _, block in blocks if task >= 0), frame._schema)
 
 
 class FrameBlocks(Dataset):
@@ -34,17 +53,12 @@ class FrameBlocks(Dataset):
 
     def __init__(self, context: Any, frame: Any, count: int | None = None) -> None:
         engine = context._engine
-        partitions = functools.cache(lambda: count or partition_count(frame) or int(context.defaultParallelism))
+        partitions = functools.cache(lambda: count or request(engine, "partitions", frame, context.defaultParallelism)["count"])
         super().__init__(engine, partitions)
         self.run: Callable[[], BlockSet] = lambda: divide(engine, frame, partitions())[0]
 
     def compute(self, index: int, stage: Stage) -> Plan:
         return stage.read(self.run, index)
-
-
-def partition_count(frame: Any) -> int:
-    """What `repartition` or `coalesce` has set; otherwise 0."""
-    return int(frame.hint("millrace-partitions").collect()[0][0])
 
 
 class FrameRDD(RDD):
@@ -55,7 +69,7 @@ class FrameRDD(RDD):
             raise AnalysisException("Queries with streaming sources must be executed with writeStream.start(); use the "
                                     "DataFrame's rdd inside foreachBatch")
         context = frame.sparkSession.sparkContext
-        super().__init__(context, FrameBlocks(context, frame), steps=(step or (columns.read_rows, frame.schema),))
+        super().__init__(context, FrameBlocks(context, frame), steps=(step or (columns.read_rows, frame._schema),))
         self._frame = frame
 
     def _convert(self, rows: list[Any]) -> list[Any]:
@@ -123,7 +137,7 @@ def create_frame(session: Any, rdd: RDD, schema: Any, samplingRatio: float | Non
     else:
         raise PySparkTypeError(f"the schema must be a StructType, a DDL string or a list of names, not {type(schema).__name__}")
     engine, client, encoded = rdd._input.engine, session.client, pyspark_types_to_proto_types(schema).SerializeToString()
-    step = (columns.write_rows, read, verifySchema is not False and not is_inferred)
+    step = (columns.write_rows, read, verifySchema is not False and not is_inferred, is_inferred)
     try:
         stored = Computed(rdd._then(*step)._dataset).materialize()
     except PythonException:

@@ -14,7 +14,7 @@ from pyspark.sql.streaming.state import GroupState
 
 from _millrace.functions.channel import exchange
 from _millrace.functions.values import BIGINT, BadValue, Reader
-from _millrace.spark.udf.pandas_functions import FRAME_ITERATOR, Column, Frame
+from _millrace.spark.udf.pandas_functions import FRAME_ITERATOR, Column, Frame, joined
 from _millrace.spark.udf.values import from_python, raw_type, read_values, to_python
 
 GROUP, GROUP_WITH_STATE = 201, 208
@@ -23,11 +23,6 @@ FRAME_BYTES = 64 << 20
 RESPONSE_BYTES = 1 << 20
 # A result is converted in slices of this many rows.
 RESULT_ROWS = 4096
-
-
-def joined(parts: list[list[Any]]) -> list[Any]:
-    """The columns of consecutive parts of a group."""
-    return parts[0] if len(parts) == 1 else [pyarrow.concat_arrays(list(column)) for column in zip(*parts, strict=True)]
 
 
 def batches(parts: Iterable[list[Any]], limit: int) -> Iterator[list[Any]]:

@@ -18,6 +18,7 @@ from pyspark.sql import conversion, types
 from pyspark.sql.pandas import types as pandas_types
 
 from _millrace.functions.values import BadValue, Reader
+from _millrace.spark.udf.iterators import IteratorCall, check_length
 from _millrace.spark.udf.values import from_python, raw_type, read_values
 
 SERIES, SERIES_ITERATOR, FRAME_ITERATOR = 200, 204, 205
@@ -152,11 +153,9 @@ def arrow_results(kind: Any, results: list[Any]) -> list[Any]:
                        "of the declared type") from None
 
 
-def checked(results: list[Any], count: int) -> list[Any]:
-    if len(results) != count:
-        rows = "1 row" if len(results) == 1 else f"{len(results)} rows"
-        raise BadValue(f"the result has {rows}, but the input has {count}; return one value for each row")
-    return results
+def joined(parts: list[list[pyarrow.Array]]) -> list[pyarrow.Array]:
+    """The columns of consecutive parts."""
+    return parts[0] if len(parts) == 1 else [pyarrow.concat_arrays(list(column)) for column in zip(*parts, strict=True)]
 
 
 class SeriesFunction:
@@ -167,24 +166,47 @@ class SeriesFunction:
         self.inputs = [Column(field.dataType, spec.zone) for field in spec.inputs]
         self.frames = [self.frame(stored_type(field.dataType)) for field in spec.inputs]
         self.result, self.result_frame = Column(result, spec.zone), self.frame(result)
-        self.pending: list[Any] = []
-        self.outputs: Iterator[Any] | None = None
+        self.call: IteratorCall | None = None
 
     def frame(self, kind: Any) -> Frame | None:
         return Frame(kind.fields, self.spec.zone) if isinstance(kind, types.StructType) else None
 
     def run(self, reader: Reader) -> bytes:
-        count, limit = reader.number(), self.spec.batch_rows
-        arrays = [column.to_arrow(read_values(column.raw, reader, count)) for column in self.inputs]
-        batches = [(self.arguments([values[first:first + limit] for values in arrays]), min(limit, count - first))
-                   for first in range(0, count, limit)]
+        count = reader.number()
         if self.spec.evaluation == SERIES_ITERATOR:
-            results = self.iterate([values[0] if len(values) == 1 else values for values, _ in batches], count)
-        else:
-            results = []
-            for values, size in batches:
-                results += checked(self.convert(self.spec.function(*values)), size)
-        return struct.pack("<cI", b"R", count) + self.result.raw.write_column(results)
+            # Such a request has one Series.
+            batches = self.read_series(reader)
+            self.call = self.call or IteratorCall(self.iterate, self.response)
+            return self.call.send([values[0] if len(values) == 1 else values for values, _ in batches],
+                                  sum(size for _, size in batches))
+
+        results: list[object] = []
+        done = 0
+        deadline = time.monotonic() + self.spec.pause_seconds
+        while done < count and (not done or time.monotonic() < deadline):
+            for values, size in self.read_series(reader):
+                converted = self.convert(self.spec.function(*values))
+                check_length(len(converted), size)
+                results += converted
+            done += 1
+        return self.response(results, done)
+
+    def read_series(self, reader: Reader) -> list[tuple[tuple[object, ...], int]]:
+        """The arguments and the size of each call. Only the rows of a call in a branch can exceed the limit of one."""
+        parts = []
+        total = 0
+        for _ in range(reader.number()):
+            count = reader.number()
+            parts.append([column.to_arrow(read_values(column.raw, reader, count)) for column in self.inputs])
+            total += count
+
+        arrays = joined(parts)
+        limit = self.spec.batch_rows
+        return [(self.arguments([values[first:first + limit] for values in arrays]), min(limit, total - first))
+                for first in range(0, total, limit)]
+
+    def response(self, results: list[object], series: int = 1) -> bytes:
+        return struct.pack("<cII", b"R", series, len(results)) + (self.result.raw.write_column(results) if results else b"\0")
 
     def arguments(self, arrays: list[Any]) -> tuple[Any, ...]:
         return tuple(frame.to_frame(arrays[index].flatten()) if frame else
@@ -197,32 +219,19 @@ class SeriesFunction:
             raise BadValue(f"the result must be a pandas.Series, not {type(result).__name__}")
         return self.result.from_series(result if isinstance(result, pandas.Series) else pandas.Series(result))
 
-    def batches(self) -> Iterator[Any]:
-        while self.pending:
-            yield self.pending.pop()
-        self.outputs = None
+    def iterate(self, inputs: Iterator[object]) -> Iterator[list[object]]:
+        for output in self.spec.function(inputs):
+            yield self.convert(output)
 
-    def iterate(self, batches: list[Any], count: int) -> list[Any]:
-        """The generator is suspended between requests, so its setup runs once for a batch query or a trigger.
+    def end_input(self) -> bytes:
+        """Run the code after the generator's loop. The next trigger starts a new call."""
+        call = self.call
+        self.call = None
+        return call.send([], 0) if call else self.response([])
 
-        If it reads ahead, it finds the end of its input, and the next request starts a new generator.
-        """
-        self.pending, results = batches[::-1], []
-        outputs = self.outputs = self.outputs or self.start()
-        for output in outputs:
-            results += self.convert(output)
-            if len(results) >= count and self.outputs:
-                break
-        return checked(results, count)
-
-    def end_input(self) -> None:
-        """Run the code after the generator's loop."""
-        outputs, self.outputs, self.pending = self.outputs, None, []
-        if any(self.convert(output) for output in outputs or ()):
-            raise BadValue("the result has more rows than the input; return one value for each row")
-
-    def start(self) -> Iterator[Any]:
-        yield from self.spec.function(self.batches())
+    def abandon(self) -> None:
+        if self.call:
+            self.call.abandon()
 
 
 class AggregateFunction:

@@ -144,7 +144,7 @@ def rounded(value: decimal.Decimal, kind: Any) -> decimal.Decimal:
         result = value.quantize(decimal.Decimal(1).scaleb(-kind.scale), context=EXACT)
         if not result or result.adjusted() < limit:
             return result
-    raise BadValue(f"the result {value} does not fit {kind.simpleString()}; declare a type with more digits")
+    raise BadValue(f"the value {value} does not fit {kind.simpleString()}; declare a type with more digits")
 
 
 def struct_from_python(kind: Any) -> Convert:
@@ -187,7 +187,7 @@ def leaf_from_python(kind: Any) -> Convert:
         "boolean": lambda value: value if isinstance(value, bool) else None,
         "double": lambda value: value if isinstance(value, float) else None,
         "float": lambda value: array("f", [value])[0] if isinstance(value, float) else None,
-        "decimal": lambda value: rounded(value, kind) if isinstance(value, decimal.Decimal) else None,
+        "decimal": lambda value: rounded(value, kind) if isinstance(value, decimal.Decimal) and not value.is_nan() else None,
         "string": lambda value: value if isinstance(value, str) else java_text(value),
         "binary": lambda value: (value.encode() if isinstance(value, str) else
                                  bytes(value) if isinstance(value, (bytes, bytearray)) else None),

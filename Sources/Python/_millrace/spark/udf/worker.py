@@ -2,25 +2,28 @@
 
     Request   L function unused options paths keywords types pickle   load a function, and unload the unused ones
               C function rows column...                               call a scalar function
+              C function count series...                              call a scalar pandas_udf
               E function                                              end the input of an iterator function
               G function time watermark count group... batch...       call a grouped function
               M function time watermark 1 group more batch...         start a streamed call for one group
               M function more batch...                                continue it; `more` is 1 if further rows follow
               T ...                                                   run a task of an RDD, as rdd/tasks.py describes
-    Response  S                                                       for L and E
+    Response  S                                                       for L
               F message                                               the request failed
               M message                                               it failed with a MemoryError
               R rows column                                           for C
+              R count rows column                                     for C of a pandas_udf, and for E
               X rows length message column                            for C; the message is the next row's exception
               R groups length (timeout state)... batch...             for G, and at the end of a streamed call
               O 0 0 batch...                                          results of a streamed call that continues
               I                                                       a streamed call needs its next rows
 
-A slow function responds to C and G with the results of only the first rows or groups. The server sends the others again, and can
+A slow function responds to C and G with the results of only the first items. The server sends the others again, and can
 divide them among processes.
 
 The lists in L, and the numbers and states in G, are nested values. A group is its size, its timeout and its state. Size 0
 means that it has timed out; it then has one row, with its key. A batch is a number of rows and their columns.
+A series is a number of batches, and those batches. An iterator function can return results in a later response.
 """
 from __future__ import annotations
 
@@ -244,8 +247,7 @@ def main(arguments: list[str]) -> None:
     def respond(reader: Reader) -> Any:
         operation, number = reader.take(1), reader.number()
         if operation == b"E":
-            functions[number].end_input()
-            return b"S"
+            return functions[number].end_input()
         if operation != b"L":
             try:
                 if operation == b"T":
@@ -255,6 +257,8 @@ def main(arguments: list[str]) -> None:
                 traceback.clear_frames(error.__traceback__)
                 return b"M" + describe(error).encode(errors="replace")
         for unused in array_type(BIGINT, False).read_nested(reader, False):
+            if hasattr(functions[unused], "abandon"):
+                functions[unused].abandon()
             del functions[unused]
         functions[number] = load(Spec(reader))
         return b"S"

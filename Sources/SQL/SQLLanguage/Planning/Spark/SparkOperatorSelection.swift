@@ -13,8 +13,9 @@ final class SparkOperatorSelection {
     init(mode: OutputMode?) { self.mode = mode }
 
     /// Checks a streaming query, and replaces the static sides of its joins with `staticInputs`.
+    /// Those keep their marks of `Partitioning`, by which the session finds persisted rows.
     func prepare(_ roots: [Relation]) throws(ScriptError) -> [Relation] {
-        guard let mode else { return roots }
+        guard let mode else { return PlanGraph(roots).unmarkedRoots }
         let graph = PlanGraph(roots)
         try StreamingRules.check(graph, mode: mode)
         var results: [Relation: Relation] = [:]
@@ -26,7 +27,8 @@ final class SparkOperatorSelection {
             }
             results[relation] = relation.replacingInputs(relation.inputs.compactMap { results[$0] })
         }
-        return roots.compactMap { results[$0] }
+        let unmarked = PlanGraph(roots.compactMap { results[$0] }).unmarkedRoots
+        return PlanGraph(unmarked).rootsWithoutUnusedBarriers
     }
 
     /// Replaces the operators that merge sessions or that work in triggers.

@@ -1,0 +1,125 @@
+"""Runs the expressions of partition_cases.txt: partitions, pandas batches, lists of rows and observations."""
+import collections
+import datetime
+import decimal
+import gzip
+import itertools
+import json
+import queue
+import tempfile
+import threading
+import uuid
+from collections.abc import Iterator
+from pathlib import Path
+
+import pandas
+from harness.recorded import Suite, each
+from pyspark.errors import PySparkException
+from pyspark.sql import Observation, Window
+from pyspark.sql import functions as F
+
+
+def new_directory():
+    return Path(tempfile.mkdtemp(dir=".")).resolve()
+
+
+def parts(frame):
+    """The ids of each partition, which must be the same for all consumers."""
+    found = [sorted(row.id for row in rows) for rows in frame.rdd.glom().collect()]
+    filled = {number: ids for number, ids in enumerate(found) if ids}
+
+    numbered = frame.select("id", F.spark_partition_id()).collect()
+    assert sorted(map(tuple, numbered)) == sorted((value, number) for number, ids in filled.items() for value in ids), numbered
+
+    frame.write.json(str(directory := new_directory()), mode="overwrite")
+    files = {int(file.name[5:10]): sorted(json.loads(line)["id"] for line in file.read_text().splitlines())
+             for file in directory.glob("part-*") if file.stat().st_size}
+    assert files == filled, files
+
+    calls = new_directory()
+    frame.foreachPartition(lambda rows: (calls / uuid.uuid4().hex).write_text(str(sorted(row.id for row in rows))) and None)
+    assert sorted(json.loads(file.read_text()) for file in calls.iterdir()) == sorted(found)
+    return found
+
+
+def groups(frame):
+    """The number of rows of each key in each partition of the RDD."""
+    return sorted(frame.rdd.mapPartitions(lambda rows: collections.Counter(row.k for row in rows).items()).collect())
+
+
+def in_batch(frame, step, function):
+    frame.coalesce(1).write.json(path := str(new_directory()), mode="overwrite")
+    results = []
+    writer = step(frame.sparkSession.readStream.schema(frame.schema).json(path)).writeStream.trigger(availableNow=True)
+    writer.foreachBatch(lambda batch, _: results.append(function(batch))).start().awaitTermination()
+    return results
+
+
+def splits(spark, count, files):
+    directory = new_directory()
+    for name, text in files.items():
+        (directory / name).write_bytes(gzip.compress(text.encode()) if name.endswith(".gz") else text.encode())
+    return sorted(spark.sparkContext.textFile(str(directory), count).glom().collect())
+
+
+def observed(frame, action):
+    observation = Observation()
+    action(frame.observe(observation, F.count("*").alias("n")))
+
+    # Spark would wait forever for an action that reports nothing.
+    results = queue.Queue()
+    threading.Thread(target=lambda: results.put(observation.get), daemon=True).start()
+    return results.get(timeout=20)
+
+
+def pandas_functions():
+    @F.pandas_udf("long")
+    def total(batches: Iterator[pandas.Series]) -> Iterator[pandas.Series]:
+        values = pandas.concat(list(batches))
+        yield values * 0 + len(values)
+
+    @F.pandas_udf("long")
+    def next_size(batches: Iterator[pandas.Series]) -> Iterator[pandas.Series]:
+        for batch, following in itertools.pairwise(itertools.chain(batches, [[]])):
+            yield batch * 0 + len(following)
+
+    @F.pandas_udf("long")
+    def prefetched(batches: Iterator[pandas.Series]) -> Iterator[pandas.Series]:
+        ready = queue.Queue(1)
+        threading.Thread(target=lambda: [ready.put(batch) for batch in itertools.chain(batches, [None])]).start()
+        for number in itertools.count():
+            if (batch := ready.get()) is None:
+                return
+            yield batch * 0 + number
+
+    @F.pandas_udf("long")
+    def short(batches: Iterator[pandas.Series]) -> Iterator[pandas.Series]:
+        yield list(batches)[0]
+
+    return {"size": F.pandas_udf(lambda values: values * 0 + len(values), "long"), "total": total, "next_size": next_size,
+            "prefetched": prefetched, "short": short}
+
+
+def runs(frame):
+    return [(*row, len(list(equal))) for row, equal in itertools.groupby(frame.collect())]
+
+
+def run(spark, source):
+    keyed = spark.range(12).withColumn("k", F.col("id") % 3)
+    keyed.createOrReplaceTempView("keyed")
+    names = {"spark": spark, "keyed": keyed, "many": spark.range(0, 25_000, 1, 1), "Window": Window, "datetime": datetime,
+             "Decimal": decimal.Decimal, "table": f"t{uuid.uuid4().hex}"}
+    try:
+        return [repr(eval(source, {**globals(), **names, **pandas_functions()}))]
+    except AssertionError:
+        raise
+    except Exception as error:
+        print(f"{source}: {str(error)[:400]}")
+        if isinstance(error, PySparkException) and source.endswith("# condition"):
+            return [f"error {error.getCondition()} {error.getSqlState()}"]
+        return ["error"]
+    finally:
+        spark.catalog.clearCache()
+
+
+CASES = Suite(__file__, each(run))
