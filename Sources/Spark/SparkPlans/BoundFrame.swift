@@ -24,10 +24,12 @@ package final class BoundFrame: Sendable {
     /// Set for a stream, and if a checkpoint may still change the ANSI mode.
     let source: Source?
     let recipe: PlanRecipe?
+    let warnings: Set<String>
 
     init(_ frame: Frame, of plan: ProtoMessage<Proto.Relation>, in analysis: Analysis) {
         (self.frame, recipe) = (frame, PlanRecipe(.bound, of: plan.encoded, in: analysis))
         (timeZone, readsSession) = (analysis.settings.timeZone, analysis.readsSession)
+        warnings = analysis.warnings
         var context = analysis.context
         context.views = analysis.usedViews
         source =
@@ -64,6 +66,7 @@ extension Analysis {
 
     /// A bound frame under the session's present settings.
     func current(_ bound: BoundFrame, analyzesAgain: Bool = false) throws -> Frame {
+        warnings.formUnion(bound.warnings)
         var frame = bound.frame
         if let source = bound.source {
             var own = source.context

@@ -22,6 +22,7 @@ extension ExpressionTranslator {
         let parts = try Parser.sparkName(text)
         guard let planID else { return ExpressionSyntax(.name(parts)) }
         var origin = Frame.step(planID, in: inputs) ?? analysis.unrelatedFrame(planID: planID)
+        if origin == nil { origin = lineages.joined().first { $0.frame.planID == planID }?.frame }
         guard let named = origin else { throw Self.unrelated(text) }
         guard var match = try named.find(parts, analysis.settings) else {
             guard parts.first?.text == FileColumn.metadataName else {
@@ -29,6 +30,8 @@ extension ExpressionTranslator {
             }
             return ExpressionSyntax(.name(parts))
         }
+        let place = Frame.Place(frame: named, column: match.column)
+
         // A DataFrame outside the plan can have copied the column from one that is inside.
         while let frame = origin {
             if let id = frame.planID, frame === named || Frame.step(id, in: inputs) != nil,
@@ -39,7 +42,43 @@ extension ExpressionTranslator {
             let source = frame.source(of: match.column)
             (origin, match.column) = (source?.frame, source?.column ?? 0)
         }
-        throw Self.unrelated(text)
+
+        // Otherwise, a view can be between the two.
+        let sources = place.lineage
+        let copies = lineages.enumerated().filter { _, lineage in
+            lineage.contains { step in sources.contains { $0.isSame(as: step) } }
+        }
+        return try column(
+            text, among: copies.map { .init(column: $0.offset, fields: match.fields) })
+    }
+
+    /// For each column of the inputs, those that it copies.
+    private var lineages: [[Frame.Place]] {
+        inputs.flatMap { frame in
+            frame.columns.indices.map { Frame.Place(frame: frame, column: $0).lineage }
+        }
+    }
+
+    /// Warns if the time of a window is an event time that was named before its `withWatermark`.
+    func checkWindowTime(_ message: ProtoMessage<Expression>, as time: ExpressionSyntax) throws {
+        guard inputs.count == 1, inputs[0].relation.isStreaming,
+            case .column(let index) = time.kind,
+            let body = try message.message(
+                .unresolvedAttribute, as: Expression.UnresolvedAttribute.self)
+        else { return }
+
+        let marks = TimeMarks()
+        let lineage = Frame.Place(frame: inputs[0], column: index).lineage
+        guard marks.of(inputs[0].relation)[index].delay != nil,
+            let named = lineage.first(where: { $0.frame.planID == body.int(.planID) }),
+            marks.of(named.frame.relation)[named.column].delay == nil
+        else { return }
+
+        let name = inputs[0].name(index)
+        analysis.warnings.insert(
+            "the window reads the column '\(name)' of a DataFrame from before withWatermark. "
+                + "Millrace applies the watermark and drops late rows, but classic Spark ignores "
+                + "it. Write col(\"\(name)\") to apply it in both.")
     }
 
     /// The two sides of `df.a == df.a` in a join of `df` with itself; nil for other operands.
@@ -70,7 +109,11 @@ extension ExpressionTranslator {
     func column(
         _ name: String, of planID: Int64, _ find: (Frame) throws -> Frame.Match?
     ) throws -> ExpressionSyntax {
-        var matches = try Frame.matches(in: inputs, planID: planID, find)
+        try column(name, among: try Frame.matches(in: inputs, planID: planID, find))
+    }
+
+    private func column(_ name: String, among matches: [Frame.Match]) throws -> ExpressionSyntax {
+        var matches = matches
         let columns = inputs.count == 1 ? inputs[0].columns : inputs.flatMap(\.columns)
         if matches.contains(where: { $0.depth == 0 }) { matches.removeAll { $0.depth > 0 } }
         if matches.contains(where: { columns[$0.column].isVisible }) {

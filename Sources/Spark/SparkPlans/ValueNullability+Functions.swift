@@ -1,14 +1,16 @@
 internal import SQLLanguage
 
-// The rule of each function. Tests/EndToEnd/spark/nullability_cases.tsv has Spark's results.
+// The rule of each function. Tests/EndToEnd/spark/nullability_cases.txt has Spark's results.
 extension ValueNullability {
     /// - Returns: nil if the rule is not known.
     func of(_ call: WrittenCall, _ result: BoundExpression) -> Nullability? {
         let (name, arguments) = (call.name, call.arguments)
         if Self.neverNull.contains(name) { return Nullability(false) }
         // The binder reads the schema, which can have metadata, before the text.
+        // Only JSON and a quoted COMMENT give a schema metadata.
         if name == "FROM_JSON", let schema = arguments.first?.literalValue?.stringValue,
-            schema.hasPrefix("{"), let declared = try? Parser.sparkType(schema)
+            schema.contains(where: { $0 == "'" || $0 == "\"" }),
+            let declared = try? Parser.sparkType(schema)
         {
             return declared.nullability.allNullable
         }

@@ -63,3 +63,11 @@ def test_expiry_emits_a_row_that_waits_for_a_later_one(millrace, run):
     query = "SELECT LEAD(n, 1, -1) OVER (PARTITION BY n ORDER BY t) AS next FROM g LIMIT 1"
     result = run(millrace, "sql", "-o", "json", f"SET 'table.exec.state.ttl' = '100 ms'; {numbers(10**9, 20)} {query}")
     assert json.loads(result.stdout)["row"] == {"next": -1}
+
+
+@pytest.mark.parametrize(("call", "expected"), [("LAG(n, -1) OVER w - n", [1, 1, 1]), ("LEAD(n, -1) OVER w - n", [None, -1, -1]),
+                                                ("SUM(n - LAG(n) OVER w) OVER w", [None, 1, 2])])
+def test_negative_offsets_and_nested_calls_on_a_stream(millrace, run, call, expected):
+    query = f"SELECT {call} AS v FROM g WINDOW w AS (ORDER BY t, n ROWS UNBOUNDED PRECEDING) LIMIT 3"
+    result = run(millrace, "sql", "-o", "json", f"{numbers(10**9, 20)} {query}")
+    assert [json.loads(line)["row"]["v"] for line in result.stdout.splitlines()] == expected

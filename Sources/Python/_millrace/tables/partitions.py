@@ -9,6 +9,7 @@ from typing import Any
 
 from pyspark.sql.connect import functions
 
+from _millrace.stores.char_types import declared_length
 from _millrace.tables import lookup, names
 from _millrace.tables.warehouse import Table, is_remote, remove_directory
 
@@ -45,6 +46,12 @@ def directories(request: Any, table: Table, values: Mapping[str, str]) -> dict[s
         ", ".join(f"{names.quote(name)} STRING" for name in ["partition path", *table.partition_by]))
     schema = lookup.declared_schema(table)
     typed = rows.withColumns({name: functions.col(names.quote(name)).try_cast(schema[name].dataType) for name in values})
+    # With its metadata, a CHAR column is compared like the table's.
+    for name in values:
+        if length := declared_length(schema[name]):
+            padded = functions.rpad(functions.col(names.quote(name)), length, " ")
+            typed = typed.withColumn(name, padded).withMetadata(name, schema[name].metadata)
+
     return {row[0]: found[row[0]] for row in typed.where(condition(values)).collect()}
 
 

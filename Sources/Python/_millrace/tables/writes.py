@@ -93,8 +93,7 @@ def replace_where(request: Any, table: Table, rows: Any, values: dict[str, str],
     # No row matches. With an equality, the joins need not compare all pairs.
     source = rows.toDF(*sources).withColumn("_millrace_null", functions.lit(None).cast("boolean"))
     never = assignments[0][0].isNull() == functions.col("_millrace_null")
-    with reporting_casts():
-        changes.merge(request, target, changes.Merge(None, source, never, actions, False))
+    changes.merge(request, target, changes.Merge(None, source, never, actions, False))
 
 
 def check_appendable(request: Any, table: Table, format: str | None, partition_by: Sequence[str], path: str | None) -> None:

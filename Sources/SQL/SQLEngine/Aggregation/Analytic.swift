@@ -64,6 +64,7 @@ extension OverSpec {
     /// peers have been added to the aggregates.
     func needsMovingFrame(types: [SQLType]) -> Bool {
         for call in calls { if case .positional = call.function.method { return true } }
+        if looksAhead { return true }
         guard usesFrame else { return false }
         guard frame.end == 0, frame.start ?? 0 <= 0 else { return true }
         return frame.isRange && frame.start != nil

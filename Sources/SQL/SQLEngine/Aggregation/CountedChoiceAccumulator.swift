@@ -9,6 +9,8 @@ final class CountedChoiceAccumulator: Accumulator {
     /// Empty for MODE.
     private let fractions: [Double]
     private let isArray: Bool
+    /// Whether the values are arrays, and the result has the elements of all most frequent ones.
+    private let joinsModes: Bool
     private let isDistinct: Bool
     private let isDescending: Bool
     private let storage: SQLType.Storage
@@ -18,8 +20,10 @@ final class CountedChoiceAccumulator: Accumulator {
     private let values = Arena()
     private let (encoded, result) = (ValueWriter(), ValueWriter())
 
-    init(_ call: AggregateCall, _ type: SQLType, arena: Arena) {
-        (fractions, isArray) = (Fractions(call).values, call.type != type)
+    init(_ call: AggregateCall, _ type: SQLType, joinsModes: Bool = false, arena: Arena) {
+        fractions = Fractions(call).values
+        isArray = joinsModes || call.type != type
+        self.joinsModes = joinsModes
         (isDistinct, storage) = (call.isDistinct, type.storage)
         isDescending = call.isDescending
         cells = PercentileAccumulator(call, interpolates: false, arena: arena)
@@ -41,7 +45,10 @@ final class CountedChoiceAccumulator: Accumulator {
         if isDescending { entries.reverse() }
         encoded.reset()
         if fractions.isEmpty, let most = entries.map(\.count).max() {
-            encoded.append(values: entries.lazy.filter { $0.count == most }.prefix(1).map(\.value))
+            for entry in entries.lazy.filter({ $0.count == most }).prefix(joinsModes ? .max : 1) {
+                var reader = ValueReader(entry.value.bytes)
+                encoded.append(raw: joinsModes ? reader.bytes() ?? .empty : entry.value.bytes)
+            }
         }
         let total = entries.reduce(0) { $0 + Double($1.count) }
         for fraction in fractions {
@@ -64,5 +71,6 @@ final class CountedChoiceAccumulator: Accumulator {
 
     func result(of cell: Cell, into column: Column, at row: Int) {
         cells.result(of: cell, into: column, at: row)
+        if joinsModes, column.nulls[row] { column[row] = .list([]) }
     }
 }

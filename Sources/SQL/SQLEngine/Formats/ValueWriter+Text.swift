@@ -103,3 +103,13 @@ enum Base64 {
 extension UnsafeBufferPointer<UInt8> {
     package var isWellFormedUTF8: Bool { (try? UTF8Span(validating: span)) != nil }
 }
+
+extension String {
+    /// The text as a JSON string.
+    package var quotedJSON: String {
+        var text = self
+        let output = ValueWriter()
+        text.withUTF8 { output.append(jsonString: $0) }
+        return withExtendedLifetime(output) { String(decoding: output.bytes, as: UTF8.self) }
+    }
+}

@@ -87,8 +87,9 @@ enum AggregateRules {
     {
         try requireCount(1...3, of: operands, in: name)
         let distance = operands.count > 1 ? operands[1] : .literal(.integer(1), .int)
-        guard distance.type.isInteger, let offset = distance.literalValue?.integerValue, offset >= 0
-        else { throw ScriptError("the offset of \(name) must be an integer literal of 0 or more") }
+        guard distance.type.isInteger, let offset = distance.literalValue?.integerValue,
+            offset != .min
+        else { throw ScriptError("the offset of \(name) must be an integer literal") }
         let value = operands[0]
         guard operands.count == 3 else { return ([value], [.integer(offset)], value.type) }
         guard let type = Functions.commonType(value.type, operands[2].type) else {

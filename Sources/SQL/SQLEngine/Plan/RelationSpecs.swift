@@ -69,7 +69,17 @@ package struct JoinSpec: Hashable, Sendable {
         case lookup
     }
 
+    /// Why the plan has the join.
+    package enum Origin: Hashable, Sendable {
+        case written
+        /// A subquery in an expression. The join never repeats a left row.
+        case subquery
+        /// A copy of such a join below a watermark, which state descriptions leave out.
+        case copiedSubquery
+    }
+
     package var kind: Kind
+    package var origin = Origin.written
     package var keys: [Key] = []
     /// What else a pair must satisfy.
     package var condition: BoundExpression?

@@ -108,7 +108,8 @@ private final class ColumnOrigins {
         case .union:
             let texts = Set(relation.inputs.map { text($0, column) }).sorted()
             return texts.count == 1 ? texts[0] : "UNION" + OperatorText.list(texts)
-        case .join(let join) where join.kind.hasRightColumns: return own.column(column)
+        case .join(let join) where join.kind.hasRightColumns && join.origin != .copiedSubquery:
+            return own.column(column)
         case .analytics(let call) where !call.isPrediction || added >= 0:
             return "(\(own.line))[\(call.isPrediction ? added + 1 : column + 1)]"
         case _ where added < 0: return text(relation.inputs[0], column)

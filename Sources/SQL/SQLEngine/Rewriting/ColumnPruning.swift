@@ -53,8 +53,14 @@ package final class ColumnPruning {
 
     package init(_ graph: PlanGraph) { self.graph = graph }
 
-    /// - Parameter names: for each root, the names of the leading columns that are its result.
-    package func rewrittenRoots(named names: [[String]]) -> [Relation] {
+    /// The columns of each relation that the roots depend on.
+    package func neededColumns() -> [Relation: Set<Int>] {
+        let all = collectDemands(named: graph.roots.map(\.names))
+        return all.reduce(into: [:]) { $0[$1.relation] = Set($1.paths.map { $0[0] }) }
+    }
+
+    /// The demand of each relation, before those of its inputs.
+    private func collectDemands(named names: [[String]]) -> [ColumnDemand] {
         for (root, names) in zip(graph.roots, names) {
             requested[root, default: []] += names.indices.map { [$0] }
         }
@@ -69,6 +75,12 @@ package final class ColumnPruning {
             }
             timed.formUnion(demand.timedInputs)
         }
+        return demands
+    }
+
+    /// - Parameter names: for each root, the names of the leading columns that are its result.
+    package func rewrittenRoots(named names: [[String]]) -> [Relation] {
+        var demands = collectDemands(named: names)
         while let demand = demands.popLast() {
             let relation = demand.relation
             let result = rebuild(demand, relation.inputs.compactMap { results[$0] })
@@ -144,6 +156,7 @@ package final class ColumnPruning {
         at position: SourcePosition?, keepsNames: Bool = false
     ) -> Relation {
         if case .project(let inner) = input.kind, !sharedResults.contains(input),
+            input.isStreaming || !Self.computes(expressions, fromSequenceIn: inner),
             let merged = Self.merge(expressions, with: inner)
         {
             return project(
@@ -156,6 +169,17 @@ package final class ColumnPruning {
             return input
         }
         return Relation(.project(expressions), inputs: [input], fields: fields, at: position)
+    }
+
+    /// Spark's row ids and seeded values advance with each row, which they would not in a branch.
+    private static func computes(
+        _ outer: [BoundExpression], fromSequenceIn inner: [BoundExpression]
+    ) -> Bool {
+        outer.filter { $0.columnIndex == nil }.flatMap(\.usedColumns).contains { column in
+            inner[column].randomCalls.contains {
+                $0.withNewSeed != nil || $0.name == "MONOTONICALLY_INCREASING_ID"
+            }
+        }
     }
 
     /// Nil if merging would compute something twice or create a large expression.

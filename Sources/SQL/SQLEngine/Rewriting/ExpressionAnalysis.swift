@@ -138,6 +138,20 @@ extension BoundExpression {
         return tested.compactMap { $0.unwidened.columnIndex ?? $0.shiftedColumn?.column }
     }
 
+    /// Columns whose NULL makes the result NULL.
+    package var requiredColumns: [Int] {
+        switch kind {
+        case .column(let index): return [index]
+        case .cast, .field: return operands.flatMap(\.requiredColumns)
+        case .call(let kernel):
+            let isStrict =
+                kernel.row != nil && !kernel.traits.contains(.acceptsNull)
+                || Self.comparisons.contains(kernel.name) || Self.arithmetic.contains(kernel.name)
+            return isStrict ? operands.flatMap(\.requiredColumns) : []
+        default: return []
+        }
+    }
+
     package func mappingColumns(_ map: (Int) -> Int) -> BoundExpression {
         replacingColumns { .column(map($0), $1) }
     }

@@ -79,7 +79,7 @@ struct RelationBuilder {
 
     mutating func join(
         _ kind: JoinSpec.Kind, _ right: Relation, on conditions: [BoundExpression],
-        timing: JoinSpec.Timing = .unlimited
+        timing: JoinSpec.Timing = .unlimited, origin: JoinSpec.Origin = .written
     ) throws(ScriptError) {
         // Only an inner join can store the value, which a retraction needs again.
         if kind != .inner, let call = conditions.flatMap(\.randomCalls).first {
@@ -89,6 +89,7 @@ struct RelationBuilder {
         }
         var join = JoinSpec(kind, condition: conditions.isEmpty ? nil : .all(conditions))
         join.timing = timing
+        join.origin = origin
         let appended =
             switch kind {
             case .semi, .anti: [SQLField]()

@@ -151,8 +151,13 @@ extension SelectBinder {
     /// Adds one relation for each distinct window. Each ranking function gets its own, after the
     /// others, so that the planner can turn it into a top-N.
     func computeOver(in values: [BoundExpression]) throws(ScriptError) {
-        let nodes = overCalls(in: values)
+        var nodes = overCalls(in: values)
         guard !nodes.isEmpty else { return }
+
+        // The arguments and the window of a call can have further calls.
+        try computeOver(in: nodes.flatMap(\.operands))
+        nodes.removeAll { computed[$0] != nil }
+
         let inputs = try compute(correlationKeys + nodes.flatMap(\.operands))
         var remaining = try rows.indices(of: inputs)[...]
         let shared = Array(remaining.prefix(correlationKeys.count))

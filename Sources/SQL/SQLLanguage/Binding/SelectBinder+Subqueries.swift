@@ -202,7 +202,7 @@ extension SelectBinder {
     ) throws(ScriptError) {
         rows.position = subquery.position
         defer { rows.position = position }
-        try rows.join(kind, right, on: conditions)
+        try rows.join(kind, right, on: conditions, origin: .subquery)
     }
 
     private func join(

@@ -60,6 +60,10 @@ extension OperatorSelection {
         let matching = Array(conditions.prefix(count ?? conditions.count))
         var join = JoinSpec(draft.kind, condition: matching.isEmpty ? nil : .all(matching))
         join.timing = draft.timing
+        // The other origins must not keep equal joins from sharing their state.
+        if case .join(let bound) = original.kind, bound.origin == .copiedSubquery {
+            join.origin = bound.origin
+        }
         join.keys = draft.keys.indices.map {
             .init(left: leftKeys[$0], right: rightKeys[$0], matchesNull: draft.keys[$0].matchesNull)
         }

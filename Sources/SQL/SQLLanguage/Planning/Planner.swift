@@ -11,7 +11,10 @@ package enum Planner {
         // A job's state depends on the order of its joins, so only bounded queries get another.
         let pushdown = PredicatePushdown(bound, reordersJoins: settings.isBounded)
         pushdown.keepsDraws = settings.dialect == .spark
-        let filtered = PlanGraph(pushdown.rewrittenRoots())
+        var filtered = PlanGraph(pushdown.rewrittenRoots())
+        if settings.outputMode != nil {
+            filtered = PlanGraph(try WatermarkFilters(filtered).rewrittenRoots())
+        }
         let selection = OperatorSelection(filtered, settings: settings)
         selection.topNLimits = releasedLimits(in: filtered, outputs, settings)
         let selected = try selection.rewrittenRoots()

@@ -5,6 +5,7 @@
 ///
 /// Spark differs, and its results depend on that: a filter that does not read the event time moves
 /// below the watermark, so that the rows that it drops do not advance event time.
+/// `WatermarkFilters` then adds the other filters that Spark has there.
 final class PredicatePushdown {
     private typealias Conditions = [BoundExpression]
 
@@ -24,9 +25,11 @@ final class PredicatePushdown {
     /// The relations that are or that read one of Spark's watermarks.
     private var watermarked: Set<Relation> = []
     private let marks = TimeMarks()
+    private let paths: WatermarkPaths
 
     init(_ graph: PlanGraph, reordersJoins: Bool) {
         (self.graph, self.reordersJoins) = (graph, reordersJoins)
+        paths = WatermarkPaths(graph)
         for relation in graph.relations {
             let inherited = relation.inputs.first.flatMap { numberColumns[$0] } ?? []
             if !watermarked.isDisjoint(with: relation.inputs) { watermarked.insert(relation) }
@@ -58,6 +61,16 @@ final class PredicatePushdown {
                 condition.upperBound.map { numbers.contains($0.column) } == true
             }
         }
+        if watermarked.contains(relation) {
+            let (stopped, passing) = conditions.divided {
+                relation.stopsSparkFilter(reading: $0.usedColumns)
+            }
+            if !stopped.isEmpty, paths.keepsStates(withFilterAbove: relation) {
+                pushed = passing
+                kept = stopped
+            }
+        }
+
         let request = Request(relation: relation, conditions: pushed)
         let result = results[request] ?? push(pushed, into: relation)
         results[request] = result
@@ -201,6 +214,12 @@ final class PredicatePushdown {
     /// Spark infers these filters from a join's condition, and moves them below a watermark too.
     private func nullTests(impliedBy conditions: Conditions, of join: Relation) -> Conditions {
         guard watermarked.contains(join) else { return [] }
+        if case .join(let spec) = join.kind, spec.origin == .subquery, spec.kind == .semi,
+            paths.keepsStates(withFilterAbove: join)
+        {
+            return []
+        }
+
         let types = join.inputs.flatMap(\.types)
         return Set(conditions.flatMap(\.nullRejectedColumns)).sorted().compactMap {
             try? Functions.resolve("NOT", [Functions.resolve("IS NULL", [.column($0, types[$0])])])

@@ -5,7 +5,7 @@ package import SQLValues
 package enum SchemaJSON {
     package static func json(struct fields: [SparkField]) -> String {
         let members = fields.map {
-            #"{"name":\#(quoted($0.name)),"type":\#(json($0.type, $0.nullability)),"#
+            #"{"name":\#($0.name.quotedJSON),"type":\#(json($0.type, $0.nullability)),"#
                 + #""nullable":\#($0.nullability.isNullable),"metadata":\#($0.metadata ?? "{}")}"#
         }
         return #"{"type":"struct","fields":[\#(members.joined(separator: ","))]}"#
@@ -32,14 +32,7 @@ package enum SchemaJSON {
         case .map(let key, let value):
             #"{"type":"map","keyType":\#(json(key, first)),"valueType":\#(json(value, second)),"#
                 + #""valueContainsNull":\#(second.isNullable)}"#
-        default: quoted(type.sparkTypeName)
+        default: type.sparkTypeName.quotedJSON
         }
-    }
-
-    private static func quoted(_ text: String) -> String {
-        var text = text
-        let output = ValueWriter()
-        text.withUTF8 { output.append(jsonString: $0) }
-        return withExtendedLifetime(output) { String(decoding: output.bytes, as: UTF8.self) }
     }
 }

@@ -27,6 +27,8 @@ package struct PickledFunction: Hashable, Sendable {
     package var keywords: [String] = []
     /// Which parts of the declared result may be NULL.
     package var nullability = Nullability()
+    /// False after `asNondeterministic()`.
+    package var isDeterministic = true
 
     package init(
         _ evaluation: Evaluation, code: ArraySlice<UInt8>, version: String, paths: [String],

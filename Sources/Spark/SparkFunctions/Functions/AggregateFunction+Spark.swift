@@ -2,10 +2,10 @@ internal import SQLValues
 
 // The aggregate and window functions of the Spark dialect.
 extension AggregateFunction {
-    private typealias SparkRule = @Sendable (FunctionCall) throws(ScriptError) -> Signature
+    typealias SparkRule = @Sendable (FunctionCall) throws(ScriptError) -> Signature
 
     static let sparkTable: [AggregateFunction] = Array(
-        [sums, choices, collections, windows, statistics, sparkPercentiles].joined())
+        [sums, choices, collections, windows, statistics, sparkPercentiles, pandasTable].joined())
 
     /// The function that computes a call with these operands.
     package func variant(for operands: [BoundExpression]) -> AggregateFunction {
@@ -33,7 +33,7 @@ extension AggregateFunction {
         }
     }
 
-    private static func spark(
+    static func spark(
         _ names: [String], _ method: Method, acceptsNull: Bool = false, isDistinct: Bool = false,
         empty: SQLValue = .null, _ rule: @escaping SparkRule
     ) -> [AggregateFunction] {
@@ -221,7 +221,7 @@ extension AggregateFunction {
         }
 
     /// NULL if either number is NULL, so that the row is skipped.
-    private static let pair = Kernel("PAIR", traits: .neverFails) { site in
+    static let pair = Kernel("PAIR", traits: .neverFails) { site in
         site.building { call, output in
             output.append(real: call.real(0))
             output.append(real: call.real(1))

@@ -8,6 +8,9 @@ import decimal
 import re
 from typing import Any, NoReturn
 
+from pyspark.sql.types import CharType
+
+from _millrace.stores.char_types import declared_length
 from _millrace.stores.delta import schemas
 from _millrace.stores.delta.log import EPOCH, parse_time
 from _millrace.stores.errors import StoreError
@@ -62,6 +65,9 @@ class Translator:
         name = self.next()
         if not (field := schemas.find(self.schema, name[1:-1].replace("``", "`") if name[0] == "`" else name)):
             self.refuse()
+        if length := declared_length(field):
+            # Stored values can have their padding or not.
+            return f"({self.test(f'rtrim({identifier(field.name)})', CharType(length))})"
         return f"({self.test(identifier(field.name), field.dataType)})"
 
     def test(self, column: str, kind: Any) -> str:
@@ -91,8 +97,8 @@ class Translator:
         is_text = len(token) > 1 and token[0] in "'\""
         value = token[1:-1] if is_text else token
         is_number = re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", value)
-        if name == "string" and is_text:
-            return "'" + value.replace("'", "''") + "'"
+        if name in ("string", "char") and is_text:
+            return "'" + (value.rstrip(" ") if name == "char" else value).replace("'", "''") + "'"
         if name == "boolean" and value.upper() in ("TRUE", "FALSE"):
             return value.upper()
         if name in schemas.INTEGER_DIGITS and is_number and not is_number[1]:

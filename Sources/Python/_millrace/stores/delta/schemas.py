@@ -9,6 +9,7 @@ import pyarrow
 import pyarrow.compute
 from pyspark.sql import types
 
+from _millrace.stores.char_types import DECLARED_TYPE
 from _millrace.stores.delta.location import library
 from _millrace.stores.errors import StoreError
 
@@ -17,6 +18,7 @@ INTEGER_DIGITS = {"byte": 3, "short": 5, "integer": 10, "long": 19}
 WIDER = {"byte": ("short", "integer", "long", "float", "double"), "short": ("integer", "long", "float", "double"),
          "integer": ("long", "double"), "float": ("double",)}
 PRIMITIVES = (*INTEGER_DIGITS, "float", "double", "decimal", "boolean", "string", "binary", "date", "timestamp", "timestamp_ntz")
+STORED_METADATA = ("comment", DECLARED_TYPE)
 PHYSICAL_NAME = b"delta.columnMapping.physicalName"
 
 
@@ -44,7 +46,7 @@ def storable(kind: Any, name: str = "", keeps_not_null: bool = False) -> Any:
         return types.StructType([
             types.StructField(field.name, storable(field.dataType, f"{name}.{field.name}".lstrip("."), keeps_not_null),
                               field.nullable or not keeps_not_null,
-                              {key: value for key, value in field.metadata.items() if key == "comment"}) for field in kind])
+                              {key: value for key, value in field.metadata.items() if key in STORED_METADATA}) for field in kind])
     if isinstance(kind, types.ArrayType):
         return types.ArrayType(storable(kind.elementType, name))
     if isinstance(kind, types.MapType):

@@ -58,7 +58,8 @@ struct SparkColumnNamer {
             last = operand
         }
         if case .cast(let operand, _, _) = last.kind, let name = ownName(of: operand),
-            !operand.aliases.isEmpty || text(operand, variables: []) == name
+            !operand.aliases.isEmpty || Self.isResolved(operand)
+                || text(operand, variables: []) == name
         {
             return name
         }
@@ -67,6 +68,15 @@ struct SparkColumnNamer {
             if name == "WINDOW" || name == "SESSION_WINDOW" { return name.lowercased() }
         }
         return text(syntax, variables: [])
+    }
+
+    /// Whether a DataFrame has resolved the name, as in `df["order.price"]`.
+    private static func isResolved(_ syntax: ExpressionSyntax) -> Bool {
+        switch syntax.kind {
+        case .column: true
+        case .field(let row, _): isResolved(row)
+        default: false
+        }
     }
 
     /// The name of an alias, a column or a column's field; nil for a computed value.
@@ -179,7 +189,8 @@ struct SparkColumnNamer {
             }
         }
         if function == "LAG" || function == "LEAD" {
-            let offset = (function == "LAG" ? "-" : "") + (arguments.dropFirst().first ?? "1")
+            var offset = arguments.dropFirst().first ?? "1"
+            if function == "LAG" { offset = Int32(offset).map { "\(-Int($0))" } ?? "-\(offset)" }
             return "ROWS BETWEEN \(offset) FOLLOWING AND \(offset) FOLLOWING"
         }
         let countsRows = ["ROW_NUMBER", "RANK", "DENSE_RANK", "PERCENT_RANK", "NTILE"]
