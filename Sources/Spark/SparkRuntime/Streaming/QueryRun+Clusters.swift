@@ -1,9 +1,38 @@
+internal import MillraceBase
 internal import SQLEngine
 internal import SQLValues
 internal import SparkWire
 
 // Where a query keeps its checkpoint, and where its topics are.
 extension QueryRun {
+    /// - Parameter client: Has the command's cluster.
+    static func findCheckpoint(
+        of compiled: CompiledQuery, _ options: StreamingQuery.Options, _ output: TriggerOutput,
+        client: TopicClient
+    ) throws(SparkError) -> CheckpointLocation? {
+        let cluster = client.cluster
+
+        // Without a name, Spark picks a random directory, which no later run finds. Only a file
+        // sink requires one. In a job, an unnamed query has a checkpoint anyway.
+        let needsDirectory = output.external?.requiresCheckpoint == true && cluster.job == nil
+        let directory = options.name ?? (needsDirectory ? Uuid.random().standardText : nil)
+        let underRoot = options.checkpointRoot.flatMap { root in directory.map { "\(root)/\($0)" } }
+        if options.name == nil, options.checkpointLocation == nil, underRoot != nil {
+            cluster.warn(
+                "the query has no name, so a restart gets a new checkpoint and writes all rows "
+                    + "again; set queryName or checkpointLocation")
+        }
+
+        let text = options.checkpointLocation ?? underRoot
+        if let job = cluster.job {
+            return try job.location(
+                text, isDefault: options.checkpointLocation == nil, recovers: options.recovers,
+                query: QueryOwner(compiled, options, sink: output.description), client: client)
+        }
+        guard let text else { return nil }
+        return try CheckpointLocation(text, name: cluster.name)
+    }
+
     /// Gives each client of a query its cluster.
     /// - Parameter client: That of the checkpoint.
     /// - Returns: the embedded log, if the checkpoint has one. It starts at its first use.

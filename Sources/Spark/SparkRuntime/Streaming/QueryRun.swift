@@ -88,30 +88,10 @@ final class QueryRun {
         sources = StreamSources(
             compiled.sources, others: compiled.streams, trigger: options.trigger, client: client)
         watches = compiled.sources.map { SourceWatch($0) { state.update { $0.isAwoken = true } } }
-        // Without a name, Spark picks a random directory, which no later run finds. Only a file
-        // sink requires one. In a job, an unnamed query has a checkpoint anyway.
-        let needsDirectory =
-            output.external?.requiresCheckpoint == true && environment.cluster.job == nil
-        let directory = options.name ?? (needsDirectory ? Uuid.random().standardText : nil)
-        let underRoot = options.checkpointRoot.flatMap { root in directory.map { "\(root)/\($0)" } }
-        if options.name == nil, options.checkpointLocation == nil, underRoot != nil {
-            environment.cluster.warn(
-                "the query has no name, so a restart gets a new checkpoint and writes all rows "
-                    + "again; set queryName or checkpointLocation")
-        }
-        var location: CheckpointLocation?
-        if let known {
-            location = known
-        } else if let job {
-            location = try job.location(
-                options.checkpointLocation ?? underRoot,
-                isDefault: options.checkpointLocation == nil, recovers: options.recovers,
-                query: QueryOwner(compiled, options, sink: output.description), client: client)
-        } else {
-            location = try (options.checkpointLocation ?? underRoot).map {
-                text throws(SparkError) in
-                try CheckpointLocation(text, name: environment.cluster.name)
-            }
+
+        var location = known
+        if known == nil {
+            location = try Self.findCheckpoint(of: compiled, options, output, client: client)
         }
         identity = QueryIdentity(id: location?.id ?? Uuid.random().standardText, name: options.name)
         compiled.query.warnings.forEach(environment.cluster.warn)
