@@ -59,7 +59,6 @@ class SparkContext(Sources):
     _active_spark_context: SparkContext | None = None
     _accumulator_ids = itertools.count()
     startTime = int(time.time() * 1000)
-    applicationId = f"local-{startTime}"
     pythonVer = "{}.{}".format(*sys.version_info)
     _jvm = JavaPackage()
     _gateway = types.SimpleNamespace(jvm=_jvm)
@@ -80,6 +79,10 @@ class SparkContext(Sources):
     @classmethod
     def getOrCreate(cls, conf: Any = None) -> Any:
         return get_session(dict(conf.getAll()) if conf else {}).sparkContext
+
+    @property
+    def applicationId(self) -> str:
+        return str(self._session.conf.get("spark.app.id"))
 
     def __getattr__(self, name: str) -> NoReturn:
         if name in REFUSED_FILES:
