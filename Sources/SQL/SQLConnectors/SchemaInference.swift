@@ -22,7 +22,8 @@ package enum SchemaInference {
         var (fields, isText) = sampledFields(in: values)
         guard fields.count < SQLLimits.inferredFields else {
             throw ScriptError(
-                "the records of topic '\(topic)' have more than \(SQLLimits.inferredFields - 1) fields; "
+                "the records of topic '\(topic)' have more than "
+                    + "\(SQLLimits.inferredFields - 1) fields; "
                     + "declare those that you need with CREATE TABLE")
         }
         let format = fields.isEmpty ? "raw" : "json"

@@ -144,8 +144,8 @@ final class PatternScope {
         let index = terms.index(adding: MatchSpec.Term(kind, of: variables, type: type))
         guard index < SQLLimits.patternValues else {
             throw ScriptError(
-                "the clause reads more than the limit of \(SQLLimits.patternValues) different values"
-            )
+                "the clause reads more than the limit of \(SQLLimits.patternValues) different "
+                    + "values")
         }
         return .column(firstTermColumn + index, type)
     }

@@ -124,8 +124,8 @@ extension Parser {
         }
         guard match.variables.count <= SQLLimits.patternValues else {
             throw ScriptError(
-                "the pattern has more than the limit of \(SQLLimits.patternValues) different variables; "
-                    + "repeat a variable with a quantifier", at: position)
+                "the pattern has more than the limit of \(SQLLimits.patternValues) different "
+                    + "variables; repeat a variable with a quantifier", at: position)
         }
         guard match.pattern.expandedSize <= Self.patternSizeMax else {
             throw ScriptError(
