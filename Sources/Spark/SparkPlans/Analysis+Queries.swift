@@ -210,7 +210,7 @@ extension Analysis: SparkCatalog, SparkEvaluator {
         guard case .query(let query) = try statement(body) else {
             throw SparkError(.analysis, "the statement is not a query; run it with spark.sql")
         }
-        return followingHints(in: body.string(.query) ?? "", try frame(of: query))
+        return try frame(of: query)
     }
 
     /// A relation with the DataFrames of its subqueries, or with those that its SQL text names.

@@ -1,4 +1,4 @@
-// Hints: `/*+ NAME(…), … */`. Only OPTIONS has an effect.
+// Hints: `/*+ NAME(…), … */`. Only OPTIONS and Spark's `PartitionHint` have an effect.
 extension Parser {
     /// The options of the hints that follow a table's name.
     func hintedOptions() throws(ScriptError) -> [SQLOption] {
@@ -18,6 +18,19 @@ extension Parser {
             }
         }
         return options
+    }
+
+    /// The first hint on partitions that follows `SELECT`.
+    func partitionHint() -> PartitionHint? {
+        var found: PartitionHint?
+        for hint in current.hints {
+            // A hint that cannot be parsed is a comment.
+            try? forEachItem(of: hint) { name, parser throws(ScriptError) in
+                guard found == nil, let rule = PartitionHint.rules[name] else { return }
+                found = try PartitionHint(rule, parameters: parser.enclosedList(parser.expression))
+            }
+        }
+        return found
     }
 
     /// Warns about the hints before these tokens that have no effect.
@@ -45,7 +58,7 @@ extension Parser {
     private func forEachItem(
         of hint: Identifier, _ body: (String, Parser) throws(ScriptError) -> Void
     ) throws(ScriptError) {
-        let parser = try Parser(hint.text)
+        let parser = try Parser(hint.text, in: isSpark ? .spark : .flink)
         var depth = 0
         while parser.current.kind != .end {
             let token = parser.take()

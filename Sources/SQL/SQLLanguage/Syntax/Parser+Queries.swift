@@ -113,6 +113,7 @@ extension Parser {
         if sees("VALUES") { return try valuesQuery() }
         guard accept("SELECT") else { throw expected("SELECT", ["SELECT", "VALUES"]) }
         var select = SelectSyntax()
+        if isSpark { select.partitionHint = partitionHint() }
         select.isDistinct = acceptQuantifier()
         select.items = try list(selectItem)
         try checkColumnCount(select.items.count, at: position)

@@ -55,6 +55,7 @@ package struct SelectSyntax: Sendable {
         case declared([ExpressionSyntax])
     }
 
+    var partitionHint: PartitionHint?
     package var isDistinct = false
     package var items: [Item] = []
     package var from: TableSyntax?

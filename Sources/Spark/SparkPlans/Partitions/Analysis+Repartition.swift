@@ -27,30 +27,12 @@ extension Analysis {
 
     /// - Returns: nil for a hint that does not concern partitions.
     func partitioningHint(_ body: ProtoMessage<Proto.Hint>, _ input: Frame) throws -> Frame? {
-        let rules: [String: Partitioning.Rule] = [
-            "coalesce": .coalesced, "repartition": .hash, "repartition_by_range": .range,
-        ]
-        guard let rule = rules[body.string(.name)?.lowercased() ?? ""] else { return nil }
+        let name = body.string(.name)?.uppercased() ?? ""
+        guard let rule = PartitionHint.rules[name] else { return nil }
 
-        var count: Int64?
-        var keys: [ExpressionSyntax] = []
-        for parameter in try translator(input).list(try body.messages(.parameters)) {
-            switch parameter.kind {
-            case .literal(.integer(let number), _): count = number
-            case .literal(let name, .string):
-                keys.append(ExpressionSyntax(.name(try Parser.sparkName(name.stringValue ?? ""))))
-            default: keys.append(parameter)
-            }
-        }
-        return try divide(input, by: rule, count: count) { _ in keys.map(Self.ascending) }
-    }
-
-    /// The parser skips hints, so a query in which one names keys gets one partition.
-    func followingHints(in text: String, _ result: Frame) -> Frame {
-        guard text.contains("/*+"),
-            text.contains(#/(?i)/\*\+[^*]*REPARTITION\w*\s*\([\d\s,]*[^\d\s,)]/#)
-        else { return result }
-        return result.marked(Partitioning(.whole))
+        let parameters = try translator(input).list(try body.messages(.parameters))
+        let hint = try PartitionHint(rule, parameters: parameters)
+        return try divide(input, by: rule, count: hint.count) { _ in hint.keys.map(Self.ascending) }
     }
 
     /// The numbers of `range` in Spark's consecutive slices.
