@@ -71,7 +71,11 @@ extension Analysis {
         if let source = bound.source {
             var own = source.context
             if own.impliedANSI != nil, let mode = context.impliedANSI {
-                (own.impliedANSI, own.settings.isANSI) = (mode, mode)
+                if own.impliedANSI != mode {
+                    own.settings.usesLegacyTimeParser = context.settings.usesLegacyTimeParser
+                }
+                own.impliedANSI = mode
+                own.settings.isANSI = mode
             }
             if analyzesAgain || own.impliedANSI != source.context.impliedANSI {
                 let analysis = Analysis(environment, own, cache: cache)

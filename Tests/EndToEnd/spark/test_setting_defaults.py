@@ -37,3 +37,17 @@ def test_a_package_selects_the_defaults_of_its_version(version, monkeypatch):
 
     Path("days.csv").write_text("5/6/2020\n")
     assert session.read.csv("days.csv", "day DATE", dateFormat="MM/dd/yyyy").first() == (date(2020, 5, 6),)
+
+
+def test_a_checkpoint_in_ansi_mode_keeps_its_time_parser(spark, spark_server):
+    Path("days").mkdir()
+    with_package = SparkSession.builder.config("spark.jars.packages", KAFKA + "2.11:2.4.5").create()
+
+    for count, session in enumerate([spark, with_package], 1):
+        Path(f"days/{count}").write_text("05/06/2020")
+        counts = session.readStream.text("days").groupBy(F.to_date("value", "MM/dd/yyyy")).count()
+        writer = counts.writeStream.outputMode("complete").format("memory").queryName("days").trigger(availableNow=True)
+        writer.start(checkpointLocation="counts").awaitTermination()
+        assert session.table("days").collect() == [(date(2020, 5, 6), count)]
+
+    assert "the query has changed" not in spark_server.output()

@@ -66,6 +66,8 @@ struct SessionConfig: Sendable {
     /// Replaces the default of a package with the mode of a checkpoint.
     mutating func keepANSI(_ isANSI: Bool) {
         implied[Self.ansiKey] = String(isANSI)
+        // Such a checkpoint can be of 0.3.0, whose plan must not change.
+        if isANSI { implied[Self.timeParserKey] = nil }
         messages.append(
             "millrace: note: the checkpoint keeps \(Self.ansiKey)=\(isANSI); set it to change the "
                 + "mode")
