@@ -5,6 +5,7 @@ import contextlib
 import contextvars
 from collections.abc import Callable, Iterator
 
+import pandas
 import pyarrow
 from pyspark.errors import PySparkValueError
 from pyspark.sql.conversion import LocalDataToArrowConversion
@@ -29,6 +30,16 @@ def converting(is_verified: bool) -> Iterator[None]:
         raise PySparkValueError(str(error)) from None
     finally:
         verification.reset(token)
+
+
+def rows_of(table: pandas.DataFrame, zone: str) -> list[tuple[object, ...]]:
+    """A time of pandas without a zone is in the session's, whereas that of a list is in the host's."""
+    def plain(value: object) -> object:
+        if isinstance(value, pandas.Timestamp):
+            return (value if value.tz else value.tz_localize(zone, ambiguous=False)).to_pydatetime(warn=False)
+        return None if value is pandas.NaT else value
+
+    return [tuple(map(plain, row)) for row in table.to_dict("split")["data"]]
 
 
 def install_lists() -> None:

@@ -7,6 +7,7 @@ import importlib.util
 import os
 import re
 import sys
+import warnings
 from collections.abc import Callable
 from typing import Any
 
@@ -25,6 +26,7 @@ from _millrace.spark.classic.patching import wraps
 from _millrace.spark.rdd import frames
 from _millrace.spark.rdd.api import RDD
 
+FALLBACK_SETTING = "spark.sql.execution.arrow.pyspark.fallback.enabled"
 JAVA_SETTINGS = ("spark.jars", "spark.sql.extensions", "spark.plugins")
 
 server_url = ""
@@ -118,7 +120,14 @@ def install_sessions(url: str, settings: dict[str, str]) -> None:
             rows, schema = data.to_dict("split")["data"], schema or list(map(str, data.columns))
         is_inferred = schema is None or isinstance(schema, (list, tuple))
         with lists.converting(is_verified=verifySchema is not False and not is_inferred):
-            frame = original(session, rows, schema)
+            try:
+                frame = original(session, rows, schema)
+            except (TypeError, ValueError, pyarrow.ArrowException) as error:
+                if not isinstance(rows, pandas.DataFrame) or session.conf.get(FALLBACK_SETTING).lower() != "true":
+                    raise
+                warnings.warn(f"createDataFrame converts the rows one by one, because Arrow has failed: {error}", stacklevel=3)
+                zone = session.conf.get("spark.sql.session.timeZone")
+                frame = original(session, lists.rows_of(rows, zone), schema or list(map(str, rows.columns)))
         if type(data).__module__.partition(".")[0] in ("pandas", "numpy", "pyarrow"):
             # Classic PySpark computes the random values over such a table once, also on the static side of a join.
             frame = frame.hint("millrace-local")
