@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient
-from harness import ROOT, supervise
+from harness import FAULTS_SOURCE, ROOT, supervise
 from harness.spark_session import PYTHON, serving, settings
 from harness.waiting import wait_until
 from pyspark.errors import PySparkException
@@ -22,6 +22,14 @@ PROGRAM = """
 from pyspark.sql import SparkSession
 lines = SparkSession.builder.getOrCreate().readStream.option("maxFilesPerTrigger", 1).text("in")
 lines.distinct().writeStream.trigger(availableNow=True).start("out", "text", checkpointLocation="checkpoint").awaitTermination()
+"""
+REPLACING_PROGRAM = """
+import sys
+from pyspark.sql import SparkSession
+rows = SparkSession.builder.getOrCreate().readStream.format("rate-micro-batch").load(rowsPerBatch=1)
+writer = rows.selectExpr("last(repeat(string(value % 10), 100000))").writeStream.trigger(processingTime="200 milliseconds")
+writer.foreachBatch(lambda *_: None).start(outputMode="update", checkpointLocation="checkpoint")
+sys.stdin.read()
 """
 
 
@@ -205,6 +213,21 @@ def test_kills_and_power_cuts_keep_the_output_exact(submit, run, directory):
 
     run(*submit(), cwd=directory)
     assert output(directory) == [*range(120)]
+
+
+def test_replaced_state_is_compacted(submit, run, directory):
+    def stored_bytes():
+        with contextlib.suppress(FileNotFoundError):  # Compaction has just replaced a file.
+            return sum(file.stat().st_size for file in directory.glob("checkpoint/*/data/*.state-*/*.log"))
+
+    run("gcc", "-shared", "-fPIC", "-o", directory / "faults.so", FAULTS_SOURCE)
+    variables = os.environ | {"LD_PRELOAD": f"{directory}/faults.so", "FAULTS": f"{directory}/faults"}
+    (directory / "app.py").write_text(REPLACING_PROGRAM)
+
+    with subprocess.Popen(submit(), cwd=directory, env=variables, stdin=subprocess.PIPE):
+        wait_until("many versions of the state", lambda: (stored_bytes() or 0) > 3_000_000, TIMEOUT)
+        (directory / "faults").write_text("clock 660 checkpoint-log\n")
+        wait_until("the compaction", lambda: 0 < (stored_bytes() or 0) < 2_000_000, TIMEOUT)
 
 
 def test_an_embedded_checkpoint_stays_when_a_cluster_is_named(submit, run, directory, shared_node):

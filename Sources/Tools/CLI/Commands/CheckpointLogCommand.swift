@@ -24,7 +24,7 @@ enum CheckpointLogCommand {
     /// The node of a program that was just killed needs a moment to stop.
     private static let lockTime = Duration.seconds(10)
 
-    /// Every commit is synced, and small segments keep the directory near the size of the state.
+    /// Every commit is synced. Frequent compaction keeps the log near the size of the state.
     private static let fixedSettings = """
         node.id=1
         millrace.storage.format=true
@@ -38,6 +38,7 @@ enum CheckpointLogCommand {
         sasl.enabled.mechanisms=PLAIN
         connections.max.idle.ms=-1
         log.flush.interval.messages=1
+        log.roll.ms=600000
         log.index.size.max.bytes=262144
         log.segment.delete.delay.ms=0
         log.cleaner.backoff.ms=1000
