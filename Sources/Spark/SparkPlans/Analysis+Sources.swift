@@ -31,7 +31,7 @@ extension Analysis {
     ) throws -> Frame {
         let given = source.string(.format) ?? ""
         if given.isEmpty { readsSession = true }
-        let format = given.isEmpty ? environment.defaultFormat : given
+        let format = given.isEmpty ? environment.defaultFormat : shortFormatName(given)
         if let (schema, options) = try environment.resolve(
             source, format: format.lowercased(), isStream: isStream)
         {

@@ -240,3 +240,16 @@ def test_refused_reads_name_their_cause(spark, directory, data, options, cause):
 def test_refused_writes_leave_no_files(spark, directory, column, options, cause):
     fails(PySparkException, lambda: saved(spark.sql(f"SELECT {column}"), directory, **options), cause)
     assert not list(directory.iterdir())
+
+
+@pytest.mark.parametrize("name", ["avro", "com.databricks.spark.avro", "com.databricks.spark.csv", "org.apache.spark.sql.json"])
+def test_a_temporary_view_reads_a_format_by_any_name(spark, directory, name):
+    spark.range(7, 8).write.format(name).save(f"{directory}/rows")
+    source = f"USING {name} OPTIONS (path '{directory}/rows')"
+
+    spark.sql(f"CREATE OR REPLACE TEMPORARY VIEW stored {source}")
+    assert [int(row[0]) for row in spark.table("stored").collect()] == [7]
+    fails(PySparkException, lambda: spark.sql(f"CREATE TEMPORARY VIEW stored {source}"), "ALREADY_EXISTS")
+
+    spark.sql(f"CREATE OR REPLACE GLOBAL TEMP VIEW typed (id BIGINT) {source}")
+    assert spark.sql("SELECT id FROM global_temp.typed").collect() == [(7,)]

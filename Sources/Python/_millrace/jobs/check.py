@@ -11,7 +11,7 @@ import sys
 
 # How the names of the calls that change nothing but the session start.
 READS = {
-    "SQL": ("SHOW ", "DESCRIBE ", "USE"),
+    "SQL": ("SHOW ", "DESCRIBE ", "USE", "READ "),
     "spark.catalog": ("current_", "set_current_", "list_", "get_", "database_exists", "table_exists"),
     "DeltaTable": ("scan", "describe_", "is_delta_table"),
     "FileSystem": ("get", "is", "list", "exists", "globStatus", "descendants", "makeQualified", "newInstance", "close")}

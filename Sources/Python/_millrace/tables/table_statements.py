@@ -7,6 +7,7 @@ from _millrace.stores.char_types import DECLARED_TYPE
 from _millrace.stores.errors import StoreError
 from _millrace.tables import alteration, creation, databases, hints, lookup, names, partitions, targets, views, writes
 from _millrace.tables.alignment import DEFAULT
+from _millrace.tables.assignments import quoted
 from _millrace.tables.clauses import Column, Pair, TableClauses, ViewQuery, mapping, partition_values
 from _millrace.tables.creation import Definition
 from _millrace.tables.names import FILE_FORMATS
@@ -87,6 +88,19 @@ def create_view(request: Request, name: list[str], if_exists: str, columns: list
                 query: ViewQuery, comment: str | None = None) -> None:
     view = Table(lookup.resolve(request, name), "view", kind="view", properties=mapping(properties), comment=comment)
     views.create(request, view, query, [(column["key"], column.get("value")) for column in columns], if_exists)
+
+
+def read_into_view(request: Request, name: str, is_global: bool, replaces: bool, clauses: TableClauses) -> None:
+    reader = request.spark.read.format(clauses["format"]).options(**mapping(clauses["options"]))
+    if clauses["columns"]:
+        reader = reader.schema(schema_of(request, clauses["columns"]))
+
+    rows = reader.load()
+    if is_global:
+        create = rows.createOrReplaceGlobalTempView if replaces else rows.createGlobalTempView
+    else:
+        create = rows.createOrReplaceTempView if replaces else rows.createTempView
+    create(quoted(name))
 
 
 def drop_table(request: Request, name: list[str], is_view: bool, is_optional: bool, purges: bool) -> None:

@@ -212,7 +212,8 @@ struct PlanExecution {
                     + "writeStream")
         }
         try session.checkLayout(of: request)
-        let format = (request.string(.source) ?? session.data.defaultFormat).lowercased()
+        let format = shortFormatName(request.string(.source) ?? session.data.defaultFormat)
+            .lowercased()
         let options = try request.options(.options)
         if let call = try session.data.call(of: format, options: options) {
             return try write(frame, to: call, request)

@@ -48,7 +48,7 @@ struct StreamWriter {
         name = [message.string(.queryName), options["queryname"]].compactMap { $0 }.first {
             !$0.isEmpty
         }
-        let given = message.string(.format).flatMap { $0.isEmpty ? nil : $0 }
+        let given = message.string(.format).flatMap { $0.isEmpty ? nil : shortFormatName($0) }
         let formatName = given ?? session.data.defaultFormat
         let isOwn =
             [.tableName, .foreachBatch, .foreachWriter].contains(where: message.has)

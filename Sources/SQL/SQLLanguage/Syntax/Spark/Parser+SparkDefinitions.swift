@@ -243,6 +243,19 @@ extension Parser {
             properties: properties, query: try viewQuery())
     }
 
+    /// What follows the name in `CREATE TEMPORARY VIEW … USING`; nil for a view of a query.
+    func viewSource() throws(ScriptError) -> TableStatement.TableClauses? {
+        let hasSchema = sees("(") && peek(2).kind == .word && peek(2).keyword != "COMMENT"
+        guard hasSchema || sees("USING") else { return nil }
+
+        var clauses = TableStatement.TableClauses()
+        if hasSchema { clauses.columns = try enclosedList(columnDefinition) }
+        try expect("USING")
+        clauses.format = try nameParts().joined(separator: ".").lowercased()
+        if accept("OPTIONS") { clauses.options = try propertyList() }
+        return clauses
+    }
+
     private func viewColumn() throws(ScriptError) -> TableStatement.Pair {
         let name = try namePart()
         let comment = accept("COMMENT") ? try sparkString("the comment") : nil

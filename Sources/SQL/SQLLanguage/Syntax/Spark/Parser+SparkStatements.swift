@@ -172,12 +172,15 @@ extension Parser {
             throw unsupported(feature, "use \(advice)")
         }
         var name = try name("a view name")
+        if let source = try viewSource() {
+            return .table(
+                .readIntoView(
+                    name: name.text, isGlobal: isGlobal, replaces: replaces, clauses: source))
+        }
+
         if isGlobal { name.text = "global_temp.\(name.text)" }
         let columns = sees("(") ? try names() : []
         if accept("COMMENT") { _ = try string("the comment") }
-        if sees("USING") {
-            throw unsupported("CREATE VIEW … USING", "use spark.read and createTempView()")
-        }
         try expect("AS")
         let view = ViewSyntax(name: name, columns: columns, query: try query())
         return .createView(view, replaces: replaces)

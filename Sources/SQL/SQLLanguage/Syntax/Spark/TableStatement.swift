@@ -19,6 +19,8 @@ package enum TableStatement: Encodable, Sendable {
     case createView(
         name: Name, ifExists: Existing, columns: [Pair], comment: String?, properties: [Pair],
         query: Template<Name>)
+    /// `CREATE TEMPORARY VIEW … USING`.
+    case readIntoView(name: String, isGlobal: Bool, replaces: Bool, clauses: TableClauses)
     case alterView(name: Name, query: Template<Name>)
     case dropTable(name: Name, isView: Bool, isOptional: Bool, purges: Bool)
     case renameTable(name: Name, newName: Name)
