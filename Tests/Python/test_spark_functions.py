@@ -28,9 +28,15 @@ def call(function, *arguments):
     return function.run(Reader(struct.pack("<I", len(arguments)) + integers(*arguments)))
 
 
-@pytest.mark.parametrize("evaluation", [worker.ROWS, worker.ARROW_ROWS, worker.SERIES])
+@pytest.mark.parametrize("evaluation", [worker.ROWS, worker.ARROW_ROWS])
 def test_a_function_gets_and_returns_columns(evaluation):
     assert call(load(lambda n: n * 2, evaluation), 1, -4) == results(2, -8)
+
+
+def test_a_pandas_function_gets_and_returns_a_series():
+    """Its request and its response start with the number of Series. A Series arrives in parts."""
+    request = struct.pack("<II", 1, 2) + b"".join(struct.pack("<I", 1) + integers(value) for value in (1, -4))
+    assert load(lambda n: n * 2, worker.SERIES).run(Reader(request)) == struct.pack("<cI", b"R", 1) + results(2, -8)[1:]
 
 
 def test_a_result_of_another_type_is_null_without_arrow():
