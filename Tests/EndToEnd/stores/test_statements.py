@@ -78,3 +78,31 @@ def test_layout_hints_print_warnings(spark, spark_server):
     assert sorted(spark.table("streamed").collect()) == [(0,), (1,)]
     assert "warning: the buckets and the clustering of a table are only hints" in spark_server.output()
     assert spark_server.output().count("clusterBy is only a hint") == 1
+
+
+def test_a_view_finds_every_table_of_its_query(spark):
+    queries = [
+        "SELECT extract(year FROM x.d) y, x.a IS DISTINCT FROM x.b z FROM home.u JOIN v USING (a, b), t x, range(3) "
+        "ORDER BY y, z",
+        "WITH t AS (SELECT a, b FROM t), u (a, b) AS (SELECT * FROM t) "
+        "SELECT u.* FROM u, (v JOIN t) WHERE u.a IN (SELECT a FROM c)",
+        "SELECT k, v, d, m FROM (WITH c AS (TABLE t) SELECT a, b FROM c) s, c LATERAL VIEW explode(m) e AS k, v "
+        "UNION ALL TABLE u",
+        "SELECT t.from, b FROM VALUES (1, 2), (3, 4) AS t(`from`, b)"]
+    spark.sql("CREATE DATABASE home")
+    spark.sql("USE home")
+    for name in "tuvc":
+        spark.sql(f"CREATE VIEW {name} AS SELECT 1 a, 2 b, DATE'2020-01-01' d, map(7, 8) m")
+    for number, query in enumerate(queries):
+        spark.sql(f"CREATE VIEW query{number} AS {query}")
+
+    spark.sql("USE default")
+    found = [sorted(row[:2] for row in spark.table(f"home.query{number}").collect()) for number in range(len(queries))]
+    assert found == [[(2020, True)] * 3, [(1, 2)], [(1, 2), (7, 8)], [(1, 2), (3, 4)]]
+
+
+def test_an_expression_ends_outside_brackets_cases_strings_and_comments(spark):
+    expression = "instr('a)', ')') + CASE WHEN named_struct('when', true).when THEN 5 END /* WHEN /* , */ */ - 1"
+    spark.sql(f"CREATE TABLE defaulted (a INT DEFAULT {expression}, `when` INT) USING parquet")
+    spark.sql("INSERT INTO defaulted (`when`) VALUES (0)")
+    assert spark.table("defaulted").collect() == [(6, 0)]
