@@ -149,7 +149,8 @@ enum KnownSettings {
             ?? String(decoding: target.prefix(max(length, 0)), as: UTF8.self)[...]
         let name = String(path.firstRange(of: "zoneinfo/").map { path[$0.upperBound...] } ?? path)
         if (try? ZoneRules.named(name)) != nil { return name }
-        var (now, local) = (time(nil), tm())
+        var now = time(nil)
+        var local = tm()
         localtime_r(&now, &local)
         let minutes = abs(local.tm_gmtoff) / 60
         let digits = [minutes / 60, minutes % 60].map { ($0 < 10 ? "0" : "") + String($0) }

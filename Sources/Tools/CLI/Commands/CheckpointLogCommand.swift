@@ -129,7 +129,7 @@ enum CheckpointLogCommand {
     private static func wait(
         for node: NodeProcess, _ firstError: FirstError, untilServing: Bool
     ) throws(CommandError) -> Bool {
-        let patience = Duration.seconds(untilServing ? 10 : 2)
+        let timeout = Duration.seconds(untilServing ? 10 : 2)
         var healthyAt = ContinuousClock.now
         var input = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
 
@@ -140,7 +140,7 @@ enum CheckpointLogCommand {
             if isServing, untilServing { return true }
             if isServing || cause == nil { healthyAt = .now }
 
-            if let cause, .now - healthyAt > patience {
+            if let cause, .now - healthyAt > timeout {
                 throw CommandError(
                     "\(cause); check the disk and its free space, and start the query again")
             }
