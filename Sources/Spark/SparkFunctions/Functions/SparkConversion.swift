@@ -156,7 +156,9 @@ struct SparkConversion {
         default:
             let divisor = Decimals.power(max(source.scale - 6, 0))
             let factor = Decimals.power(max(6 - source.scale, 0))
-            return { $0.set(integer: Int64(truncatingIfNeeded: $0.decimal(0) / divisor &* factor)) }
+            return site.reportingLongDecimals {
+                $0.set(integer: Int64(truncatingIfNeeded: $0.decimal(0) / divisor &* factor))
+            }
         }
     }
 

@@ -104,8 +104,8 @@ extension SparkFunctions {
         .spark("LAST_DAY", of: [.date], gives: .date) { _ in
             { try $0.set(days: lastDay($0.integer(0))) }
         },
-        .spark("NEXT_DAY", of: [.date, .string], gives: .date, failure: .byMode) { _ in
-            { call in
+        .spark("NEXT_DAY", of: [.date, .string], gives: .date, failure: .byMode) { site in
+            { [report = site.reporter(of: .firstDates)] call in
                 let name = call.text(1).decoded.lowercased()
                 let index = SparkTimePattern.weekdays.firstIndex {
                     [2, 3, $0.count].contains(name.count) && $0.lowercased().hasPrefix(name)
@@ -115,6 +115,8 @@ extension SparkFunctions {
                         "ILLEGAL_DAY_OF_WEEK", "\(call.text(1).excerpt) is not a day of the week",
                         use: nil)
                 }
+                if call.integer(0) < Int64(Int32.min) + 7 { report() }
+
                 let next = call.integer(0) + 1
                 try call.set(
                     days: next + Civil.modulo(Int64(index) - Civil.weekday(ofDays: next), 7))

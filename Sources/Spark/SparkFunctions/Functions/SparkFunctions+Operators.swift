@@ -191,6 +191,9 @@ private struct Arithmetic {
             site.type.storage == .real
                 ? site.flinkFunction(symbol)
                 : site.flinkFunction(symbol, failingWith: overflow(site.type)), site.type)
+        if site.operands.count == 1, site.type.storage == .decimal {
+            return site.reportingLongDecimals(compute)
+        }
         guard symbol == "/" || symbol == "%" else { return compute }
         let (storage, error) = (site.operands[1].type.storage, divisionByZero)
         return { call in

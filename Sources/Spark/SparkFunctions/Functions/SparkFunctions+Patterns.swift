@@ -66,7 +66,7 @@ extension SparkFunctions {
     ]
 
     private static let pairs = Kernel("STR_TO_MAP") { site in
-        let separators = [1, 2].map { PatternCache(for: site.operands[$0], compile) }
+        let separators = [1, 2].map(site.javaPatterns)
         return site.building { [frame = site.frame] call, output in
             let text = try call.text(0).validUTF8(frame)
             let inner = try separators[1].compiled(call.text(2))
@@ -91,20 +91,16 @@ extension SparkFunctions {
         kernel row: @escaping @Sendable (FunctionFactory, @escaping CompiledPattern) -> RowFunction
     ) -> ScalarFunction {
         let kernel = Kernel(names[0]) { site in
-            let cache = PatternCache(for: site.operands[1], compile)
+            let cache = site.javaPatterns(in: 1)
             return row(site) { [frame = site.frame] call in
                 (try call.text(0).validUTF8(frame), try cache.compiled(call.text(1)))
             }
         }
         return .spark(names: names) { call throws(ScriptError) in
             let operands = try call.converted([.string, .string] + parameters, defaults: defaults)
-            try operands[1].checkLiteral { text throws(ScriptError) in _ = try compile(text) }
+            try operands[1].checkLiteral { text throws(ScriptError) in _ = try JavaRegex(text) }
             return kernel.call(operands, type)
         }
-    }
-
-    private static func compile(_ pattern: Bytes) throws(ScriptError) -> JavaRegex {
-        try JavaRegex(pattern)
     }
 
     fileprivate static func noGroup(_ group: Int64) -> DataError {
@@ -133,6 +129,18 @@ extension JavaRegex {
 }
 
 extension FunctionFactory {
+    /// Compiles the regular expressions in an operand.
+    fileprivate func javaPatterns(in index: Int) -> PatternCache<JavaRegex> {
+        let report = reporter(of: .emptyMatch)
+        return PatternCache(for: operands[index]) { pattern in
+            let expression = try JavaRegex(pattern)
+            // Spark's `split` has its own rule for the empty pattern, which keeps all characters.
+            let keepsCharacters = pattern.isEmpty && (name == "SPLIT" || name == "STR_TO_MAP")
+            if !keepsCharacters { expression.onSkippedSurrogate = report }
+            return expression
+        }
+    }
+
     /// The text that a pattern matches, if it has no special characters or escapes them all.
     private static func literalText(of pattern: [UInt8]) -> [UInt8]? {
         var (rest, text) = (pattern[...], [UInt8]())

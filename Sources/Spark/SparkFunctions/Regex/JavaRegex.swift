@@ -12,6 +12,8 @@ final class JavaRegex {
     private let limits: JavaRegexParser.Limits
     private let groupCount: Int
     let groupNames: [String: Int]
+    /// Called where Java would continue a search in the middle of a surrogate pair.
+    var onSkippedSurrogate: (() -> Void)?
     private var linear: OpaquePointer?
     /// Compiled when it is first needed.
     private var backtracker: OpaquePointer?
@@ -75,6 +77,8 @@ final class JavaRegex {
         {
             let match = self[0]
             guard try body(match), !match.isEmpty || match.upperBound < text.count else { return }
+            if match.isEmpty, text[match.upperBound] >= 0xF0 { onSkippedSurrogate?() }
+
             // \G refers to the start of the search, which must stay at the end of the match.
             (start, skipsEmpty) = (match.upperBound, match.isEmpty && limits.contains(.continues))
             if match.isEmpty, !skipsEmpty { start = text.skipping(1, from: start) }
