@@ -1,3 +1,4 @@
+internal import Glibc
 internal import MillraceStreams
 internal import SQLValues
 
@@ -12,17 +13,46 @@ extension Functions {
             "CARDINALITY", aliases: ["SIZE", "ARRAY_SIZE"], .cardinality, traits: .neverFails
         ) { site in
             let width = Int64(max(site.operands[0].type.children.count, 1))
-            return {
-                var (reader, count) = (ValueReader($0.text(0)), Int64(0))
-                while !reader.isAtEnd {
-                    reader.skip()
-                    count += 1
-                }
-                $0.set(integer: count / width)
-            }
+            let counter = ValueCounter()
+            return { $0.set(integer: counter.count(in: $0.text(0)) / width) }
         },
         .function("ITEM", isOperator: true, .item) { $0.item() },
     ]
+}
+
+/// Counts encoded values. The rows of a window's partition repeat one large array, and comparing
+/// it is faster than counting it again.
+private final class ValueCounter {
+    private static var largeBytes: Int { 1024 }
+
+    private let last = ValueWriter()
+    private var lastCount: Int64 = 0
+
+    func count(in values: Bytes) -> Int64 {
+        guard values.count >= Self.largeBytes else { return Self.walk(values) }
+
+        if !isLast(values) {
+            last.reset().append(raw: values)
+            lastCount = Self.walk(values)
+        }
+        return lastCount
+    }
+
+    private func isLast(_ values: Bytes) -> Bool {
+        guard values.count == last.count, let new = values.baseAddress,
+            let old = last.bytes.baseAddress
+        else { return false }
+        return memcmp(new, old, values.count) == 0
+    }
+
+    private static func walk(_ values: Bytes) -> Int64 {
+        var (reader, count) = (ValueReader(values), Int64(0))
+        while !reader.isAtEnd {
+            reader.skip()
+            count += 1
+        }
+        return count
+    }
 }
 
 extension Kernel {
