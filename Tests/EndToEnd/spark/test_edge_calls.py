@@ -68,6 +68,8 @@ def test_times_that_only_spark_refuses_keep_their_results(spark, expression, exp
     (f"unix_micros(timestamp(0.{'9' * 38}))", True, "999999"),
     ("regexp_replace('😀', 'x*', string(id))", True, "0😀0"),
     ("split('a😀b', '(?!^)')", True, "[a, 😀, b, ]"),
+    ("""get_json_object('{"a":["😀"]}', '$.a')""", True, '["😀"]'),
+    ("""from_json('{"a":["😀"]}', 'a string').a""", True, '["😀"]'),
     ("map(1, 'a')[id + 4294967297]", False, None),
     ("map(1, 'a')[4294967297]", False, None),
     ("try_divide(id + 3, '1.5')", True, "2.0"),

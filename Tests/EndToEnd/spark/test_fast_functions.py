@@ -58,7 +58,7 @@ def check(spark, columns, expected, passes_null=False):
 
 
 def capitalized(text):
-    return " ".join(word[:1].title() + word[1:] for word in text.lower().split(" "))
+    return " ".join(word[:1].title() + word.lower()[len(word[:1].lower()):] for word in text.split(" "))
 
 
 def test_text(spark, chance):

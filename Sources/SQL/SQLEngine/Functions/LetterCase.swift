@@ -81,7 +81,9 @@ enum LetterCase {
             let first = target + index
             first.pointee = first.pointee.asciiUppercased
             guard first.pointee & 0xE0 == 0xC0 else { continue }
-            guard title.write(Bytes(start: first, count: 2), to: first) else { return false }
+
+            let letter = Bytes(rebasing: text[index..<index + 2])
+            guard title.write(letter, to: first) else { return false }
         }
         return true
     }

@@ -21,20 +21,26 @@ final class LenientJSON {
     /// The limit is that of Jackson, Spark's parser.
     let document = JSONDocument(maxDepth: 1000)
     private let syntax: Syntax
-    private let (standard, repaired) = (ValueWriter(), ValueWriter())
+    private let (standard, compact, repaired) = (ValueWriter(), ValueWriter(), ValueWriter())
     private var source = Bytes.empty
+    /// The source, or what it was rewritten to.
+    private var scanned = Bytes.empty
+    /// Whether JSON is written as Spark writes it to UTF-8, with an escape for each surrogate.
+    let escapesSurrogates: Bool
     /// Whether `text(of:in:)` returns values as they are spelled in the source.
     private let keepsText: Bool
     /// For each token of rewritten text, its start there and its place in the source.
     private var tokens: [(start: Int, source: Range<Int>)] = []
 
-    init(_ syntax: Syntax, keepsText: Bool = false) {
+    init(_ syntax: Syntax, keepsText: Bool = false, escapesSurrogates: Bool = true) {
         (self.syntax, self.keepsText) = (syntax, keepsText)
+        self.escapesSurrogates = escapesSurrogates
     }
 
     /// - Returns: nil if the text is malformed.
     func scan(_ text: Bytes) -> ScannedJSON? {
         source = text
+        scanned = text
         if !tokens.isEmpty { tokens.removeAll(keepingCapacity: true) }
         // Spark does not skip a byte order mark.
         guard text.first != 0xEF,
@@ -52,11 +58,18 @@ final class LenientJSON {
     @inline(__always) func text(of value: Int, in json: ScannedJSON) -> Bytes {
         let entry = json.entries[value]
         if entry.kind == .string {
-            return entry.scale == 0 ? json.bytes(value) : validText(json.bytes(value))
+            return entry.scale == 0 ? json.bytes(value) : validText(value, in: json)
         }
         if keepsText { return spelling(of: value, in: json) }
-        append(value, of: json, to: standard.reset())
-        return standard.bytes
+        append(value, of: json, to: compact.reset(), escapes: escapesSurrogates)
+        return compact.bytes
+    }
+
+    /// Like `text(of:in:)`, but nil for a string that Spark's queries cannot write as UTF-8.
+    func queriedText(of value: Int, in json: ScannedJSON) -> Bytes? {
+        let entry = json.entries[value]
+        let isSuspect = entry.kind == .string && entry.scale != 0 && escapesSurrogates
+        return isSuspect && isUnpaired(value, in: json) ? nil : text(of: value, in: json)
     }
 
     /// The source text of a value that is not a string.
@@ -94,30 +107,62 @@ final class LenientJSON {
         byte | 0x20 == 0x7B ? 1 : byte | 0x20 == 0x7D ? -1 : 0
     }
 
-    /// An unpaired surrogate becomes `?`, and invalid UTF-8 becomes U+FFFD.
-    func validText(_ text: Bytes) -> Bytes {
-        guard !text.isWellFormedUTF8 else { return text }
-        let isSurrogate = source.isWellFormedUTF8
-        let bytes = text.map { isSurrogate && $0 == 0xFF ? UInt8(ascii: "?") : $0 }
-        repaired.reset().append(text: String(decoding: bytes, as: UTF8.self))
+    /// A string or a name. An unpaired surrogate becomes `?`, and invalid UTF-8 becomes U+FFFD.
+    func validText(_ string: Int, in json: ScannedJSON) -> Bytes {
+        guard !json.bytes(string).isWellFormedUTF8 else { return json.bytes(string) }
+
+        JavaText.append(codeUnits(of: string, in: json), to: repaired.reset())
         return repaired.bytes
     }
 
+    private func codeUnits(of string: Int, in json: ScannedJSON) -> [UInt16] {
+        JavaText.codeUnits(ofJSONString: scanned[Int(json.entries[string].start)...])
+    }
+
+    /// Whether a string, or a string or name within a value, has half of a surrogate pair.
+    func hasUnpairedSurrogate(_ value: Int, in json: ScannedJSON) -> Bool {
+        let kind = json.entries[value].kind
+        guard kind == .object || kind == .array else {
+            return kind == .string && isUnpaired(value, in: json)
+        }
+        return json.parts(of: value).contains {
+            kind == .object && isUnpaired(json.name(of: $0, in: value), in: json)
+                || hasUnpairedSurrogate($0, in: json)
+        }
+    }
+
+    private func isUnpaired(_ string: Int, in json: ScannedJSON) -> Bool {
+        guard !json.bytes(string).isWellFormedUTF8 else { return false }
+
+        let units = codeUnits(of: string, in: json)
+        return !String(decoding: units, as: UTF16.self).utf16.elementsEqual(units)
+    }
+
+    private func append(string: Int, of json: ScannedJSON, to out: ValueWriter, escapes: Bool) {
+        let text = json.bytes(string)
+        // Such a byte starts a character that needs two surrogates, or stands for an unpaired one.
+        guard escapes, !text.isASCIIText, text.contains(where: { $0 >= 0xF0 }) else {
+            return out.append(jsonString: validText(string, in: json), asInSpark: true)
+        }
+        JavaText.append(escaping: codeUnits(of: string, in: json), to: out)
+    }
+
     /// Appends a value as compact JSON, with numbers as Java writes them.
-    func append(_ value: Int, of json: ScannedJSON, to out: ValueWriter) {
+    /// - Parameter escapes: whether each surrogate is written as an escape sequence.
+    func append(_ value: Int, of json: ScannedJSON, to out: ValueWriter, escapes: Bool) {
         let kind = json.entries[value].kind
         switch kind {
-        case .string: out.append(jsonString: validText(json.bytes(value)), asInSpark: true)
+        case .string: append(string: value, of: json, to: out, escapes: escapes)
         case .object, .array:
             out.append(ascii: kind == .object ? "{" : "[")
             for (index, part) in json.parts(of: value).enumerated() {
                 if index > 0 { out.append(ascii: ",") }
                 if kind == .object {
-                    let name = validText(json.bytes(json.name(of: part, in: value)))
-                    out.append(jsonString: name, asInSpark: true)
+                    let name = json.name(of: part, in: value)
+                    append(string: name, of: json, to: out, escapes: escapes)
                     out.append(ascii: ":")
                 }
-                append(part, of: json, to: out)
+                append(part, of: json, to: out, escapes: escapes)
             }
             out.append(ascii: kind == .object ? "}" : "]")
         default:
@@ -160,7 +205,10 @@ final class LenientJSON {
             default: rewriteWord(&rest)
             }
             if keepsText { tokens.append((start, origin..<rest.startIndex)) }
-            if depth <= 0 { return ScannedJSON(ifValid: out.bytes, with: document) }
+            guard depth <= 0 else { continue }
+
+            scanned = out.bytes
+            return ScannedJSON(ifValid: scanned, with: document)
         }
         return nil
     }

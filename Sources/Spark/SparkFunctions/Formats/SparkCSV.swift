@@ -170,9 +170,9 @@ final class SparkCSVDecoder {
         case .string, .bytes: column.set(0, copying: text)
         case .integer, .boolean:
             // Only `true` and `false` have more than three letters.
-            guard type.kind == .integer || text.count > 3, let value = type.integer(in: text) else {
-                return false
-            }
+            guard type.kind == .integer || text.count > 3,
+                let value = JavaText.withASCIIDigits(text, { type.integer(in: $0) })
+            else { return false }
             column.set(0, integer: value)
         case .float, .double:
             guard let value = real(text) else { return false }

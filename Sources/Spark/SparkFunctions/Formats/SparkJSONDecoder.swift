@@ -17,6 +17,8 @@ final class SparkJSONDecoder {
     /// Whether `roots` are the fields of a struct. Otherwise it is one array or map.
     private let isStruct: Bool
     private let (failsFast, acceptsNonFinite): (Bool, Bool)
+    /// Whether a date can be a string with the number of days since 1970, as Spark 1.5 wrote it.
+    private let readsDayNumbers: Bool
     private let corruptRecords: [Column]
     /// Holds the values that are read only to check them.
     private let unneeded: Arena?
@@ -30,7 +32,7 @@ final class SparkJSONDecoder {
     ///   - keepsText: whether other values in a string column keep their spelling.
     init(
         _ type: SQLType, targets: [FieldTarget], options: SparkFormatOptions, zone: ZoneRules,
-        checked: Set<Int>? = nil, keepsText: Bool = false
+        checked: Set<Int>? = nil, keepsText: Bool = false, escapesSurrogates: Bool = true
     ) {
         var (fields, targets) = ([SQLField("", type)], targets)
         var corrupt: Int?
@@ -54,7 +56,9 @@ final class SparkJSONDecoder {
         tree = JSONFieldTree(
             Self.hidingRepeatedNames(fields), targets: targets.filter { $0.path[0] != corrupt })
         (roots, isStruct) = (tree.roots, ScalarType(type).kind == .row)
-        scanner = LenientJSON(options.jsonSyntax, keepsText: keepsText)
+        scanner = LenientJSON(
+            options.jsonSyntax, keepsText: keepsText, escapesSurrogates: escapesSurrogates)
+        readsDayNumbers = options["dateFormat"] == nil || options.usesLegacyTimeParser
         values = SparkValueParser(options, zone: zone)
         acceptsNonFinite = options.jsonSyntax.nonFiniteNumbers
         codec = .sparkReader(
@@ -242,7 +246,7 @@ final class SparkJSONDecoder {
             for part in json.parts(of: value) {
                 if type.kind == .map {
                     writer.append(
-                        bytes: scanner.validText(json.bytes(json.name(of: part, in: value))))
+                        bytes: scanner.validText(json.name(of: part, in: value), in: json))
                 }
                 guard append(element, in: json, value: part, to: writer) else { return false }
             }
@@ -294,10 +298,26 @@ final class SparkJSONDecoder {
             }
             column.set(row, integer: number)
         default:
-            return entry.kind == .string
-                && values.parse(json.bytes(value), as: type, into: column, at: row)
+            guard entry.kind == .string else { return false }
+            if values.parse(json.bytes(value), as: type, into: column, at: row) { return true }
+            guard type.kind == .date, readsDayNumbers, let day = Self.day(json.bytes(value)) else {
+                return false
+            }
+            column.set(row, integer: day)
         }
         return true
+    }
+
+    /// Before 1582-10-15, the number counts the days of the Julian calendar.
+    private static func day(_ text: Bytes) -> Int64? {
+        guard let number = JavaText.withASCIIDigits(text, { ValueText.parseInteger($0) }),
+            Int32(exactly: number) != nil
+        else { return nil }
+        guard number < -141_427 else { return number }
+
+        // This year starts in March.
+        let year = Civil.floorDivide(4 * (number + 719_470) + 3, 1461)
+        return number + 2 - Civil.floorDivide(year, 100) + Civil.floorDivide(year, 400)
     }
 
     private static func integer(_ text: Bytes, as type: ScalarType) -> Int64? {

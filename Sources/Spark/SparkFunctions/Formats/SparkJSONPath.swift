@@ -80,25 +80,35 @@ struct SparkJSONPath {
     /// Writes the matches to an empty buffer.
     /// - Returns: whether there are any.
     func select(from json: ScannedJSON, _ scanner: LenientJSON, to out: ValueWriter) -> Bool {
-        Search(json: json, scanner: scanner, out: out).write(steps[...], of: 0, .raw)
+        var search = Search(json: json, scanner: scanner, out: out)
+        return search.write(steps[...], of: 0, .raw) && search.isWritable
     }
 
     private struct Search {
         let json: ScannedJSON
         let scanner: LenientJSON
         let out: ValueWriter
+        /// Whether Spark collects the matches in a Java string, which needs no escapes for emojis.
+        var isCollected = false
+        /// False if a match has an unpaired surrogate that is not escaped.
+        var isWritable = true
 
-        func write(_ steps: ArraySlice<Step>, of value: Int, _ style: Style) -> Bool {
+        mutating func write(_ steps: ArraySlice<Step>, of value: Int, _ style: Style) -> Bool {
             let (kind, rest) = (json.entries[value].kind, steps.dropFirst())
             switch steps.first {
             case nil where kind == .string && style == .raw:
-                out.append(raw: scanner.text(of: value, in: json))
+                guard let text = scanner.queriedText(of: value, in: json) else { return false }
+                out.append(raw: text)
                 return true
             case nil where kind == .array && style == .flattened:
                 return json.parts(of: value).count { write([], of: $0, style) } > 0
             case nil:
                 separate()
-                scanner.append(value, of: json, to: out)
+                let escapes = scanner.escapesSurrogates
+                scanner.append(value, of: json, to: out, escapes: escapes && !isCollected)
+                if escapes, isCollected, scanner.hasUnpairedSurrogate(value, in: json) {
+                    isWritable = false
+                }
                 return true
             case .member(let name) where kind == .object:
                 return json.parts(of: value).contains {
@@ -115,8 +125,14 @@ struct SparkJSONPath {
             }
         }
 
-        private func write(_ steps: ArraySlice<Step>, ofAllIn array: Int, _ style: Style) -> Bool {
+        private mutating func write(
+            _ steps: ArraySlice<Step>, ofAllIn array: Int, _ style: Style
+        ) -> Bool {
             let (flattens, before) = (steps.first == .allElements, out.count)
+            let wasCollected = isCollected
+            isCollected = wasCollected || !flattens && style != .quoted
+            defer { isCollected = wasCollected }
+
             separate()
             let start = out.count
             out.append(ascii: "[")

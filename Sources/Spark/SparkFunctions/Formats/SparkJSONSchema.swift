@@ -4,6 +4,7 @@ internal import SQLValues
 /// Infers a schema from a JSON value by the rules of `schema_of_json`.
 struct SparkJSONSchema {
     let json: ScannedJSON
+    let scanner: LenientJSON
     let primitivesAsString: Bool
     let isCaseSensitive: Bool
 
@@ -27,7 +28,7 @@ struct SparkJSONSchema {
                 types.reduce(.null) { Self.merged($0, $1, isCaseSensitive: isCaseSensitive) })
         case .object:
             let fields = json.parts(of: value).map {
-                let name = json.bytes(json.name(of: $0, in: value))
+                let name = scanner.validText(json.name(of: $0, in: value), in: json)
                 return SQLField(String(decoding: name, as: UTF8.self), type(of: $0))
             }
             return .row(Self.sorted(fields))

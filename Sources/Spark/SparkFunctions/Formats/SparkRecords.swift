@@ -188,7 +188,8 @@ package final class SparkJSONInference {
 
         var found = scanner.scan(record).map {
             SparkJSONSchema(
-                json: $0, primitivesAsString: primitivesAsString, isCaseSensitive: isCaseSensitive
+                json: $0, scanner: scanner, primitivesAsString: primitivesAsString,
+                isCaseSensitive: isCaseSensitive
             ).type(of: 0)
         }
         if case .array(let element) = found { found = element }

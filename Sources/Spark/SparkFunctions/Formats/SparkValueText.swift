@@ -21,7 +21,9 @@ final class SparkValueParser {
         guard type.kind != .decimal else {
             let digits = text.filter { $0 != UInt8(ascii: ",") }
             return digits.allSatisfy { $0 > 0x20 }
-                && digits.withUnsafeBufferPointer { type.parse($0, into: column, at: row) }
+                && digits.withUnsafeBufferPointer {
+                    JavaText.withASCIIDigits($0) { type.parse($0, into: column, at: row) }
+                }
         }
         guard let value = time(in: text, as: type) else { return false }
         column.set(row, integer: value)

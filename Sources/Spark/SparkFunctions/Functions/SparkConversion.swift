@@ -270,6 +270,11 @@ struct SparkConversion {
                 call.set(integer: value)
                 return true
             }
+        case .decimal:
+            let parse = site.parser()
+            return { text, call in
+                parse(text, call) || JavaText.withASCIIDigits(text) { parse($0, call) }
+            }
         default: return site.parser()
         }
     }

@@ -66,7 +66,9 @@ extension FunctionFactory {
         let (arena, isStruct) = (Arena(), ScalarType(type).kind == .row)
         let columns = (isStruct ? type.children : [type]).map { Column($0, arena: arena) }
         let targets = columns.enumerated().map { FieldTarget(path: [$0], column: $1) }
-        let decoder = SparkJSONDecoder(type, targets: targets, options: options, zone: frame.zone)
+        let decoder = SparkJSONDecoder(
+            type, targets: targets, options: options, zone: frame.zone,
+            escapesSurrogates: frame.settings.narrowsAsSpark)
         return { [frame] call in
             arena.reset()
             guard try decoder.decode(call.text(0), into: 0) else { return }
@@ -95,7 +97,7 @@ extension FunctionFactory {
             }
             let out = frame.scratch.reset()
             for value in json.parts(of: 0) {
-                out.append(bytes: scanner.validText(json.bytes(json.name(of: value, in: 0))))
+                out.append(bytes: scanner.validText(json.name(of: value, in: 0), in: json))
             }
             try call.set(copying: out.bytes, frame)
         }
@@ -171,10 +173,10 @@ extension FunctionCall {
         let sample = Array(try constantText(0).utf8)
         if sample.allSatisfy({ $0 <= 0x20 }) { return "STRING" }
         let scanner = LenientJSON(options.jsonSyntax)
-        defer { withExtendedLifetime(scanner) {} }
+        defer { withExtendedLifetime((scanner, sample)) {} }
         let schema = sample.withUnsafeBufferPointer(scanner.scan).map {
             SparkJSONSchema(
-                json: $0, primitivesAsString: options.flag("primitivesAsString"),
+                json: $0, scanner: scanner, primitivesAsString: options.flag("primitivesAsString"),
                 isCaseSensitive: settings.isCaseSensitive
             ).text
         }

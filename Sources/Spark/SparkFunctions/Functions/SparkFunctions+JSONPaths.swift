@@ -6,7 +6,7 @@ internal import SQLValues
 // and texts go through `LenientJSON`.
 extension FunctionFactory {
     func jsonAtPath() -> RowFunction {
-        let scanner = LenientJSON(.query)
+        let scanner = LenientJSON(.query, escapesSurrogates: frame.settings.narrowsAsSpark)
         let paths = PatternCache(for: operands[1]) { SparkJSONPath($0) }
         let select = { [frame] (call: RowCall, path: SparkJSONPath?, text: Bytes) throws in
             let out = frame.scratch.reset()
@@ -34,15 +34,17 @@ extension FunctionFactory {
                 try select(call, rest, value)
             } else if let text = span.verbatimText(of: value) {
                 call.set(text: text)
-            } else if let json = scanner.scan(value) {
-                try call.set(copying: scanner.text(of: 0, in: json), frame)
+            } else if let json = scanner.scan(value),
+                let text = scanner.queriedText(of: 0, in: json)
+            {
+                try call.set(copying: text, frame)
             }
         }
     }
 
     /// An array with the text of each named member.
     func jsonTuple() -> RowFunction {
-        let scanner = LenientJSON(.query)
+        let scanner = LenientJSON(.query, escapesSurrogates: frame.settings.narrowsAsSpark)
         let general = lenientTuple(scanner)
         var names: [JSONPath.Step] = []
         for operand in operands.dropFirst() {
@@ -63,7 +65,8 @@ extension FunctionFactory {
                 if let value = spans[index].part(of: call.text(0)), !value.isJSONNull {
                     text =
                         spans[index].verbatimText(of: value)
-                        ?? scanner.scan(value).map { scanner.text(of: 0, in: $0) }
+                        ?? scanner.scan(value).flatMap { scanner.queriedText(of: 0, in: $0) }
+                    guard text != nil else { return try general(call) }
                 }
                 if let text { out.append(bytes: text) } else { out.appendNull() }
             }
@@ -76,6 +79,7 @@ extension FunctionFactory {
         return { [frame] call in
             let json = call.isNull(0) ? nil : scanner.scan(call.text(0))
             let out = frame.scratch.reset()
+            var isWritable = true
             for index in 1..<count {
                 var found: Bytes?
                 if let json, json.entries[0].kind == .object, !call.isNull(index) {
@@ -83,10 +87,16 @@ extension FunctionFactory {
                     where json.entries[value].kind != .null
                         && json.bytes(json.name(of: value, in: 0)).elementsEqual(call.text(index))
                     {
-                        found = scanner.text(of: value, in: json)
+                        found = scanner.queriedText(of: value, in: json)
+                        isWritable = isWritable && found != nil
                     }
                 }
                 if let found { out.append(bytes: found) } else { out.appendNull() }
+            }
+
+            if !isWritable {
+                out.reset()
+                for _ in 1..<count { out.appendNull() }
             }
             try call.set(copying: out.bytes, frame)
         }

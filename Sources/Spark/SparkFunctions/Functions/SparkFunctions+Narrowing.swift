@@ -6,6 +6,7 @@ internal import SQLValues
 extension BoundExpression {
     private static let narrowingNames: Set = [
         "NEXT_DAY", "SPLIT", "STR_TO_MAP", "REGEXP_REPLACE", "REGEXP_COUNT", "REGEXP_EXTRACT_ALL",
+        "FROM_JSON", "JSON_TUPLE", "SPARK GET_JSON_OBJECT",
     ]
 
     /// Whether `QuerySettings.narrowsAsSpark` can change its value.

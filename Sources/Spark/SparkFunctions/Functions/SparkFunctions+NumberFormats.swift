@@ -66,7 +66,11 @@ extension SparkFunctions {
     private static let textNumber = FallibleKernel("TO_NUMBER") { site in
         let cache = PatternCache(for: site.operands[1]) { try NumberFormat($0.decoded) }
         return { call in
-            guard let value = try cache.compiled(call.text(1)).parse(call.text(0)) else {
+            let format = try cache.compiled(call.text(1))
+            guard
+                let value = JavaText.withASCIIDigits(
+                    call.text(0), replacesSpaces: true, format.parse)
+            else {
                 throw DataError(
                     "[INVALID_FORMAT.MISMATCH_INPUT] the text \(call.text(0).excerpt) does not "
                         + "match the format \(call.text(1).excerpt); use try_to_number to get NULL")

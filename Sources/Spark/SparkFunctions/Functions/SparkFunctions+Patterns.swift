@@ -4,9 +4,21 @@ internal import SQLValues
 
 // LIKE and regular expressions. An invalid pattern is an error.
 extension SparkFunctions {
+    private static let lowerCase = Kernel("LOWER", traits: .neverFails) { lowering($0) }
+
     static let patterns: [ScalarFunction] = [
         .spark("LIKE", of: [.string, .string, .string], defaults: [.text("\\")], sameAs: "LIKE"),
-        .spark("ILIKE", of: [.string, .string, .string], defaults: [.text("\\")], sameAs: "ILIKE"),
+        .spark("ILIKE") { call throws(ScriptError) in
+            var operands = try call.converted([.string, .string, .string], defaults: [.text("\\")])
+            for index in operands.indices {
+                if let text = operands[index].literalValue?.stringValue {
+                    operands[index] = .text(lowercased(text))
+                } else if index < 2 {
+                    operands[index] = lowerCase.call([operands[index]], .string)
+                }
+            }
+            return try flink("LIKE", operands)
+        },
         matching(["RLIKE", "REGEXP", "REGEXP_LIKE"], gives: .boolean) { _, compiled in
             { call in
                 let (text, expression) = try compiled(call)

@@ -113,10 +113,8 @@ extension SparkFunctions {
     ]
 
     private static let edits: [ScalarFunction] = [
-        .spark("LOWER", "LCASE", of: [.string], gives: .string, traits: .neverFails) { site in
-            site.mappingBytes(LetterCase.lower.write) { [frame = site.frame] call in
-                try call.set(string: lowercased(call.text(0).decoded), frame)
-            }
+        .spark("LOWER", "LCASE", of: [.string], gives: .string, traits: .neverFails) {
+            lowering($0)
         },
         .spark(
             "REPLACE", of: [.string, .string, .string], defaults: [.text("")], gives: .string
@@ -127,12 +125,9 @@ extension SparkFunctions {
         .spark("INITCAP", of: [.string], gives: .string) { site in
             let general = site.building { call, output in
                 var isStart = true
-                for scalar in lowercased(call.text(0).decoded).unicodeScalars {
-                    if isStart {
-                        output.append(text: scalar.properties.titlecaseMapping)
-                    } else {
-                        output.append(scalar: scalar)
-                    }
+                for scalar in withFinalSigmas(call.text(0).decoded) {
+                    let letter = scalar.properties
+                    output.append(text: isStart ? letter.titlecaseMapping : letter.lowercaseMapping)
                     isStart = scalar == " "
                 }
             }
@@ -279,10 +274,14 @@ extension SparkFunctions {
     }
 
     /// A sigma at the end of a word has its own form.
-    private static func lowercased(_ text: String) -> String {
+    static func lowercased(_ text: String) -> String {
         // The capital sigma starts with this byte.
         guard text.utf8.contains(0xCE) else { return text.lowercased() }
+        return String(String.UnicodeScalarView(withFinalSigmas(text))).lowercased()
+    }
 
+    /// Replaces each capital sigma that ends a word with the small final sigma.
+    private static func withFinalSigmas(_ text: String) -> [Unicode.Scalar] {
         var scalars = Array(text.unicodeScalars)
         for index in scalars.indices where scalars[index] == "Σ" {
             let before = scalars[..<index].last { !$0.properties.isCaseIgnorable }
@@ -291,7 +290,13 @@ extension SparkFunctions {
                 scalars[index] = "ς"
             }
         }
-        return String(String.UnicodeScalarView(scalars)).lowercased()
+        return scalars
+    }
+
+    static func lowering(_ site: FunctionFactory) -> RowFunction {
+        site.mappingBytes(LetterCase.lower.write) { [frame = site.frame] call in
+            try call.set(string: lowercased(call.text(0).decoded), frame)
+        }
     }
 
     private static func editDistance(_ left: Bytes, _ right: Bytes) throws -> Int64 {
