@@ -152,6 +152,11 @@ def test_edge_values_match_the_general_decoders(spark, kind, zone):
     assert_same(frame, parsed("", {}), parsed(" x", GENERAL_CSV))
 
 
+def test_a_name_with_half_a_surrogate_pair_keeps_its_values(spark, tmp_path):
+    (tmp_path / "cut.json").write_text(r'{"\ud83d":1,"a":2}')
+    assert [list(row.asDict().items()) for row in spark.read.json(str(tmp_path)).collect()] == [[("a", 2), ("?", 1)]]
+
+
 def test_a_value_can_be_much_larger_than_its_text(spark):
     schema = "array<struct<" + ", ".join(f"f{index}: double" for index in range(200)) + ">>"
     parsed = F.from_json("value", schema)

@@ -54,14 +54,14 @@ enum JavaText {
         }
     }
 
-    /// Appends UTF-16 as UTF-8, with `?` for each unpaired surrogate.
-    static func append(_ units: [UInt16], to out: ValueWriter) {
+    /// Appends UTF-16 as UTF-8, with a substitute for each unpaired surrogate.
+    static func append(_ units: [UInt16], to out: ValueWriter, substitute: Unicode.Scalar) {
         var decoder = UTF16()
         var source = units.makeIterator()
         while true {
             switch decoder.decode(&source) {
             case .scalarValue(let scalar): out.append(scalar: scalar)
-            case .error: out.append(ascii: "?")
+            case .error: out.append(scalar: substitute)
             case .emptyInput: return
             }
         }

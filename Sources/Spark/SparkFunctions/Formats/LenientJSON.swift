@@ -108,10 +108,11 @@ final class LenientJSON {
     }
 
     /// A string or a name. An unpaired surrogate becomes `?`, and invalid UTF-8 becomes U+FFFD.
-    func validText(_ string: Int, in json: ScannedJSON) -> Bytes {
+    func validText(_ string: Int, in json: ScannedJSON, substitute: Unicode.Scalar = "?") -> Bytes {
         guard !json.bytes(string).isWellFormedUTF8 else { return json.bytes(string) }
 
-        JavaText.append(codeUnits(of: string, in: json), to: repaired.reset())
+        JavaText.append(
+            codeUnits(of: string, in: json), to: repaired.reset(), substitute: substitute)
         return repaired.bytes
     }
 

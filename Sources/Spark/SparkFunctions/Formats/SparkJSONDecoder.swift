@@ -173,6 +173,13 @@ final class SparkJSONDecoder {
         var next = 0
         for value in json.parts(of: object) {
             let name = json.name(of: value, in: object)
+            guard json.bytes(name).isWellFormedUTF8 else {
+                for index in indices(ofInferredName: name, in: json, among: fields) {
+                    if !read(start + index, in: json, value: value, row: row) { hasMismatch = true }
+                }
+                continue
+            }
+
             var (index, remaining) = (next, fields.count)
             if remaining > Self.searchedFieldsMax {
                 guard let found = find(name, in: json, among: fields, expected: next) else {
@@ -195,6 +202,17 @@ final class SparkJSONDecoder {
             next = index
         }
         return true
+    }
+
+    /// The fields with the name that inference gives to a name that is not valid Unicode.
+    @inline(never)
+    private func indices(
+        ofInferredName name: Int, in json: ScannedJSON, among fields: UnsafeBufferPointer<JSONField>
+    ) -> [Int] {
+        let text = scanner.validText(name, in: json)
+        return fields.indices.filter {
+            tree.declarations[fields[$0].label].name.utf8.elementsEqual(text)
+        }
     }
 
     @inline(never)

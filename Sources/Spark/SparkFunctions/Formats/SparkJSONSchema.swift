@@ -3,6 +3,9 @@ internal import SQLValues
 
 /// Infers a schema from a JSON value by the rules of `schema_of_json`.
 struct SparkJSONSchema {
+    /// A noncharacter that stands for an unpaired surrogate in a name, and is sorted like one.
+    private static let surrogate: Unicode.Scalar = "\u{10FFFF}"
+
     let json: ScannedJSON
     let scanner: LenientJSON
     let primitivesAsString: Bool
@@ -28,7 +31,8 @@ struct SparkJSONSchema {
                 types.reduce(.null) { Self.merged($0, $1, isCaseSensitive: isCaseSensitive) })
         case .object:
             let fields = json.parts(of: value).map {
-                let name = scanner.validText(json.name(of: $0, in: value), in: json)
+                let name = scanner.validText(
+                    json.name(of: $0, in: value), in: json, substitute: Self.surrogate)
                 return SQLField(String(decoding: name, as: UTF8.self), type(of: $0))
             }
             return .row(Self.sorted(fields))
@@ -79,11 +83,18 @@ struct SparkJSONSchema {
         case .array(let element): return finished(element).map(SQLType.array)
         case .row(let fields):
             let kept = fields.filter { !$0.name.isEmpty }.compactMap { field in
-                finished(field.type).map { SQLField(field.name, $0) }
+                finished(field.type).map { SQLField(finished(name: field.name), $0) }
             }
             return kept.isEmpty ? nil : .row(kept)
         default: return type
         }
+    }
+
+    private static func finished(name: String) -> String {
+        let scalars = name.unicodeScalars.map { (scalar: Unicode.Scalar) -> Unicode.Scalar in
+            scalar == surrogate ? "?" : scalar
+        }
+        return String(String.UnicodeScalarView(scalars))
     }
 
     private static func text(_ type: SQLType) -> String {
