@@ -59,16 +59,4 @@ import Testing
             #expect(refusal().contains("is damaged"))
         }
     }
-
-    @Test func checkpointOfSparkIsRefusedWithItsOffsets() throws {
-        try write("\0v1\n{\"t\":{\"0\":1}}", to: "sources/0/0")
-        for batch in 9...11 {
-            try write(
-                "v1\n{\"batchWatermarkMs\":0}\n{\"t\":{\"1\":3,\"0\":\(batch)}}",
-                to: "offsets/\(batch)")
-        }
-        #expect(refusal().contains(#".option("startingOffsets", '{"t":{"0":1}}')"#))
-        for batch in 9...10 { try write("v1\n{}", to: "commits/\(batch)") }
-        #expect(refusal().contains(#".option("startingOffsets", '{"t":{"1":3,"0":10}}')"#))
-    }
 }

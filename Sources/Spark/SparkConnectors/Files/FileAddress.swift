@@ -31,6 +31,11 @@ struct FileAddress: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Parses a URL in one of Spark's logs.
+    init(encodedURL url: String) throws(SparkError) {
+        try self.init(PercentEncoding.decodedText(url.utf8))
+    }
+
     static var workingDirectory: String { resolved(".") ?? "/" }
 
     /// A local path without symbolic links; nil if it does not exist.
@@ -42,6 +47,9 @@ struct FileAddress: Hashable, Sendable, CustomStringConvertible {
 
     var path: String { "/" + names.joined(separator: "/") }
     var description: String { (bucket ?? "file:") + path }
+
+    /// The URL for one of Spark's logs. It needs no escapes in JSON.
+    var encodedURL: String { (bucket ?? "file://") + PercentEncoding.uri.encoded(path) }
 
     /// The file type on this host, such as `S_IFDIR`; nil if there is no such file.
     var localType: mode_t? {

@@ -214,32 +214,3 @@ final class FileListing {
             partition: directories.map { ($0.column, $0.text) })
     }
 }
-
-/// The log of Spark's own file sink. Its directory can have files that were never committed.
-enum SinkLog {
-    static let directory = "_spark_metadata"
-
-    /// The names of the committed files, which are unique.
-    static func fileNames(in store: any ManagedFileStore) throws -> Set<String> {
-        var (logs, names) = ([FileEntry](), Set<String>())
-        try store.list { path, isDirectory in
-            let parts = path.pathNames
-            return parts.first == directory && (isDirectory || parts.last?.first?.isNumber == true)
-        } visit: {
-            logs.append($0)
-        }
-        for log in logs {
-            let bytes = try store.read(log, at: 0, count: Int(log.size)) ?? []
-            for line in bytes.split(separator: 0x0A).dropFirst() {
-                guard let path = JSONTree(line, depthMax: 8)?["path"]?.text else {
-                    throw SparkError(
-                        .runtime,
-                        "\(log.path) is not a valid log of Spark's file sink; to read all files, "
-                            + "end the path with /*")
-                }
-                names.insert(PercentEncoding.decodedText((path.pathNames.last ?? "").utf8))
-            }
-        }
-        return names
-    }
-}

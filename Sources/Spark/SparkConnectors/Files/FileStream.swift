@@ -7,7 +7,7 @@ internal import SparkWire
 
 /// Reads each file of a table once. The position counts the triggers with files, and `SeenFiles`
 /// keeps their URLs in the checkpoint.
-final class FileStream: StreamSource {
+final class FileStream: SparkFileSource {
     /// `textFileStream` sets this option, to skip the files that exist at its first start.
     static let newFilesOption = "millrace.newfilesonly"
     /// The entry that shows that those files are among the entries.
@@ -46,6 +46,8 @@ final class FileStream: StreamSource {
 
     private static func position(_ offset: Int) -> String { "{\"logOffset\":\(offset)}" }
 
+    func position(_ offset: Int) -> String { Self.position(offset) }
+
     private static func offset(_ position: String) -> Int {
         Int(position.filter { $0.isNumber || $0 == "-" }) ?? -1
     }
@@ -61,6 +63,23 @@ final class FileStream: StreamSource {
             planned.urls = SeenFiles.urls(at: Self.offset(end), in: context.entries)
         }
         return position ?? Self.position(-1)
+    }
+
+    func reads(_ file: SparkSourceFile) throws -> Bool {
+        let address = try FileAddress(encodedURL: file.url)
+        return table.listings.contains { $0.address.withoutGlob.contains(address) }
+    }
+
+    func entries(of files: [SparkSourceFile]) throws -> [String: String] {
+        var seen = SeenFiles([:], options: table.options)
+        let batches = Dictionary(grouping: files, by: \.position)
+        for (position, batch) in batches.sorted(by: { $0.key < $1.key }) {
+            let known = try batch.map { file -> SeenFiles.File in
+                (try FileAddress(encodedURL: file.url).description, file.modified)
+            }
+            seen.add(known, at: position, now: wallMilliseconds())
+        }
+        return seen.changes.compactMapValues { $0 }
     }
 
     func refresh() throws {

@@ -25,6 +25,10 @@ package final class FileStreamSink: BatchSink {
         var committed: StagedBatch?
         var history: OutputHistory?
         var sweptAt: ContinuousClock.Instant?
+        /// As in `SinkContext`.
+        var lastBatchOfSpark: Int64?
+        /// The last batch in Spark's `SinkLog` at the start; nil unless the run continues that log.
+        var lastLoggedID: Int64?
 
         /// A hidden name continues with the batch, the attempt and the file's number. It has no
         /// extension, so a pattern such as `*.parquet` does not match it.
@@ -43,6 +47,7 @@ package final class FileStreamSink: BatchSink {
 
     package var requiresCheckpoint: Bool { true }
     package var needsRepeatedBatches: Bool { false }
+    package var repeatsBatchOfSpark: Bool { true }
     package var interval: Duration? { SinkInterval.files }
     package var description: String { "FileSink[\(target.address)]" }
 
@@ -63,8 +68,15 @@ package final class FileStreamSink: BatchSink {
         }
 
         try store.create()
-        try target.checkAppendable(store)
-        if let batch = run.committed { try finish(batch) }
+        run.lastBatchOfSpark = context.lastBatchOfSpark
+        if run.lastBatchOfSpark == nil { try target.checkAppendable(store) }
+        if let batch = run.committed { try finish(batch, of: run) }
+
+        if let last = run.lastBatchOfSpark, try target.hasSinkLog(store) {
+            let log = try SinkLogWriter(at: target.address, of: target, lastBatchOfSpark: last)
+            try log.check(nextBatchID: run.firstBatchID)
+            run.lastLoggedID = log.lastID
+        }
         _ = try confirmHistory(of: run, in: store, addsFiles: false)
         if run.firstBatchID > 0 { sweep(before: run.firstBatchID, of: run, in: store) }
         self.run.withLock { [run] in $0 = run }
@@ -73,7 +85,10 @@ package final class FileStreamSink: BatchSink {
     package func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws {
         guard let run = run.withLock({ $0 }) else { return }
         let isFirst = batchID == run.firstBatchID
-        guard rows.count > 0 || isFirst else { return }
+        guard rows.count > 0 || isFirst || run.lastLoggedID != nil else { return }
+        // Spark has published this batch, and stopped before its commit.
+        guard batchID > run.lastLoggedID ?? -1 else { return }
+
         let (store, contents) = (try store(at: target.address), try target.contents())
         let stem = "part-\(FileWrite.padded(batchID, 5))-\(run.id)"
         let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
@@ -85,6 +100,7 @@ package final class FileStreamSink: BatchSink {
                     part.partition == 0 ? "" : "-" + FileWrite.padded(Int64(part.partition), 5)
                 return FileWrite.path(of: part, stem: stem + own, contents)
             })
+        if run.lastLoggedID != nil { batch.loggedID = batchID }
         // After the commit, an impossible path would stop every later run too.
         try batch.paths.forEach(store.checkPath)
         batch.historyID = try confirmHistory(of: run, in: store, addsFiles: !parts.isEmpty)
@@ -132,6 +148,8 @@ package final class FileStreamSink: BatchSink {
                     + "another process deleted it or its hidden file; do not delete files named "
                     + "\(run.hiddenPrefix)*")
         }
+        do { try log(batch, of: run, at: target.address) } catch { throw unpublished(error) }
+
         if let last = run.sweptAt, .now < last + Self.sweepInterval { return }
         run.sweptAt = .now
         sweep(before: batchID + 1, of: run, in: store)
@@ -156,14 +174,17 @@ package final class FileStreamSink: BatchSink {
     }
 
     /// Publishes what an earlier run has committed and left hidden.
-    private func finish(_ batch: StagedBatch) throws {
-        guard !batch.paths.isEmpty || !batch.obsolete.isEmpty else { return }
+    private func finish(_ batch: StagedBatch, of run: Run) throws {
+        guard !batch.paths.isEmpty || !batch.obsolete.isEmpty || batch.loggedID != nil else {
+            return
+        }
         let address = try FileAddress(batch.directory)
         do {
             let store = try store(at: address)
             let hidden = Set(try store.names(startingWith: batch.prefix))
             let files = batch.files.filter { hidden.contains($0.name) }
             _ = try batch.publish(files, in: store) { try self.store(at: address) }
+            try log(batch, of: run, at: address)
         } catch {
             guard address != target.address else { throw unpublished(error) }
             // The query's path was edited, and it may have no access to the old one.
@@ -172,6 +193,12 @@ package final class FileStreamSink: BatchSink {
                     + "lacks rows if it has files named \(batch.prefix)*: "
                     + SparkError(running: error).message)
         }
+    }
+
+    private func log(_ batch: StagedBatch, of run: Run, at address: FileAddress) throws {
+        guard let id = batch.loggedID, let last = run.lastBatchOfSpark else { return }
+        try SinkLogWriter(at: address, of: target, lastBatchOfSpark: last).append(
+            batch.paths, batchID: id)
     }
 
     /// Removes the hidden files of attempts that have not committed.

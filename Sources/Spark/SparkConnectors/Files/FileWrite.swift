@@ -96,15 +96,19 @@ package struct FileWrite: Sendable {
 
     /// Refuses to add files that Spark would not read.
     func checkAppendable(_ store: any ManagedFileStore) throws {
+        guard try hasSinkLog(store) else { return }
+        throw SparkError.unsupported(
+            "adding files to \(address), where the log \(SinkLog.directory) of Spark's file sink "
+                + "would hide them", instead: "write to another directory")
+    }
+
+    func hasSinkLog(_ store: any ManagedFileStore) throws -> Bool {
         var hasLog = false
         _ = try paths(in: store) { path, _ in
             hasLog = hasLog || path == SinkLog.directory
             return false
         }
-        guard hasLog else { return }
-        throw SparkError.unsupported(
-            "adding files to \(address), where the log \(SinkLog.directory) of Spark's file sink "
-                + "would hide them", instead: "write to another directory")
+        return hasLog
     }
 
     /// The files in the directory, which may not exist.

@@ -13,6 +13,8 @@ internal import SparkRuntime
 /// higher `maxFileAge` reads no file again. Entries without a time, which releases before 0.4.0
 /// wrote, are kept.
 struct SeenFiles {
+    typealias File = (url: String, modified: Int64?)
+
     private struct Entry {
         let key: String
         let value: String
@@ -100,7 +102,11 @@ struct SeenFiles {
     /// Adds the files of a trigger. All earlier triggers must be committed.
     /// - Parameter now: A file from the future must not make all others too old.
     mutating func add(_ files: [ListedFile], at position: Int, now: Int64) {
-        let times = files.compactMap(\.entry.modified)
+        add(files.map { file -> File in (file.url, file.entry.modified) }, at: position, now: now)
+    }
+
+    mutating func add(_ files: [File], at position: Int, now: Int64) {
+        let times = files.compactMap(\.modified)
         // By default, a stream that still receives old files, as in a backfill, skips none.
         let isAgeing =
             !hasDefaultAge
@@ -113,7 +119,7 @@ struct SeenFiles {
             let entry = Entry(
                 key: "\(position).\(first / Self.urlsPerEntry)",
                 value: part.map(\.url).joined(separator: "\0"),
-                newest: part.map { $0.entry.modified ?? .max }.max() ?? .max)
+                newest: part.map { $0.modified ?? .max }.max() ?? .max)
             urls.formUnion(part.map(\.url))
             changes[entry.key] = entry.value
             changes[entry.key + Self.timeSuffix] = String(entry.newest)

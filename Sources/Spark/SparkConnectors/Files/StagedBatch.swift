@@ -27,6 +27,8 @@ struct StagedBatch: Codable, Sendable, StatusRecord {
     var historyID: String?
     /// Set by a transactional `ConnectorSink`. Releases before 0.5.0 do not store it.
     var written: WrittenBatches?
+    /// The batch's id, if `SinkLogWriter` must log it. Releases before 0.5.0 do not store it.
+    var loggedID: Int64?
 
     var files: [(name: String, path: String)] {
         paths.enumerated().map { ("\(prefix)\($0)", $1) }

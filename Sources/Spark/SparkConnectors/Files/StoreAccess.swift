@@ -1,4 +1,5 @@
-internal import MillraceConnectors
+internal import Glibc
+package import MillraceConnectors
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLPython
@@ -67,5 +68,15 @@ struct StoreAccess: Hashable, Sendable {
             throw SparkError(.runtime, "\(address) is not a directory or a bucket")
         }
         return store
+    }
+}
+
+extension FileSession {
+    /// Opens a path or a URL; nil for a local directory that does not exist.
+    package func directory(at text: String) throws -> (any ManagedFileStore)? {
+        let access = StoreAccess(options: [:], in: self)
+        let address = try access.address(of: text) { _ in }
+        guard address.bucket != nil || address.localType == S_IFDIR else { return nil }
+        return try access.store(at: address, warn: warn)
     }
 }

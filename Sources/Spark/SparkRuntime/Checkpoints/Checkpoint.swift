@@ -30,6 +30,8 @@ final class Checkpoint {
     /// The log as the last run or `save` left it.
     private(set) var storedLog = TriggerLog()
     private(set) var sinkNote = SinkNote()
+    /// Whether `readLog` has found no earlier run.
+    private(set) var isNew = false
     let location: CheckpointLocation
     private let topics: QueryTopics
     let client: TopicClient
@@ -91,6 +93,7 @@ final class Checkpoint {
                 throw Self.lost("topic \(topics.triggers) is empty", location)
             }
             try prepareStateTopic(exists: false)
+            isNew = true
             return
         }
 
@@ -112,6 +115,14 @@ final class Checkpoint {
                 "the query has changed since its checkpoint \(location.name); "
                     + next.changes.joined(separator: "; "))
         }
+    }
+
+    /// Starts a new checkpoint at Spark's position. `claim(with:)` stores all of it at once.
+    func takeOver(_ takeover: SparkTakeover, log: TriggerLog) {
+        claim.sparkOrigin = takeover.origin
+        storedLog = log
+        storedEntries = takeover.entries
+        add(takeover.entries.map { ($0.key, $0.value) })
     }
 
     static func checkVersion(of json: [UInt8], in place: String) throws(SparkError) {
@@ -266,9 +277,11 @@ final class Checkpoint {
         let partitions = statePartitions
         let stamped = stamps?.stamp(partitions, batchID: log.batchID, log: logPartition) ?? []
         let own =
-            stamped + [record(Self.claimKey, try claim.json), record(Self.logKey, try log.json)]
+            stamped + newEntries + [
+                record(Self.claimKey, try claim.json), record(Self.logKey, try log.json),
+            ]
         let offsets = try commit(partitions.map { .changelogMarker(in: $0) } + own)
-        storedLog = log
+        (storedLog, newEntries) = (log, [])
         try location.bind(
             cluster: clusterID, topicID: client.topicID(of: topics.triggers),
             servers: client.route.programServers)

@@ -48,7 +48,7 @@ struct CheckpointLocation {
     init(hashing text: String, prefix: String) {
         var url = text[...]
         while url.last == "/" { url.removeLast() }
-        name = String(url.replacing(/\/\/[^\/]*@/, with: "//", maxReplacements: 1))
+        name = Self.displayName(String(url))
         directory = nil
         let digest = SHA256Digest.of(Array(url.utf8))
         let words = [digest.prefix(16), digest.suffix(16)].map { UInt64($0, radix: 16) ?? 0 }
@@ -75,7 +75,6 @@ struct CheckpointLocation {
             self = Self(name: path, file: existing)
             return
         }
-        if let refusal = SparkCheckpoint(directory: path).refusal { throw refusal }
         let new = CheckpointFile(
             name: prefix, query: Uuid.random().low.paddedHexText, id: Uuid.random().standardText)
         try Self.write(new, in: path, replaces: false)
@@ -97,6 +96,11 @@ struct CheckpointLocation {
             ? "use a new checkpointLocation, or stop the program and run "
                 + "`millrace job delete \(topics.job)`"
             : "use a new checkpointLocation, or delete \(name)"
+    }
+
+    /// A path or a URL without its password.
+    static func displayName(_ text: String) -> String {
+        text.replacing(/\/\/[^\/]*@/, with: "//", maxReplacements: 1)
     }
 
     static func topicPrefix(_ program: String) -> String {

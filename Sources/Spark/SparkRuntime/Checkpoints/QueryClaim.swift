@@ -30,6 +30,8 @@ struct QueryClaim: StatusRecord, Equatable {
     var watermarkStreams: [Int]?
     /// Stays nil in a checkpoint that such a version has created. See `MySQLTimeRule`.
     var hasDriverTimes: Bool?
+    /// Set if the query has taken over a checkpoint of Apache Spark.
+    var sparkOrigin: SparkOrigin?
 
     /// How a plan continues from stored state.
     struct Continuation {
@@ -65,6 +67,7 @@ struct QueryClaim: StatusRecord, Equatable {
         next.stateTopicID = stateTopicID
         next.generation = generation
         next.hasDriverTimes = hasDriverTimes
+        next.sparkOrigin = sparkOrigin
         next.formerPlan = next.manifest.plan == manifest.plan ? formerPlan : manifest.plan
         let isRollback = next.manifest.plan == formerPlan
 

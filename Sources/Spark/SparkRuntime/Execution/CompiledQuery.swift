@@ -1,3 +1,4 @@
+internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLEngine
@@ -22,6 +23,7 @@ struct CompiledQuery {
     let provenance: QueryProvenance?
 
     var isANSI: Bool { query.settings.isANSI }
+    var stateKinds: [String] { Manifest(plan).states.map(\.kind) }
 
     /// - Parameters:
     ///   - isPlanned: Whether the relation is a result of the planner.

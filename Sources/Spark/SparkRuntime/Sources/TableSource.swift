@@ -108,6 +108,8 @@ package protocol BatchSink: AnyObject, Sendable {
     /// Whether a restart must repeat an unfinished write with the same id and rows. That costs a
     /// second transaction for each trigger.
     var needsRepeatedBatches: Bool { get }
+    /// Whether the sink can finish a batch that Apache Spark may have written.
+    var repeatsBatchOfSpark: Bool { get }
     /// How long a query without a trigger collects rows between two writes; nil if it does not.
     var interval: Duration? { get }
     func open(_ context: SinkContext) throws
@@ -124,6 +126,7 @@ package protocol BatchSink: AnyObject, Sendable {
 extension BatchSink {
     package var requiresCheckpoint: Bool { false }
     package var needsRepeatedBatches: Bool { true }
+    package var repeatsBatchOfSpark: Bool { false }
     package var interval: Duration? { nil }
     package func commitNote() throws -> [UInt8]? { nil }
     package func didCommit(batchID: Int64) throws {}
@@ -142,6 +145,8 @@ package struct SinkContext: Sendable {
     package var checkpointID: String?
     /// The last `BatchSink.commitNote` that the checkpoint has committed.
     package var commitNote: [UInt8]?
+    /// The last batch that Apache Spark has planned, if the query has taken over its checkpoint.
+    package var lastBatchOfSpark: Int64?
     /// Whether the query is stopping.
     package var isCancelled: @Sendable () -> Bool = { false }
     package var warn: @Sendable (String) -> Void = { _ in }

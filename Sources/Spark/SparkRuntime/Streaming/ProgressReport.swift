@@ -37,7 +37,7 @@ enum JSONText {
 
 /// What identifies a query in its reports.
 struct QueryIdentity: Sendable {
-    let id: String
+    var id: String
     let runID = Uuid.random().standardText
     let name: String?
 

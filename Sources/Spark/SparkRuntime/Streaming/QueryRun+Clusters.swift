@@ -30,6 +30,8 @@ extension QueryRun {
                 query: QueryOwner(compiled, options, sink: output.description), client: client)
         }
         guard let text else { return nil }
+
+        try checkTakeover(of: text, by: compiled, options, output)
         return try CheckpointLocation(text, name: cluster.name)
     }
 

@@ -104,6 +104,10 @@ extension QueryRun {
             client.cluster.job?.lanes != nil || compiled.query.settings.resources.lanes != nil
         try checkpoint.readLog(
             to: machine.logEnd, for: compiled, settings: settings, rescales: rescales)
+        if let takeover, checkpoint.isNew {
+            checkpoint.takeOver(takeover, log: try takeover.log(of: compiled, client: client))
+        }
+        if let origin = checkpoint.claim.sparkOrigin { identity.id = origin.id }
         log = checkpoint.storedLog
         lanes = checkpoint.lanes
         if checkpoint.claim.hasDriverTimes == nil { MySQLTimeRule.add(run: identity.runID) }
@@ -133,7 +137,9 @@ extension QueryRun {
             SinkContext(
                 queryID: identity.id, hasCheckpoint: checkpoint != nil, nextBatchID: log.batchID,
                 checkpointID: location.map { client.topicID(of: $0.topics.triggers) ?? $0.id },
-                commitNote: checkpoint?.sinkNote.bytes, isCancelled: client.isCancelled,
+                commitNote: checkpoint?.sinkNote.bytes,
+                lastBatchOfSpark: checkpoint?.claim.sparkOrigin?.lastPlanned,
+                isCancelled: client.isCancelled,
                 warn: { [cluster = client.cluster] in cluster.warn($0) }))
     }
 

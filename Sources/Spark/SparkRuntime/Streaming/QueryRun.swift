@@ -32,7 +32,7 @@ final class QueryRun {
     static let commitGrace = Duration.seconds(10)
     private static let flushedBacklogTime = Duration.seconds(2)
 
-    let identity: QueryIdentity
+    var identity: QueryIdentity
     let settings: StreamingSettings
     let location: CheckpointLocation?
     let embeddedLog: EmbeddedLog?
@@ -48,6 +48,8 @@ final class QueryRun {
     let watches: [SourceWatch]
     private let environment: QueryEnvironment
     var checkpoint: Checkpoint?
+    /// Set only during `open`.
+    var takeover: SparkTakeover?
     var log = TriggerLog()
     var lanes: Int32
     lazy var machine = CommitMachine(
@@ -156,6 +158,10 @@ final class QueryRun {
     /// Describes how the query would continue from its checkpoint, and changes nothing.
     func check() throws -> String {
         guard let location else { return "has no checkpoint" }
+        if let takeover = try findTakeover() {
+            return "takes over Spark's checkpoint at batch \(takeover.origin.lastCommitted + 1)"
+        }
+
         let result = try Checkpoint.check(
             compiled, layout: output.context?.options.layout ?? [], at: location,
             settings: settings, client: client)
@@ -167,10 +173,17 @@ final class QueryRun {
 
     /// Takes over the checkpoint and fixes the starting offsets.
     func open() throws {
+        takeover = try findTakeover()
         try output.dashboard?.prepare()
         try output.kafka?.prepare()
         try execute(.open)
         state.update { $0.rows = log.rows }
+
+        guard takeover.take() != nil else { return }
+        client.cluster.notice(
+            "query \(identity.id) has taken over Spark's checkpoint, and continues with batch "
+                + "\(log.batchID)"
+        )
     }
 
     /// Closes the sources and the sink other than Kafka.

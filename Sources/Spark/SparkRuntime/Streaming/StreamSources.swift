@@ -3,6 +3,10 @@ internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import SparkWire
 
+extension PositionLog {
+    static func newID() -> String { UInt64.random(in: 0 ... .max).paddedHexText + "/" }
+}
+
 /// Finds out how far the sources of a streaming query can be read.
 final class StreamSources {
     /// A new leader can report old metadata for a moment, so a loss is confirmed first.
@@ -124,7 +128,7 @@ final class StreamSources {
         let entries = checkpoint?.takeEntries() ?? [:]
         let known = log.positions(named: others.map(\.source.name))
         log.positions = try zip(others.map(\.source), known).map { source, stored in
-            let id = stored?.id ?? UInt64.random(in: 0 ... .max).paddedHexText + "/"
+            let id = stored?.id ?? PositionLog.newID()
             var context = SourceContext(plannedEnd: stored?.planned, entries: [:], wake: wake)
             for (key, value) in entries where key.hasPrefix(id) {
                 context.entries[String(key.dropFirst(id.count))] = value

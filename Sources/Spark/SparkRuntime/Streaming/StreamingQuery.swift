@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+package import MillraceConnectors
 internal import MillraceStreamCore
 package import SQLEngine
 internal import SQLRuntime
@@ -61,18 +62,31 @@ package final class StreamingQuery: Sendable {
 
     /// What `writeStream` and the session set.
     package struct Options: Sendable {
+        /// The writer's option for `sparkCheckpoint`, and its value that skips the search.
+        package static let sparkCheckpointKey = "millrace.sparkCheckpoint"
+        static let noSparkCheckpoint = "none"
+
         package var sink: Sink
         package var name: String?
         package var trigger = Trigger.paced
         package var checkpointLocation: String?
         /// `spark.sql.streaming.checkpointLocation`.
         package var checkpointRoot: String?
+        /// Where Spark's checkpoint is, if not at the query's own location.
+        package var sparkCheckpoint: String?
+        /// Opens a path or a URL. It returns nil for a local directory that does not exist.
+        package var openDirectory: @Sendable (String) throws -> (any ManagedFileStore)? = { _ in nil
+        }
         /// The session's settings, of which those under `spark.sql.streaming.` are used.
         package var configuration: [String: String] = [:]
         /// Whether the sink can continue from a checkpoint that has triggers.
         package var recovers = true
         /// The analysis that the relation comes from, if executors could run it.
         package var origin: PlanOrigin?
+        /// The location that Spark would use in every run.
+        var checkpointText: String? {
+            checkpointLocation ?? checkpointRoot.flatMap { root in name.map { "\(root)/\($0)" } }
+        }
         /// Returns the relation that gives the current rows of a join's static side.
         package var staticSide:
             @Sendable (Relation, _ isCancelled: @escaping @Sendable () -> Bool) throws -> Relation =

@@ -236,6 +236,20 @@ struct TriggerLog: Codable, Equatable, Sendable {
     }
 }
 
+extension TriggerLog {
+    /// The log of a query whose earlier triggers have run elsewhere. It has no sources yet.
+    init(
+        continuing batchID: Int64, timestamp: Int64, isPlanned: Bool, watermark: Int64,
+        lateWatermark: Int64
+    ) {
+        self.batchID = batchID
+        self.timestamp = timestamp
+        self.isPlanned = isPlanned
+        self.watermark = watermark
+        self.lateWatermark = lateWatermark
+    }
+}
+
 /// Applies a source's options `maxOffsetsPerTrigger` and `minOffsetsPerTrigger`.
 struct ReadLimit {
     var maximum: Int64?

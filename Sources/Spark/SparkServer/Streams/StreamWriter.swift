@@ -39,12 +39,16 @@ struct StreamWriter {
     private let trigger: StreamingQuery.Trigger
     /// With keys in lower case.
     private let options: [String: String]
+    private let sparkCheckpoint: String?
 
     init(
         _ message: ProtoMessage<Proto.WriteStreamOperationStart>, session: Session
     ) throws(SparkError) {
         (self.message, self.session) = (message, session)
-        options = try message.options(.options)
+        var all: [String: String] = try message.options(.options)
+        sparkCheckpoint = all.removeValue(
+            forKey: StreamingQuery.Options.sparkCheckpointKey.lowercased())
+        options = all
         name = [message.string(.queryName), options["queryname"]].compactMap { $0 }.first {
             !$0.isEmpty
         }
@@ -185,6 +189,9 @@ struct StreamWriter {
         var choices = StreamingQuery.Options(sink: try sink(settings: settings, table: table))
         (choices.name, choices.trigger) = (name, trigger)
         choices.checkpointLocation = options["checkpointlocation"]
+        choices.sparkCheckpoint = sparkCheckpoint
+        choices.openDirectory = { [files = session.data.fileSession] in try files.directory(at: $0)
+        }
         choices.checkpointRoot = session.setting("spark.sql.streaming.checkpointLocation")
         (choices.configuration, choices.origin) = (session.configuration, session.origin(of: frame))
         choices.recovers = context?.options.resumes ?? (format != .memory || mode == .complete)
