@@ -9,7 +9,8 @@ enum SinkLog {
 
     /// The names of the committed files, which are unique.
     static func fileNames(in store: any ManagedFileStore) throws -> Set<String> {
-        var (logs, names) = ([FileEntry](), Set<String>())
+        var logs: [FileEntry] = []
+        var names: Set<String> = []
         try store.list { path, isDirectory in
             let parts = path.pathNames
             return parts.first == directory && (isDirectory || parts.last?.first?.isNumber == true)
@@ -51,7 +52,8 @@ struct SinkLogWriter {
     private let logs: [Log]
 
     init(at address: FileAddress, of target: FileWrite, lastBatchOfSpark: Int64) throws {
-        (self.address, self.lastBatchOfSpark) = (address, lastBatchOfSpark)
+        self.address = address
+        self.lastBatchOfSpark = lastBatchOfSpark
         output = try target.store(at: address)
         store = try target.store(at: address.replacing(names: address.names + [SinkLog.directory]))
         let setting = target.session.configuration[Self.intervalKey]

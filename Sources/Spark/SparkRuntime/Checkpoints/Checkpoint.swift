@@ -281,7 +281,8 @@ final class Checkpoint {
                 record(Self.claimKey, try claim.json), record(Self.logKey, try log.json),
             ]
         let offsets = try commit(partitions.map { .changelogMarker(in: $0) } + own)
-        (storedLog, newEntries) = (log, [])
+        storedLog = log
+        newEntries = []
         try location.bind(
             cluster: clusterID, topicID: client.topicID(of: topics.triggers),
             servers: client.route.programServers)

@@ -44,7 +44,8 @@ struct SparkCheckpoint {
 
     /// - Returns: nil if Spark has planned nothing in the directory.
     init?(in store: any ManagedFileStore, name: String) throws {
-        (self.store, self.name) = (store, name)
+        self.store = store
+        self.name = name
 
         var hasState = false
         var files: [String: FileEntry] = [:]
@@ -60,7 +61,8 @@ struct SparkCheckpoint {
         }
 
         guard files.keys.contains(where: { $0 != "metadata" }) else { return nil }
-        (self.hasState, self.files) = (hasState, files)
+        self.hasState = hasState
+        self.files = files
     }
 
     var lastPlanned: Int64? { numbers(in: "offsets").last }
