@@ -46,7 +46,8 @@ private final class ValueCounter {
     }
 
     private static func walk(_ values: Bytes) -> Int64 {
-        var (reader, count) = (ValueReader(values), Int64(0))
+        var reader = ValueReader(values)
+        var count: Int64 = 0
         while !reader.isAtEnd {
             reader.skip()
             count += 1
