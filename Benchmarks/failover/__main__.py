@@ -10,8 +10,9 @@ The default client, common/probe.c, sends one record at a time to each partition
 requests metadata every 10 ms while a partition has no leader. The kafka-python and librdkafka
 clients (client_probe.py) use their own backoff.
 
-The reported gap is the longest time between two acknowledgements on any one partition. A paused
-node is also measured with Kafka's default timeouts, as a baseline.
+The reported gap is the longest time between two acknowledgements on any one partition. Its baseline
+is the gap in the second before the fault. The default client also measures a paused node with
+Kafka's default timeouts.
 
 With --minutes, no node fails. All cores are kept busy and the disk is slowed, and the run fails if
 a broker is fenced or the controller changes.
@@ -97,7 +98,7 @@ def try_fault(fault, victim, cluster, probe, options):
     # Leaders go back to where they were first.
     time.sleep(options.rest)
     probe.mark()
-    time.sleep(0.2)
+    time.sleep(1)
     before = max(probe.tell()["gap_ms"])
     cluster.local(fault, victim)
     # Frozen: until the session has ended. Libraries have back-offs and time-outs of their own besides, and come to them twice.
@@ -148,19 +149,21 @@ def measure(options: argparse.Namespace) -> None:
             print(f"{len(failovers)} false failovers in {options.minutes:g} minutes; {seen['acks']:,} acknowledgements, "
                   f"longest gap {max(seen['gap_ms']):.0f} ms, errors {seen['errors']}")
             sys.exit("\n".join(failovers) or None)
-        print("| fault | gap ms: median, max | gap ms: active controller failed | errors |\n"
-              "| --- | --- | --- | --- |")
+        print("| fault | gap ms: median, max | gap ms before the fault: median | gap ms: active controller failed | errors |\n"
+              "| --- | --- | --- | --- | --- |")
         for fault in options.faults.split(","):
             gaps, controllers, errors = [], [], {}
+            baselines: list[float] = []
             for turn in range(options.times):
                 controller, victim = cluster.controller(), cluster.nodes[turn % 3]["id"]
                 seen = try_fault(fault, victim, cluster, probe, options)
                 (controllers if victim == controller else gaps).append(seen["gap_ms"])
+                baselines.append(seen["before_ms"])
                 for code, count in seen["errors"].items():
                     errors[code] = errors.get(code, 0) + count
                 print(f"{fault} {victim}{' (controller)' if victim == controller else ''}: {seen}", file=sys.stderr)
             everything = gaps + controllers
-            print(f"| {fault} | {statistics.median(everything):.0f}, {max(everything):.0f} "
+            print(f"| {fault} | {statistics.median(everything):.0f}, {max(everything):.0f} | {statistics.median(baselines):.0f} "
                   f"| {', '.join(f'{gap:.0f}' for gap in controllers)} | {errors} |", flush=True)
     finally:
         probe.end()
