@@ -46,6 +46,33 @@ def test_a_creation_is_committed_only_as_version_0(tmp_path, monkeypatch):
     assert len(list(tmp_path.glob("*.parquet"))) == 1
 
 
+OTHER_WRITES = {
+    "append": lambda table: deltalake.write_deltalake(table, pyarrow.table({"id": [3]}), mode="append"),
+    "overwrite": lambda table: deltalake.write_deltalake(table, pyarrow.table({"id": [3]}), mode="overwrite"),
+    "delete": lambda table: table.delete("id = 1"),
+    "compact": lambda table: table.optimize.compact(),
+}
+
+
+@pytest.mark.parametrize("operation", OTHER_WRITES)
+def test_a_batch_in_complete_mode_replaces_a_concurrent_commit(tmp_path, monkeypatch, operation):
+    rows = pyarrow.record_batch({"id": [9]})
+
+    def link_second(source, target):
+        monkeypatch.undo()
+        OTHER_WRITES[operation](deltalake.DeltaTable(tmp_path))
+        os.link(source, target)
+
+    write(tmp_path, {"id": [1]})
+    write(tmp_path, {"id": [2]})
+    store = DeltaStore(Options("delta", {"path": str(tmp_path)}), Context("delta", mode="complete"))
+    monkeypatch.setattr(os, "link", link_second)
+    store.streamWriter(from_arrow_schema(rows.schema), True).write(iter([rows]), Step("query", 0, 1))
+
+    assert stored(tmp_path) == [(9,)]
+    assert deltalake.DeltaTable(tmp_path).version() == 3
+
+
 @pytest.mark.parametrize("call", ["fsync", "link", "mkdir"])
 def test_a_full_disk_at_any_step_leaves_only_committed_files(tmp_path, monkeypatch, call):
     original = getattr(os, call)

@@ -67,6 +67,8 @@ class Transaction:
     scope: Scope | None = None
     # Whether appended rows also conflict, because they may not fit the new layout.
     is_exclusive: bool = False
+    # Whether it removes every file of the version before its own, so that no change of rows conflicts.
+    replaces_latest: bool = False
     # An application's id and version.
     identifier: tuple[str, int] | None = None
     # Streams have expiry.py instead.
@@ -206,8 +208,11 @@ class Transaction:
                 raise self.conflict("DELTA_METADATA_CHANGED", "changed the schema or the properties of")
             check_writable(latest)
 
-            for version in range(checked + 1, latest.version + 1) if self.removed or self.scope or self.is_exclusive else []:
-                self.check_commit(latest, version)
+            if self.replaces_latest and latest.version > checked:
+                self.replace_files_of(latest)
+            elif self.removed or self.scope or self.is_exclusive:
+                for version in range(checked + 1, latest.version + 1):
+                    self.check_commit(latest, version)
             checked = latest.version
 
             if self.create(checked + 1, self.content(latest)):
@@ -215,6 +220,12 @@ class Transaction:
                 return
 
         raise self.conflict("DELTA_CONCURRENT_WRITE", "repeatedly changed")
+
+    def replace_files_of(self, latest: Log) -> None:
+        self.base = latest
+        self.removed = latest.files()
+        if self.removed:
+            self.check_removals(latest)
 
     def maintain_log(self, previous: Log) -> None:
         previous.checkpoint_if_due(previous.version + 1)

@@ -232,6 +232,7 @@ class DeltaWriter(StoreWriter):
         commit.removed = files
         commit.overrides_compactions = not commit.changes_data
         commit.scope = bool
+        commit.replaces_latest = self.choices.is_stream
         if not (log := commit.base):
             return
 
