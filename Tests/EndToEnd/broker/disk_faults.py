@@ -14,6 +14,7 @@ from kafka.admin import NewTopic
 from kafka.errors import KafkaStorageError
 
 from harness.faulty import FaultyNode, arguments
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 
 kind = sys.argv.pop()
 
@@ -114,7 +115,7 @@ def broken(node):
 
 def read(node, topic, count):
     consumer = KafkaConsumer(
-        topic, bootstrap_servers=node.bootstrap, auto_offset_reset="earliest", consumer_timeout_ms=10_000)
+        topic, bootstrap_servers=node.bootstrap, auto_offset_reset="earliest", consumer_timeout_ms=10_000, **WITHOUT_GROUP)
     found = []
     while len(found) < count:
         try:

@@ -12,6 +12,8 @@ import subprocess
 from kafka import KafkaConsumer, KafkaProducer
 from kafka.errors import KafkaStorageError
 
+from harness.kafka_python_workarounds import WITHOUT_GROUP
+
 
 def main():
     parser = argparse.ArgumentParser()
@@ -83,7 +85,7 @@ def wait_for_line(log):
 def compare(bootstrap, acknowledged):
     consumer = KafkaConsumer(
         "full", bootstrap_servers=bootstrap, auto_offset_reset="earliest",
-        consumer_timeout_ms=10_000,
+        consumer_timeout_ms=10_000, **WITHOUT_GROUP,
     )
     found = []
     while len(found) < len(acknowledged):

@@ -113,6 +113,34 @@ def test_recipe_continues_the_iteration_after_a_failed_poll(cluster, monkeypatch
     assert kafka.KafkaConsumer.poll is not fail_once
 
 
+def test_recipe_reads_after_subscribing_during_a_metadata_request(cluster, monkeypatch):
+    local = cluster()
+    local.admin.create_topics([NewTopic("one", 1)])["one"].result()
+    with contextlib.closing(kafka.KafkaProducer(**local.kafka_python())) as producer:
+        producer.send("one", b"first").get(TIMEOUT)
+
+    settings = local.kafka_python(auto_offset_reset="earliest", consumer_timeout_ms=30_000)
+    consumer = kafka_python_manual.recipe().KafkaConsumer(**settings)
+    metadata = consumer._cluster
+    update = metadata.update_metadata
+    has_response = threading.Event()
+    has_subscribed = threading.Event()
+
+    def update_late(response):
+        has_response.set()
+        has_subscribed.wait(TIMEOUT)
+        update(response)
+
+    with contextlib.closing(consumer):
+        monkeypatch.setattr(metadata, "update_metadata", update_late)
+        metadata.request_update()
+        assert has_response.wait(TIMEOUT)
+        consumer.subscribe(["one"])
+        has_subscribed.set()
+
+        assert next(consumer).value == b"first"
+
+
 def test_the_manual_and_doctor_name_the_tested_version(cluster, run):
     local = cluster()
     doctor = run(local.program, "doctor", "-b", local.bootstrap).stdout

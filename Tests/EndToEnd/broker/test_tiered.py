@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 from harness.tiered import TIERED, Topic, remote_metric, store_settings
 from harness.waiting import wait_until
 from kafka import KafkaConsumer
@@ -196,7 +197,7 @@ def test_replay_of_100_partitions_downloads_its_bytes_once(cluster, store):
                interval=2)
     # kafka-python computes CRCs in Python, which would take minutes.
     consumer = KafkaConsumer("events", **local.kafka_python(
-        auto_offset_reset="earliest", consumer_timeout_ms=60_000, check_crcs=False))
+        auto_offset_reset="earliest", consumer_timeout_ms=60_000, check_crcs=False, **WITHOUT_GROUP))
     offsets = [0] * 100
     for number in range(1, 100 * count + 1):
         record = next(consumer)

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from connectors.aws_signatures import verify
 from harness.cluster import Cluster
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 from harness.moto_server import CREDENTIALS, Moto
 from harness.tiered import Topic, bucket_settings
 from harness.waiting import wait_until
@@ -98,7 +99,7 @@ def check(cluster, gate, keys):
     java = cluster.java("TransactionReader.java", topic.name, "1")
     assert topic.read(600) == list(range(600))
     consumer = KafkaConsumer(topic.name, **cluster.kafka_python(
-        auto_offset_reset="earliest", isolation_level="read_committed", consumer_timeout_ms=60_000))
+        auto_offset_reset="earliest", isolation_level="read_committed", consumer_timeout_ms=60_000, **WITHOUT_GROUP))
     assert [int(next(consumer).value) for _ in range(600)] == list(range(600))
     consumer.close()
     assert [int(line.split()[1]) for line in java.communicate(timeout=90)[0].splitlines()] == list(range(600))

@@ -10,6 +10,7 @@ from confluent_kafka.admin import OffsetSpec
 from kafka import KafkaConsumer
 
 from harness.cluster import Cluster
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 from harness.waiting import wait_until
 
 parser = argparse.ArgumentParser(description=__doc__)
@@ -55,7 +56,7 @@ def backpressure():
     """A failing sink pauses the lanes, and they pause the source. All continue when the sink works."""
     job = start("slow", 10**9)
     wait("slow", "the job starts", lambda: any("job slow started" in line for line in lines("slow", "log")))
-    consumer = KafkaConsumer("slow.status", **cluster.kafka_python(auto_offset_reset="earliest"))
+    consumer = KafkaConsumer("slow.status", **cluster.kafka_python(auto_offset_reset="earliest", **WITHOUT_GROUP))
     lane = {}
 
     def is_paused():

@@ -1,4 +1,4 @@
-"""Workarounds for two bugs of kafka-python 3.0.13. They use only its public API, as an application would."""
+"""Workarounds for three bugs of kafka-python 3.0.13. They use only its public API, as an application would."""
 import threading
 import time
 
@@ -7,6 +7,9 @@ from kafka.errors import KafkaTimeoutError
 
 # A producer for `abandon` needs these settings, so that its pending records expire soon.
 TRANSACTIONAL_TIMEOUTS = {"transaction_timeout_ms": 10_000, "request_timeout_ms": 5000, "delivery_timeout_ms": 10_000}
+
+# A consumer without a group can miss the metadata of its subscription. It then has no partitions until the next refresh.
+WITHOUT_GROUP = {"metadata_max_age_ms": 5000}
 
 
 def abandon(producer):

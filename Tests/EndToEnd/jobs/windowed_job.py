@@ -18,6 +18,7 @@ from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
 
 from harness.cluster import Cluster
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 from kafka import KafkaConsumer
 
 PARTITIONS, HOUR = 6, 3_600_000
@@ -39,7 +40,8 @@ program = os.path.join(os.path.dirname(options.millrace), "RoutesByWeek")
 subprocess.run([options.millrace, "job", "submit", program, "--processes", "2", "-b", cluster.bootstrap], check=True)
 producer = Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=60_000, linger_ms=5))
 # librdkafka's consumers may lock themselves up when a leader dies (its issue 5476).
-consumer = KafkaConsumer("routes-by-week", **cluster.kafka_python(isolation_level="read_committed", auto_offset_reset="earliest"))
+consumer = KafkaConsumer("routes-by-week", **cluster.kafka_python(
+    isolation_level="read_committed", auto_offset_reset="earliest", **WITHOUT_GROUP))
 expected, found, twice = collections.Counter(), collections.Counter(), []
 
 
@@ -74,7 +76,9 @@ def read_until(week):
         if time.monotonic() > end:
             told = subprocess.run([options.millrace, "job", "describe", "RoutesByWeek", "-b", cluster.bootstrap],
                                   stdout=subprocess.PIPE, text=True, check=False).stdout
-            raise SystemExit(f"seed {options.seed}: {sum(found.values())} of {goal} flights are counted\n{told}\n{cluster.logs()}")
+            ends = {place.partition: consumer.highwater(place) for place in consumer.assignment()}
+            raise SystemExit(f"seed {options.seed}: {sum(found.values())} of {goal} flights are counted\n"
+                             f"the consumer's partitions, with their end offsets: {ends}\n{told}\n{cluster.logs()}")
         for message in itertools.chain(*consumer.poll(100, max_records=10_000).values()):
             key = json.loads(message.key)
             place = key["start"], key["key"]

@@ -18,6 +18,7 @@ from pathlib import Path
 import numpy
 import pytest
 from harness.spark_session import serving, settings
+from harness.kafka_python_workarounds import WITHOUT_GROUP
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import NewTopic
 from py4j.protocol import Py4JJavaError
@@ -382,7 +383,7 @@ def test_forged_state(kafka, stateful, directory):
 
     file = json.loads((directory / "forged/millrace-checkpoint.json").read_text())
     [topic] = [name for name in kafka.admin.list_topics() if file["query"] in name]
-    with contextlib.closing(KafkaConsumer(topic, auto_offset_reset="earliest", **kafka.client)) as consumer:
+    with contextlib.closing(KafkaConsumer(topic, auto_offset_reset="earliest", **WITHOUT_GROUP, **kafka.client)) as consumer:
         key = next(record.key for record in consumer if b"genuine" in (record.value or b""))
     kafka.send(topic, [pickle.dumps([("a", Forged())])], key=key)
     assert "posix.mkdir" in str(error := failure(stateful("forged", lambda new, old: old))), error
