@@ -6,6 +6,9 @@ from pathlib import Path
 
 from .areas import AREAS
 
+# A tracked file, so that another clone can continue a check.
+RESULTS = "Tests/release-check.json"
+
 
 @dataclass(frozen=True)
 class Part:
@@ -27,15 +30,17 @@ PARTS = [
 class Progress:
     """Stores each result at once, so that an interrupted check loses only its current part."""
 
-    def __init__(self, path: Path, changed_since: Callable[[str], set[str]]) -> None:
+    def __init__(self, path: Path, version: str, changed_since: Callable[[str], set[str]]) -> None:
         self.path = path
+        self.version = version
         self.changed_since = changed_since
-        self.commits: dict[str, str] = json.loads(path.read_text()) if path.exists() else {}
+
+        versions: dict[str, dict[str, str]] = json.loads(path.read_text()) if path.exists() else {}
+        self.commits = versions.get(version, {})
 
     def save(self) -> None:
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        temporary = self.path.with_suffix(".new")
-        temporary.write_text(json.dumps(self.commits, indent=2) + "\n")
+        temporary = self.path.with_suffix(".json.new")
+        temporary.write_text(json.dumps({self.version: self.commits}, indent=2, sort_keys=True) + "\n")
         temporary.replace(self.path)
 
     def forget(self, names: set[str]) -> None:

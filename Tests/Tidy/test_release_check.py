@@ -58,6 +58,18 @@ def test_it_continues_after_a_failure_or_an_interruption(clone, fault):
     assert clone.result.returncode == 0
 
 
+def test_committed_results_outlast_the_build_directory(clone):
+    assert clone.check("--only", "broker,slow-sql") == ["test broker", "test-slow sql"]
+    assert "Commit Tests/release-check.json" in clone.result.stdout
+
+    clone.commit("notes.txt", "")
+    subprocess.run(["git", "clean", "-qfdx"], cwd=clone.root, check=True)
+
+    assert clone.check("--only", "broker,slow-sql") == []
+    assert "Commit " not in clone.result.stdout
+    assert clone.check("--only", "broker,soak") == ["soak"]
+
+
 def test_a_fix_repeats_its_areas_and_a_new_version_everything(clone):
     everything = clone.check()
     fix = clone.commit("Sources/Registry/fix.txt", "")
