@@ -24,6 +24,7 @@ PARTS = [
     *(Part(f"slow-{area}", ["test-slow", f"AREA={area}"]) for area in sorted(AREAS)),
     Part("soak", ["soak", "MINUTES=60"]),
     Part("fresh", ["test-fresh"]),
+    Part("git", ["test-fresh", "STEPS=git", "COLD=1", "DIR=/var/tmp/millrace-git"]),
 ]
 
 

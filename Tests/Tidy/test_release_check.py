@@ -7,7 +7,7 @@ from source_tree import ROOT
 
 MAKEFILE = """
 test test-slow soak test-fresh:
-\t@echo $@ $(AREA) $(F) >> .build/calls
+\t@echo $@ $(AREA) $(F) $(STEPS) >> .build/calls
 \t@[ ! -e .build/$@-$(AREA) ] || . .build/$@-$(AREA)
 """
 
@@ -54,7 +54,7 @@ def test_it_continues_after_a_failure_or_an_interruption(clone, fault):
     clone.write(".build/test-conformance", "")
     calls = clone.check()
     assert calls[0] == "test conformance"
-    assert calls[-3:] == ["test-slow stores", "soak", "test-fresh"]
+    assert calls[-4:] == ["test-slow stores", "soak", "test-fresh", "test-fresh git"]
     assert clone.result.returncode == 0
 
 
