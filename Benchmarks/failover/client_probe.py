@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 
-from confluent_kafka import Producer
+from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient
 from kafka import KafkaProducer
 
@@ -79,6 +79,14 @@ def load():
         time.sleep(TICK)
 
 
+def replication() -> dict[str, int | list[int]]:
+    try:
+        found = admin.list_topics(topic, 10).topics[topic].partitions.values()
+    except KafkaException:  # The request can go to the frozen node.
+        return {"in_sync": 0, "leaders": [-1]}
+    return {"in_sync": min(len(p.isrs) for p in found), "leaders": [p.leader for p in found]}
+
+
 admin = AdminClient({"bootstrap.servers": bootstrap, "socket.timeout.ms": PATIENCE_MS, "log_level": 0})
 window = Window(sorted(admin.list_topics(topic, 10).topics[topic].partitions))
 threading.Thread(target=load, daemon=True).start()
@@ -86,7 +94,4 @@ for line in sys.stdin:
     if line.strip() == "mark":
         window.mark()
         continue
-    seen = window.tell()
-    found = admin.list_topics(topic, 10).topics[topic].partitions.values()
-    seen.update(in_sync=min(len(p.isrs) for p in found), leaders=[p.leader for p in found])
-    print(json.dumps(seen), flush=True)
+    print(json.dumps(window.tell() | replication()), flush=True)
