@@ -82,6 +82,19 @@ def plotted(page):
     return page.evaluate("() => globalThis.Chart?.getChart(document.querySelector('canvas'))?.data.datasets[0]?.data ?? []")
 
 
+def press_before_hints_refresh(page, key, code):
+    """Type `FROM ord`, then `e` and the key within one frame. Returns the editor's text."""
+    enter(page, "")
+    page.keyboard.type("FROM ord")
+    expect(page.locator(".CodeMirror-hint-active")).to_contain_text("orders")
+
+    return page.locator(".CodeMirror").evaluate("""({ CodeMirror: editor }, [key, keyCode]) => {
+        editor.replaceSelection("e");
+        editor.getInputField().dispatchEvent(new KeyboardEvent("keydown", { key, keyCode, cancelable: true }));
+        return editor.getValue();
+    }""", [key, code])
+
+
 def check_editor(browser):
     page = browser.open("/topic?name=orders")
     page.get_by_role("link", name="Query with SQL").click()
@@ -94,6 +107,10 @@ def check_editor(browser):
         expect(page.locator(".CodeMirror-hint-active")).to_contain_text(hint)
         page.keyboard.press("Tab")
     expect(page.locator(".CodeMirror-line")).to_have_text("SELECT * FROM orders WHERE city = UPPER")
+
+    assert press_before_hints_refresh(page, "Tab", 9) == "FROM orders"
+    assert press_before_hints_refresh(page, "Enter", 13) == "FROM orde\n"
+
     expect(query(page, "SELECT id,\n  '😀', citty FROM orders", "failed")).to_contain_text("line 2, column 8")
     expect(page.locator(".sql-error")).to_have_text("citty")
     browser.review("sql-error")

@@ -3,6 +3,27 @@
 import { CodeMirror, SQL_MODE } from "./highlight.js";
 import "./codemirror.hint.js";
 
+/** After each typed character, CodeMirror shows the old list without its keys until a new one is ready. */
+function handleKeyOfOldList(editor, event) {
+  const completion = editor.state.completionActive;
+  if (!completion?.widget || completion.widget.keyMap.Tab) return;
+
+  if (event.key === "Enter") completion.close();
+  if (event.key !== "Tab" || event.shiftKey) return;
+
+  const { list, from } = completion.data;
+  const { line, ch } = editor.getCursor();
+  const text = editor.getLine(line);
+  const isQuoted = text[from.ch] === "`";
+  const prefix = text.slice(from.ch + Number(isQuoted), ch).toLowerCase();
+  const index = list.findIndex(({ name }) => name.toLowerCase().startsWith(prefix));
+  if (index < 0) return;
+
+  const to = CodeMirror.Pos(line, isQuoted && text[ch] === "`" ? ch + 1 : ch);
+  event.preventDefault();
+  completion.pick({ list, from, to }, index);
+}
+
 export class Editor {
   #editor;
   #mark = null;
@@ -30,6 +51,7 @@ export class Editor {
       this.#mark?.clear();
       onChange(this.text);
     });
+    editor.on("keydown", handleKeyOfOldList);
     editor.on("inputRead", (_, { origin, text: typed }) => {
       if (origin !== "+input" || !/^\w+$/.test(typed[0]) || editor.state.completionActive) return;
       // Enter accepts an unrequested hint only after an arrow key, so that aliases stay as typed.
