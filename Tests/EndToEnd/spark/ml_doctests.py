@@ -26,7 +26,8 @@ TRANSPOSED = "the Connect client prints isTransposed as True, and the classic on
 DIFFERENCES: dict[str, list[tuple[str, str]]] = {
     "RandomForestClassifier": [(r"predictRaw\(test0|transform\(test1\)", "three trees get seeded samples of two rows")],
     "NaiveBayes": [(r"\.(theta|sigma)$", TRANSPOSED)],
-    "LogisticRegression": [(r"mlorModel.coefficientMatrix$", TRANSPOSED)],
+    "LogisticRegression": [(r"== blorModel.summary.accuracy", "evaluate applies setThreshold at once, as in 0.4.0, and warns"),
+                           (r"mlorModel.coefficientMatrix$", TRANSPOSED)],
 }
 # For each docstring: a pattern for a refusal, and for the errors that follow from it.
 REFUSALS: dict[str, str] = {
