@@ -68,6 +68,9 @@ import kafka
 producer = kafka.KafkaProducer(**config, max_block_ms=30000)
 producer.send("shared", b"kafka-python").get(30)
 producer.close()
+
+# With a shorter backoff, less its jitter of 20 %, a retry can choose the failed node again.
+assert 0.8 * producer.config["reconnect_backoff_ms"] > 2 * producer.config["retry_backoff_ms"]
 """
 LIBRDKAFKA = """
 import confluent_kafka

@@ -33,7 +33,11 @@ private enum Failover {
     /// A request timeout fails here: 2.x rejects one below the session timeout, and 3.0 does not
     /// apply it to connection attempts. 2.x also gives up after its first bootstrap attempt, unless
     /// it gets a setting that 3.0 rejects.
+    ///
+    /// 3.0 asks the node with the fewest open requests for metadata, which is often the failed one.
+    /// The reconnect backoff must outlast the retry backoff of 100 ms, or it asks that node again.
     static let kafkaPython = """
+        config["reconnect_backoff_ms"] = 500  # After a failed connection, ask another node.
         if hasattr(socket, "TCP_USER_TIMEOUT"):  # On Linux, leave a failed host within 10 s.
             config["socket_options"] = [
                 (socket.IPPROTO_TCP, socket.TCP_NODELAY, 1),
