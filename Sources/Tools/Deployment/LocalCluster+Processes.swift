@@ -88,6 +88,9 @@ extension LocalCluster {
             guard let running = node.processID else { continue }
             asked.append((node, running))
             Glibc.kill(running, graceful ? SIGTERM : SIGKILL)
+
+            // A paused node cannot handle SIGTERM.
+            if graceful, node.isPaused { DetachedProcess.pause(running, resuming: true) }
         }
         for node in wanted {
             if let (_, process) = asked.first(where: { $0.node.position == node.position }) {
@@ -115,8 +118,7 @@ extension LocalCluster {
         while node.processID != nil || DetachedProcess.isEnding(process) {
             guard ContinuousClock.now < deadline else {
                 throw CommandError(
-                    "node \(node.id) (process \(process)) has not stopped yet: "
-                        + (node.isPaused ? "it is paused" : "see \(node.logFile)")
+                    "node \(node.id) (process \(process)) has not stopped yet: see \(node.logFile)"
                         + "; run millrace local kill to stop it immediately", exitCode: 3)
             }
             usleep(5_000)

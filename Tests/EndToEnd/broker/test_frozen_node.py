@@ -1,5 +1,6 @@
 """Clients keep working while a node is frozen, and after it resumes."""
 import itertools
+import json
 import random
 import subprocess
 import threading
@@ -38,6 +39,14 @@ def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
         finally:
             consumer.kill()
             producer.kill()
+
+
+def test_local_down_stops_a_paused_node_cleanly(cluster):
+    nodes = cluster(3)
+    nodes.local("pause", nodes.ids[0])
+
+    stopped = json.loads(nodes.local("down", "-o", "json"))
+    assert [node["state"] for node in stopped["nodes"]] == ["stopped"] * 3
 
 
 @pytest.mark.core
