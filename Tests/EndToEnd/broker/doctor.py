@@ -9,7 +9,8 @@ import socket
 import subprocess
 import time
 
-from doctor_support import Forwarder, drain, produce_with, serve, serve_tls
+from doctor_support import Forwarder, drain, produce_with, serve_tls
+from harness.listener import serve
 from login_node import Certificates, Node, eventually, read, run, write
 from harness import FAULTS_SOURCE
 

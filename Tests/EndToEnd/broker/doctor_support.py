@@ -9,23 +9,8 @@ import sys
 import threading
 
 from harness.java import source_command
+from harness.listener import serve
 from login_node import write
-
-
-def serve(handle):
-    """Calls `handle` with each connection to a new port, and returns the port."""
-    listener = socket.create_server(("127.0.0.1", 0))
-
-    def run(connection):
-        with contextlib.suppress(OSError), connection:
-            handle(connection)
-
-    def accept():
-        while True:
-            threading.Thread(target=run, args=(listener.accept()[0],), daemon=True).start()
-
-    threading.Thread(target=accept, daemon=True).start()
-    return listener.getsockname()[1]
 
 
 def drain(connection):

@@ -2,6 +2,7 @@
 import itertools
 import json
 import random
+import socket
 import subprocess
 import threading
 import time
@@ -9,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+from harness.listener import serve
 from harness.waiting import wait_for_value, wait_until
 from harness.words import Words
 
@@ -39,6 +41,33 @@ def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
         finally:
             consumer.kill()
             producer.kill()
+
+
+def test_new_client_leaves_a_broker_that_froze_after_the_handshake(cluster, millrace):
+    nodes = cluster(3)
+    subprocess.run([millrace, "topic", "create", "events", "--partitions=1", "-b", nodes.bootstrap], check=True)
+    nodes.wait_until_in_sync("events", 3)
+    nodes.local("pause", nodes.ids[0])
+
+    live = nodes.bootstrap.split(",")[1]
+    unanswered = []
+
+    def answer_only_the_handshake(client):
+        """Stands for another address of the paused node."""
+        with socket.create_connection(live.split(":")) as node:
+            node.sendall(client.recv(1 << 16))
+            client.sendall(node.recv(1 << 16))
+        while request := client.recv(1 << 16):
+            unanswered.append(request)
+
+    connection = ["-b", f"127.0.0.1:{serve(answer_only_the_handshake)},{live}", "--timeout=10m"]
+
+    def produce():
+        subprocess.run([millrace, "produce", "events", *connection], input=b"word\n", timeout=60, check=True)
+        return len(unanswered) >= 3
+
+    # A client chooses its first address at random.
+    wait_until("three requests to the frozen address", produce, 120)
 
 
 def test_local_down_stops_a_paused_node_cleanly(cluster):

@@ -121,6 +121,12 @@ package final class Router {
         return max(FencingProbe.firstDelay, held + FencingProbe.firstDelay / 2)
     }
 
+    /// Before its first response, a client knows only its bootstrap servers.
+    private var knowsSeveralBrokers: Bool {
+        let found = max(brokers.addresses.count, settings.discovered.addresses.count)
+        return (found > 0 ? found : settings.bootstrap.count) > 1
+    }
+
     /// Checks at growing intervals whether a request's broker was fenced, until the timeout.
     private func watch(
         _ request: PendingRequest, at time: Instant, sent: Instant, timeout: Duration
@@ -131,8 +137,7 @@ package final class Router {
         request.timer = loop.schedule(at: time) { [unowned self] in
             let pause = max(FencingProbe.interval, (loop.now - sent) / 4)
             watch(request, at: loop.now + pause, sent: sent, timeout: timeout)
-            guard request.link?.isSilent(for: FencingProbe.interval) == true,
-                max(brokers.addresses.count, settings.discovered.addresses.count) > 1
+            guard request.link?.isSilent(for: FencingProbe.interval) == true, knowsSeveralBrokers
             else { return }
             if probe == nil { probe = FencingProbe(beside: self) }
             probe?.check(request)
