@@ -22,6 +22,8 @@ FAST_REBALANCES = [
     "group.consumer.min.heartbeat.interval.ms=100", "group.consumer.heartbeat.interval.ms=200",
     "group.consumer.min.session.timeout.ms=1000", "group.consumer.assignment.interval.ms=0",
     "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1"]
+# After this error, librdkafka never reads the partition; see the client bugs in docs/reference/compatibility.md.
+OFFSET_FETCH_IS_ABANDONED = "Failed to fetch committed offsets for 0 partition(s)"
 
 # `partition` is a pair of topic and index.
 Event = collections.namedtuple("Event", "time member kind partition offset")
@@ -123,7 +125,8 @@ class LibrdkafkaMember(Member):
         self.is_stopping, self.pending, self.producer = False, {}, None
         # For each partition, the last offset read since its assignment, and `rebalances` at that time.
         self.last_reads, self.rebalances = {}, 0
-        self.consumer = Consumer({**group.cluster.librdkafka(), **settings})
+        self.settings = {**group.cluster.librdkafka(), **settings}
+        self.consumer = Consumer(self.settings)
         threading.Thread(target=self.run, daemon=True).start()
 
     def stop(self):
@@ -140,14 +143,25 @@ class LibrdkafkaMember(Member):
         if self.group.output:
             self.producer = Producer(self.group.cluster.librdkafka(transactional_id=self.name))
             self.producer.init_transactions(TIMEOUT)
-        self.consumer.subscribe([self.group.subscription], on_assign=self.on_assign, on_revoke=self.on_revoke,
-                                on_lost=self.on_lost)
+        self.subscribe()
         while not self.is_stopping:
             deadline = time.monotonic() + 0.1
             while time.monotonic() < deadline:
                 self.receive(self.consumer.poll(0.05))
             self.commit()
         self.consumer.close()
+
+    def subscribe(self):
+        self.consumer.subscribe([self.group.subscription], on_assign=self.on_assign, on_revoke=self.on_revoke,
+                                on_lost=self.on_lost)
+
+    def replace_consumer(self):
+        # A stalled consumer may leave the group without calling back.
+        self.on_revoke(self.consumer, [TopicPartition(*partition) for partition in self.owned])
+        self.consumer.close()
+
+        self.consumer = Consumer(self.settings)
+        self.subscribe()
 
     def receive(self, message):
         if message is None:
@@ -156,6 +170,8 @@ class LibrdkafkaMember(Member):
             if error.fatal() or error.code() == KafkaError._FATAL:
                 raise KafkaException(error)
             print(f"{self.name}: {error}", file=sys.stderr)
+            if OFFSET_FETCH_IS_ABANDONED in error.str():
+                self.replace_consumer()
             return
         partition = (message.topic(), message.partition())
         offset, rebalances = self.last_reads.get(partition, (None, None))
