@@ -96,15 +96,9 @@ struct LocalTests {
             try String(contentsOfFile: "/proc/\(process)/status", encoding: .utf8)
                 .contains("State:\tT")
         }
-        // Asked while it cannot answer, it is killed before it can close its logs.
-        async let stopping = local("stop", folder)
-        // SIGTERM is the 15th bit of what waits for the process.
-        try await wait {
-            try String(contentsOfFile: "/proc/\(process)/status", encoding: .utf8)
-                .contains("ShdPnd:\t0000000000004000")
-        }
-        kill(process, SIGKILL)
-        let unclean = try await stopping
+        // This signal stays pending. It kills the node when `stop` resumes it, with its logs open.
+        kill(process, SIGALRM)
+        let unclean = try await local("stop", folder)
         #expect(unclean.status == 1, "\(unclean)")
         #expect(unclean.errors.contains("millrace: node 1 did not stop cleanly"), "\(unclean)")
         try #require(try await local("start", folder).status == 0)
