@@ -16,6 +16,9 @@ from harness.words import Words
 
 INTERVALS_MS = (100, 400, 1000, 3000, 5000)
 PARTITIONS = 3
+# API keys of the Kafka protocol.
+METADATA = 3
+API_VERSIONS = 18
 
 
 @pytest.mark.core
@@ -43,7 +46,13 @@ def test_clients_leave_a_frozen_leader(cluster, millrace, directory):
             producer.kill()
 
 
-def test_new_client_leaves_a_broker_that_froze_after_the_handshake(cluster, millrace):
+def read_frame(stream):
+    size = stream.read(4)
+    return size + stream.read(int.from_bytes(size))
+
+
+@pytest.mark.parametrize("answered", [{API_VERSIONS}, {API_VERSIONS, METADATA}], ids=["handshake", "metadata"])
+def test_new_client_leaves_a_broker_that_froze_after_its_first_responses(cluster, millrace, answered):
     nodes = cluster(3)
     subprocess.run([millrace, "topic", "create", "events", "--partitions=1", "-b", nodes.bootstrap], check=True)
     nodes.wait_until_in_sync("events", 3)
@@ -52,15 +61,20 @@ def test_new_client_leaves_a_broker_that_froze_after_the_handshake(cluster, mill
     live = nodes.bootstrap.split(",")[1]
     unanswered = []
 
-    def answer_only_the_handshake(client):
+    def answer_and_freeze(client):
         """Stands for another address of the paused node."""
+        requests = client.makefile("rb")
         with socket.create_connection(live.split(":")) as node:
-            node.sendall(client.recv(1 << 16))
-            client.sendall(node.recv(1 << 16))
-        while request := client.recv(1 << 16):
-            unanswered.append(request)
+            responses = node.makefile("rb")
+            while (request := read_frame(requests)) and int.from_bytes(request[4:6]) in answered:
+                node.sendall(request)
+                client.sendall(read_frame(responses))
 
-    connection = ["-b", f"127.0.0.1:{serve(answer_only_the_handshake)},{live}", "--timeout=10m"]
+        while request:
+            unanswered.append(request)
+            request = read_frame(requests)
+
+    connection = ["-b", f"127.0.0.1:{serve(answer_and_freeze)},{live}", "--timeout=10m"]
 
     def produce():
         subprocess.run([millrace, "produce", "events", *connection], input=b"word\n", timeout=60, check=True)

@@ -15,6 +15,8 @@ final class FencingProbe {
     static let interval = Duration.milliseconds(250)
     /// How often a probe checks for the result of another probe's lookup.
     private static let pollInterval = Duration.milliseconds(25)
+    /// The requests that producers and consumers send to any broker. Repeating one does no harm.
+    private static let repeatable: Set<ApiKey> = [.metadata, .findCoordinator, .initProducerId]
 
     private let router: Router
     private var suspects: [PendingRequest] = []
@@ -82,7 +84,7 @@ final class FencingProbe {
             guard let link = request.link, link.isSilent(for: Self.interval) else { continue }
             // A bootstrap address can be another name of the fenced broker.
             let mayBeAlias =
-                [.metadata, .findCoordinator].contains(request.api)
+                Self.repeatable.contains(request.api)
                 && !brokers.contains { $0.address == link.address }
             guard fenced.contains(link.address) || mayBeAlias else { continue }
             link.close(link.silence ?? "it does not respond")
