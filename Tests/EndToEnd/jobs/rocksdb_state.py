@@ -121,7 +121,14 @@ def full_disk():
     first = Process(disk.name)
     count()
     send(50_000)
-    wait_until("the full disk is reported", lambda: first.logged("the state disk is full"))
+
+    # RocksDB flushes in the background, and only a later write reports that the flush has failed.
+    def is_reported():
+        if counted == sent:
+            send()
+        return first.logged("the state disk is full")
+
+    wait_until("the full disk is reported", is_reported)
     subprocess.run(["mount", "-o", "remount,size=64m", disk], check=True)
     send()
     # A process exits when all of its job's lanes have stopped. A worker would restart it.
