@@ -1,12 +1,12 @@
 """Names that clients choose cannot control a terminal, align in tables, and are compared by their bytes."""
 import json
-import pathlib
 import re
 import subprocess
 import unicodedata
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
+from harness.live_files import find_paths
 from kafka import KafkaAdminClient
 
 pytestmark = pytest.mark.core
@@ -57,7 +57,7 @@ def width(text):
 
 
 def test_records_are_escaped_only_in_dumps(node):
-    dump = shown(node, "log", "dump", str(next(pathlib.Path(node.folder).rglob("Key-0"))), "--records")
+    dump = shown(node, "log", "dump", str(find_paths(node.folder, "Key-0")[0]), "--records")
     assert f' h{ESCAPED}="v"' in dump
     assert f'value="{ESCAPED[:-2]}"' in dump
 

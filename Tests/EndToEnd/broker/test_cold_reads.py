@@ -2,11 +2,11 @@
 import socket
 import struct
 import time
-from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
+from harness.live_files import find_paths
 from harness.page_cache import evict
 
 PARTITIONS = 3
@@ -35,5 +35,5 @@ def test_short_fetch_waits_for_the_disk(cluster):
     host, port = local.bootstrap.split(":")
     with socket.create_connection((host, int(port)), timeout=60) as raw, raw.makefile("rwb") as connection:
         for partition in range(PARTITIONS):
-            evict(next(Path(local.description["nodes"][0]["data_dir"]).rglob(f"cold-{partition}")))
+            evict(find_paths(local.description["nodes"][0]["data_dir"], f"cold-{partition}")[0])
             assert fetched_bytes(connection, partition) > 0

@@ -10,6 +10,7 @@ import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import NewTopic
 from harness.kafka_python_workarounds import WITHOUT_GROUP
+from harness.live_files import find_paths
 from harness.tiered import TIERED, Topic, remote_metric, store_settings
 from harness.waiting import wait_until
 from kafka import KafkaConsumer
@@ -74,16 +75,16 @@ def test_reads_retention_and_turning_off(start, store):
     topic.write(range(1000, 1200))
     first = topic.wait_for("start_offset", 640)["start_offset"]
     assert first < 750 and list_offset(topic, -6) == local
-    wait_until("expired objects to be deleted", lambda: min(int(path.name[:20]) for path in store.rglob("*.log")) >= first)
+    wait_until("expired objects to be deleted", lambda: min(int(path.name[:20]) for path in find_paths(store, "*.log")) >= first)
     assert topic.read(450, offset=750) == list(range(750, 1200))
     topic.configure("remote.storage.enable=false", "remote.log.delete.on.disable=true")
-    wait_until("all objects to be deleted", lambda: not list(store.rglob("*.log")))
+    wait_until("all objects to be deleted", lambda: not find_paths(store, "*.log"))
     assert list_offset(topic, -2) == local
     topic.configure("remote.storage.enable=true", "remote.log.copy.disable=false", "local.retention.ms=100")
     topic.wait_for("local_start_offset", 1200)
     assert topic.read(1200 - local) == list(range(local, 1200))
     topic.configure("retention.ms=100")
-    wait_until("all records to expire", lambda: not list(store.rglob("*.log")))
+    wait_until("all records to expire", lambda: not find_paths(store, "*.log"))
     assert list_offset(topic, -2) == 1200
 
 
@@ -105,7 +106,7 @@ def test_store_faults_lose_and_skip_nothing(start, store, run, millrace):
                   "millrace.remote.url=", status=1)
     assert "has records in a remote store" in refused.stderr
 
-    saved = {path: path.read_bytes() for path in sorted(store.rglob("*.log"))[:3]}
+    saved = {path: path.read_bytes() for path in sorted(find_paths(store, "*.log"))[:3]}
     missing, damaged, truncated = saved
     missing.unlink()
     damaged.write_bytes(b"\1" + saved[damaged][1:])
@@ -132,7 +133,7 @@ def test_sql_reads_more_partitions_than_the_cache_holds(cluster, store, director
         return json.loads(topic.command("topic", "describe", topic.name, "-o", "json"))[0]["partitions"]
 
     wait_until("a throttled backlog", lambda: sum(each.get("upload_backlog_bytes", 0) for each in partitions()) > 0)
-    assert len(list(store.rglob("*.meta"))) <= 1  # A transfer is charged after it starts.
+    assert len(find_paths(store, "*.meta")) <= 1  # A transfer is charged after it starts.
     topic.command("config", "unset", "broker", "default", limit)
     wait_until("all uploads", lambda: all(each["local_start_offset"] == each["end_offset"] for each in partitions()))
     assert str(sum(range(12_000))) in topic.command("sql", "--bounded", "SELECT SUM(n) FROM events")
@@ -149,7 +150,7 @@ def test_unclean_election_hides_the_abandoned_records(start, store):
     topic.wait_for("local_start_offset", 850)
     topic.configure("retention.bytes=160000")
     first = topic.wait_for("start_offset", 100)["start_offset"]
-    wait_until("expired objects to be deleted", lambda: min(int(path.name[:20]) for path in store.rglob("*.log")) == first)
+    wait_until("expired objects to be deleted", lambda: min(int(path.name[:20]) for path in find_paths(store, "*.log")) == first)
     topic.configure("retention.bytes=-1")
     local.local("kill", 1)
     local.local("start", 2)
@@ -206,6 +207,6 @@ def test_replay_of_100_partitions_downloads_its_bytes_once(cluster, store):
         if number % 400 == 0:
             time.sleep(12 if number == 2000 else 2.5)
     consumer.close()
-    ratio = remote_metric(local, "downloaded_bytes_total") / sum(path.stat().st_size for path in store.rglob("*.log"))
+    ratio = remote_metric(local, "downloaded_bytes_total") / sum(path.stat().st_size for path in find_paths(store, "*.log"))
     print(f"downloaded {ratio:.3f} times the stored bytes")
     assert 1 <= ratio <= 1.5

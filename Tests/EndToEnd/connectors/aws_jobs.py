@@ -34,6 +34,7 @@ from werkzeug.datastructures import EnvironHeaders
 
 from aws_signatures import verify
 from harness.cluster import Cluster
+from harness.live_files import read_files
 from harness.moto_server import CREDENTIALS, Moto, refusing_socket
 from harness.waiting import wait_until
 
@@ -362,8 +363,8 @@ class Scenario:
             report(step.__name__)
         counts = self.read_topics()
         assert counts["to-s3.errors"] == counts["to-directory.errors"] == 1, counts
-        for path in self.options.dir.rglob("*.log"):
-            assert_no_secret(path.read_bytes(), path)
+        for path, content in read_files(self.options.dir, "*.log").items():
+            assert_no_secret(content, path)
         report(f"{self.sent} rows: ok")
 
 

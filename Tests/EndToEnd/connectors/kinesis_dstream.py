@@ -8,6 +8,7 @@ from pathlib import Path
 
 from harness import ROOT
 from harness.cluster import Cluster
+from harness.live_files import assert_not_stored
 from harness.moto_server import CREDENTIALS, Moto
 from harness.waiting import wait_for_value
 
@@ -65,6 +66,5 @@ with Moto() as moto:
     moto.client("kinesis").create_stream(StreamName="clicks", ShardCount=2)
     (run_as_job if options.job else run_twice)()
     # These are the logs of the processes, and the segments of all topics.
-    for log in options.dir.glob("cluster/**/*.log"):
-        assert KEY.encode() not in log.read_bytes(), f"{log} has the secret key"
+    assert_not_stored(KEY, options.dir / "cluster", "*.log")
 print("kinesis_dstream: ok")

@@ -29,6 +29,7 @@ from connectors.scripted_kinesis import ScriptedKinesis, aggregate
 from connectors.soak_round import soak_round
 from harness import ROOT, soak
 from harness.background import repeating
+from harness.live_files import assert_not_stored
 from harness.moto_server import CREDENTIALS, Moto
 from harness.waiting import wait_until
 
@@ -201,7 +202,7 @@ class MotoScenario(Scenario):
         assert "did you mean initialPosition?" in result.stderr
         self.compare(json.loads(result.stdout))
 
-        assert not [path for path in Path(self.cluster.folder).rglob("*.log") if key.encode() in path.read_bytes()]
+        assert_not_stored(key, self.cluster.folder, "*.log")
 
 
 def copy_through(steps, cluster, directory, seed=1, outage_seconds=20):

@@ -15,6 +15,7 @@ from confluent_kafka.admin import NewTopic
 from kafka import KafkaProducer
 
 from connectors.database_jobs import HOSTILE_TEXT, TABLES, Sales, read_topics, wait
+from harness.live_files import assert_not_stored
 from harness.postgres_server import PostgresServer
 
 pytestmark = pytest.mark.needs("ConnectorTestJob")
@@ -261,5 +262,4 @@ def test_tls_and_password_through_a_worker_kill_and_a_database_restart(millrace,
         job_command("logs", "load")
         assert not any(marker in output for output in outputs), "the password is in a command's output"
         # The directory has all topics and the logs of the broker, the workers and the job.
-        for path in Path(jobs.cluster.folder).rglob("*"):
-            assert not path.is_file() or marker.encode() not in path.read_bytes(), f"the password is in {path}"
+        assert_not_stored(marker, jobs.cluster.folder, "*")

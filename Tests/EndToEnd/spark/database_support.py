@@ -1,5 +1,6 @@
 """Fixtures for PySpark tests with PostgreSQL. They check that no output, error or record has the password."""
 import pytest
+from harness.live_files import assert_not_stored
 from harness.postgres_server import PostgresServer
 from pyspark.errors import PySparkException
 from spark.frame_support import fails
@@ -37,9 +38,7 @@ def spark_flags(secrets):
 def shared_node(shared_cluster, shared_directory):
     yield shared_cluster()
 
-    logs = list(shared_directory.rglob("*.log"))
-    assert logs
-    assert [path for path in logs if b"horse" in path.read_bytes()] == []
+    assert_not_stored("horse", shared_directory, "*.log")
 
 
 @pytest.fixture(autouse=True)

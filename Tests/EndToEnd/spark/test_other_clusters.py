@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT
+from harness.live_files import assert_not_stored, read_files
 from harness.waiting import wait_for_value
 
 PROGRAM = Path(__file__).with_name("other_cluster_program.py")
@@ -86,8 +87,10 @@ def clusters(millrace):
     try:
         clusters.start()
         yield clusters
-        for path in [*directory.glob("**/millrace-checkpoint.json"), *directory.glob("own/**/*.log")]:
-            assert clusters.password.encode() not in path.read_bytes(), path
+
+        assert_not_stored(clusters.password, directory / "own", "*.log")
+        for path, content in read_files(directory, "millrace-checkpoint.json").items():
+            assert clusters.password.encode() not in content, path
     finally:
         for name in "own", "other":
             for verb in "kill", "down":

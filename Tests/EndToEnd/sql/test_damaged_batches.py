@@ -2,8 +2,8 @@
 import sqlite3
 import subprocess
 from contextlib import closing
-from pathlib import Path
 
+from harness.live_files import find_paths
 from harness.waiting import wait_for_value, wait_until
 
 from sql.sql_support import SQLClient
@@ -16,7 +16,7 @@ CONTROL = 0x20
 
 def flip_control_bit(cluster, topic):
     """Change the topic's first batch on the broker's disk. A second call repairs it."""
-    (segment,) = Path(cluster.folder).rglob(f"{topic}-0/{0:020}.log")
+    (segment,) = find_paths(cluster.folder, f"{topic}-0/{0:020}.log")
     with segment.open("r+b") as file:
         file.seek(ATTRIBUTES)
         attributes = file.read(1)[0]
@@ -80,7 +80,7 @@ def test_sink_reports_a_damaged_batch_of_its_outbox(cluster, directory):
     job("submit", directory / "copy.sql", "--", "--lanes", "1")
 
     outbox = f"copy.out.copies-0/{0:020}.log"
-    wait_until("a batch in the outbox", lambda: any(path.stat().st_size for path in Path(sql.cluster.folder).rglob(outbox)),
+    wait_until("a batch in the outbox", lambda: any(path.stat().st_size for path in find_paths(sql.cluster.folder, outbox)),
                details=lambda: job("logs", "copy"))
     flip_control_bit(sql.cluster, "copy.out.copies")
     staged.rename(database.parent)
