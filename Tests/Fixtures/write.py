@@ -22,8 +22,8 @@ from write_features import FIRST_TIMESTAMP
 
 PARTS = write_features.PARTS | write_services.PARTS
 # Each has a module write_NAME.py, which requires root.
-MOUNTED_PARTS = ["spark", "jobs", "dstreams", "processes", "journals", "warehouse", "models", "lakes"]
-WORKERS = {"jobs": 1, "processes": 2}
+MOUNTED_PARTS = ["spark", "jobs", "dstreams", "processes", "journals", "warehouse", "models", "lakes", "local", "pins"]
+WORKERS = {"jobs": 1, "processes": 2, "pins": 1}
 
 # Nothing may expire, however old the fixture gets. The other settings keep the archive small and force a metadata snapshot.
 NODE_SETTINGS = [
@@ -152,6 +152,7 @@ def main():
                         help="the released executable")
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--basic", action="store_true", help="omit transactions and compaction")
+    parser.add_argument("--kill", action="store_true", help="end the nodes with SIGKILL")
     parser.add_argument("--job", help="the release's WordCount executable")
     parser.add_argument("--parts", nargs="+", default=[], choices=[*PARTS, *MOUNTED_PARTS],
                         help="add these parts, using the executables next to --millrace")
@@ -184,6 +185,8 @@ def main():
                 writer.job(options.job)
             for part in options.parts:
                 (PARTS.get(part) or importlib.import_module(f"write_{part}").write)(writer)
+            if options.kill:
+                subprocess.run([options.millrace, "local", "kill", "--dir", root], check=True)
         finally:
             subprocess.run([options.millrace, "local", "down", "--dir", root], check=True)
         if files.exists():

@@ -18,6 +18,9 @@ def write(writer):
     for name in resumed:
         wrong = [stopped[name], restarted[name], *[stopped[name] + restarted[name]] * (name not in STATELESS)]
         assert normalized(resumed[name]) not in map(normalized, wrong), f"the result of {name} does not depend on its state"
+    # The files of a planned batch stay hidden until its commit.
+    stopped |= {name: spark_model.results([0])[name] for name in ("json", "parquet")}
+
     for topic in parts[0]:
         writer.create_topic(topic, 2, {})
     writer.create_topic("results", 1, {})

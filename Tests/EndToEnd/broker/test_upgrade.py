@@ -7,7 +7,7 @@ from harness import ROOT
 pytestmark = [pytest.mark.private_host, pytest.mark.needs("namespaces")]
 
 # The keys of expected.json that have a module upgrade_KEY.py. Some of those take a second to import.
-MODULES = ["spark", "jobs", "programs", "processes", "journals"]
+MODULES = ["spark", "jobs", "programs", "processes", "journals", "local", "pins"]
 
 
 @pytest.fixture
@@ -29,7 +29,9 @@ def parts_of(cluster):
     return [(each.check, each.resume) for each in modules] + [PARTS[key] for key in sorted(PARTS.keys() & cluster.expected)]
 
 
-def check_and_continue(cluster):
+def check_and_continue(cluster, restarts=1):
+    from broker import upgrade_restarts
+
     parts = parts_of(cluster)
     for check, _ in parts:
         check(cluster)
@@ -39,6 +41,10 @@ def check_and_continue(cluster):
 
     cluster.local("kill", 1)
     cluster.local("start", 1)
+    if restarts > 1:
+        for key in sorted(upgrade_restarts.PARTS.keys() & cluster.expected):
+            upgrade_restarts.PARTS[key](cluster)
+
     for check, _ in parts:
         check(cluster)
 
@@ -58,6 +64,7 @@ def with_jobs(archive, *jobs):
     with_jobs("82ed6a4-connectors", "FilesToDatabase", "ConnectorTestJob"),
     with_jobs("82ed6a4-dashboard", "RoutesByWeek"),
     "ed7b7fc-broker",
+    "1bc4c99-killed",
 ])
 def test_data_of_a_release_opens_and_continues(restored):
     check_and_continue(restored)
@@ -79,6 +86,21 @@ def test_checkpoints_of_a_release_continue(restored):
 
 
 @pytest.mark.needs("mount")
-@pytest.mark.parametrize("archive", ["8932f6d-lakes"])
-def test_streams_between_lake_tables_of_a_release_continue(restored):
-    check_and_continue(restored)
+@pytest.mark.parametrize("archive", [
+    "1a4c4b5-job",
+    "82ed6a4-sql",
+    "82ed6a4-connectors",
+    "82ed6a4-dashboard",
+    "ed7b7fc-spark",
+    "8932f6d-dstreams",
+    "8932f6d-processes",
+    "8932f6d-journals",
+    "8932f6d-lakes",
+    "1bc4c99-sql",
+    "1bc4c99-spark",
+    "1bc4c99-dstreams",
+    "1bc4c99-local",
+    pytest.param("1bc4c99-pins", marks=pytest.mark.core),
+])
+def test_jobs_of_a_release_continue_through_two_restarts(restored):
+    check_and_continue(restored, restarts=2)

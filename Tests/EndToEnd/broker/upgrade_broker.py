@@ -106,7 +106,8 @@ def continue_job(cluster):
     """The counts continue from the stored state: each word's count only rises, and ends at the total."""
     new_lines = ["all word1 fresh"] * 10
     cluster.send("lines", [(None, line) for line in new_lines], partition=1)
-    totals = collections.Counter(" ".join(cluster.expected["lines"] + new_lines).split())
+    cluster.expected["lines"] += new_lines
+    totals = collections.Counter(" ".join(cluster.expected["lines"]).split())
     job = subprocess.Popen([pathlib.Path(cluster.program).with_name("WordCount"), "--bootstrap-server", cluster.bootstrap])
 
     def counts():

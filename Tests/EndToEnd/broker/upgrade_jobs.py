@@ -98,11 +98,12 @@ def resume_capture(cluster, expected):
             server.execute(statement)
         while wal_position(server) <= expected["position"]:
             switch_wal(server)
-        server.execute(expected["input"])
-        rows = {table: [list(row) for row in server.execute(query) if row[0] != 999] for table, query in COPIES.items()}
-        job(cluster, "scale", "capture", "1")
-        eventually("copies of the table stock", copies, rows, interval=0.5)
-        halt(cluster, "capture")
+        for changes in (expected["input"], "UPDATE stock SET units = units + 3 WHERE id < 3"):
+            server.execute(changes)
+            rows = {table: [list(row) for row in server.execute(query) if row[0] != 999] for table, query in COPIES.items()}
+            job(cluster, "scale", "capture", "1")
+            eventually("copies of the table stock", copies, rows, interval=0.5)
+            halt(cluster, "capture")
     expected["stopped"] = rows
 
 

@@ -11,15 +11,22 @@ import subprocess
 from broker.upgrade_cluster import FILES, TEST_PYTHON, same_rows
 
 
-def run(cluster, name, step, expected):
-    command = [cluster.program, "spark", "submit", "-b", cluster.bootstrap, "--python", TEST_PYTHON, name, step]
-    result = subprocess.run(command, cwd=FILES, capture_output=True, text=True, timeout=400, check=False)
+def execute(command, variables=None):
+    result = subprocess.run(command, cwd=FILES, env=variables, capture_output=True, text=True, timeout=400, check=False)
     assert result.returncode == 0, result.stderr
+    return result
 
+
+def rows_of(output):
     found = collections.defaultdict(list)
-    for key, rows in map(json.loads, result.stdout.splitlines()):
+    for key, rows in map(json.loads, output.splitlines()):
         found[key] += rows
-    same_rows(f"the output of {name}", found, expected)
+    return found
+
+
+def run(cluster, name, step, expected):
+    result = execute([cluster.program, "spark", "submit", "-b", cluster.bootstrap, "--python", TEST_PYTHON, name, step])
+    same_rows(f"the output of {name}", rows_of(result.stdout), expected)
 
 
 def write(writer, program, written, resumed):
