@@ -4,7 +4,7 @@ import types
 from harness import ROOT
 from harness.markdown import code_blocks
 
-RECIPE = dict(code_blocks((ROOT / "docs/reference/kafka-python.md").read_text()))["python"]
+RECIPE = dict(code_blocks((ROOT / "docs/reference/compatibility.md").read_text()))["python"]
 
 
 def recipe():

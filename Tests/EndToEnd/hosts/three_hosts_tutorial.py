@@ -1,6 +1,8 @@
 """Follows docs/start/three-hosts.md on three hosts, and compares the job's output and dashboard with the producer's totals.
 
     unshare --net three_hosts_tutorial.py --millrace PATH --dir DIR
+
+manual/test_three_hosts_page.py runs the blocks with the label `postgres`.
 """
 import argparse
 import json

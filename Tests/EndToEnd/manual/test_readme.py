@@ -41,7 +41,7 @@ def test_pyspark_job_quick_start(follow):
 
 @pytest.mark.core
 def test_cluster_quick_start(follow):
-    result = follow("# A cluster on one machine", "/tmp/try", page="docs/start/local-cluster.md")
+    result = follow("Kill a node of a secure cluster", "/tmp/try", page="docs/start/tutorial.md")
     assert "- node 2 is down: " in result.stdout
     assert "\n1000\n" in result.stdout
     assert result.stderr.endswith("Stopped and removed.\n")

@@ -18,7 +18,9 @@ def blocks(page):
 def test_tutorial(millrace, directory, run):
     """Each text block is part of the output of the commands before it. Rows of a topic have no fixed order."""
     commands, shown = [], {}
-    for label, code in blocks("tutorial.md"):
+    # test_readme.py runs the last section.
+    page, _ = (ROOT / "docs/start/tutorial.md").read_text().split("\n## Kill a node")
+    for label, code in code_blocks(page):
         if label == "python":
             (directory / code.splitlines()[0].removeprefix("# ")).write_text(code)
         elif label == "sh":

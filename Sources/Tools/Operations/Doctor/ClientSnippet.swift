@@ -121,7 +121,7 @@ private struct PythonSnippet {
         var snippet = Self("kafka-python: KafkaProducer(**config) or KafkaConsumer(**config)")
         snippet.notes.append(
             "To survive failed nodes, use kafka-python==3.0.13 with the recipe in "
-                + "docs/reference/kafka-python.md.")
+                + "docs/reference/compatibility.md.")
 
         let servers = settings.servers.map(SourceLiteral.python).joined(separator: ", ")
         snippet.set("bootstrap_servers", expression: "[\(servers)]")
