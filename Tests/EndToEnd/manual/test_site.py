@@ -70,8 +70,8 @@ def test_site(run, directory):
     assert "language-text" in documents[directory / "contributing/architecture.html"].classes, "code blocks have no language"
     assert not [(path, fault) for path in documents for fault in faults_of(path, documents, directory)]
     assert not re.findall(r"url\(|@import", "".join(path.read_text() for path in directory.rglob("*.css")))
-    # The sidebar has the other pages of the index's table, and the headings of the other tables.
-    assert {"kinesis.html", "../index.html#cluster"} <= set(documents[directory / "connectors/socket.html"].links)
+    # The sidebar has the other pages of the index's list, and the headings of the other lists.
+    assert {"kinesis-sockets.html", "../index.html#cluster"} <= set(documents[directory / "connectors/iceberg.html"].links)
 
     sections = json.loads((directory / "search-index.js").read_text().partition("=")[2].rstrip(";\n"))
     assert "cluster/recovery.html#replace-a-dead-host" in [each["url"] for each in sections if "dead host" in each["title"]]
