@@ -18,7 +18,7 @@ CONFORMANCE = re.compile(
     r"init\((from decoder|\w+Literal \w+):|func (encode\(to|hash\(into|makeIterator|next\(\)|[=<]=? )"
     r"|var (description|customMirror):")
 ATTRIBUTES = re.compile(r"@\w+(\([^)]*\))?\s*")
-TYPE = re.compile(r"(?:(?:public|package|private|final|indirect) )*(struct|class|enum|protocol|actor|extension|typealias) ([\w.]+)")
+TYPE = re.compile(r"(?:[a-z]+ )*?(struct|class|enum|protocol|actor|extension|typealias) ([\w.]+)")
 REQUIREMENT = re.compile(r"(static |mutating )*(func|var|init|subscript|associatedtype)\b")
 INTRODUCTION = """# Swift API
 

@@ -3,7 +3,7 @@ import Millrace
 import MillraceTestKit
 import Testing
 
-/// The examples of the connector pages, copied so that they are compiled and run.
+/// The examples of docs/swift/connectors.md and its sink, copied so that they are run.
 @Suite struct ConnectorGuideTests {
     struct Echo: StreamJob {
         func build(_ job: Job) { job.socketText(host: "localhost", port: 9999).print() }
@@ -129,21 +129,24 @@ import Testing
         for job in jobs { #expect(try JobTest(job).plan.description.contains("console")) }
     }
 
-    @Test(arguments: [
-        "connectors/socket", "connectors/console", "swift/testing-connectors",
-        "swift/writing-connectors",
-    ])
-    func thisFileHasEveryExample(page: String) throws {
+    @Test func thisFileHasEveryExample() throws {
         func text(_ url: URL) throws -> String { try String(contentsOf: url, encoding: .utf8) }
         let file = URL(filePath: #filePath)
         let copy = try text(file).filter { !$0.isWhitespace }
-        let path = file.deletingLastPathComponent().appending(path: "../../docs")
-        let blocks = try text(path.appending(path: "\(page).md")).components(separatedBy: "\n```")
-            .filter { $0.hasPrefix("swift") }
+        let root = file.deletingLastPathComponent().appending(path: "../..")
+        // manual/test_packages.py checks the types of the page's first job.
+        let blocks = try text(root.appending(path: "docs/swift/connectors.md"))
+            .components(separatedBy: "\n```")
+            .filter { $0.hasPrefix("swift") && !$0.hasPrefix("swift job") }
         #expect(!blocks.isEmpty)
         for block in blocks {
             let code = String(block.drop { $0 != "\n" }).filter { !$0.isWhitespace }
             #expect(copy.contains(code), "\(block)")
         }
+        let sink = try text(root.appending(path: "Examples/Swift/NumberFiles.swift"))
+            .components(separatedBy: "\nstruct ")
+        try #require(sink.count == 2)
+        let code: String = sink[1].filter { !$0.isWhitespace }
+        #expect(copy.contains(code))
     }
 }

@@ -68,7 +68,7 @@ import Testing
             }
         }
         #expect(options.count >= 16)
-        let page = try text("docs/swift/options.md")
+        let page = try text("docs/swift/jobs.md")
         let listed = page.matches(of: /\n\| ([^|]+) \| [^|]+ \|/).map(\.1).joined()
         #expect(options.filter { !listed.contains("`\($0)`") } == [])
         for match in page.matches(of: /\| `(SET [^`]+)`/) {

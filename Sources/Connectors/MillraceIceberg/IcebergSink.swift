@@ -5,6 +5,9 @@ public import MillraceStreams
 extension Sink where Element: Codable & SendableMetatype {
     /// Writes each element as a row of an Iceberg table, exactly once. A missing table is created,
     /// and missing columns are added.
+    ///
+    /// Times become `timestamptz`, and `Decimal` and 128-bit integers become `string`. A `UInt64`
+    /// above `Int64.max` is a bad record.
     /// - Parameters:
     ///   - commitInterval: how long rows wait for a commit at most.
     ///   - properties: table properties to set, such as `history.expire.max-snapshot-age-ms`.

@@ -2,6 +2,18 @@ public import MillraceStreams
 
 extension Sink where Element: Codable & SendableMetatype {
     /// Writes each element as a row of an existing PostgreSQL table, exactly once.
+    ///
+    /// A number goes to any numeric or text column; one that is out of range, or a fraction in an
+    /// integer column, is a bad record. A `Bool` goes to `boolean`, or to a numeric type as 0 or 1.
+    /// A `String` goes to any type that can parse it, including `bytea` in PostgreSQL's input
+    /// format, and only then does the server's time zone apply. A time goes to `timestamptz`, to
+    /// `timestamp`, `date` or `text` in UTC, or to `bigint` as Unix milliseconds. Nested values go
+    /// to `jsonb`, `json` or `text`, and arrays also to an array type. `Data` is base64 and needs a
+    /// `text` column.
+    ///
+    /// The table's name is tried as written, then in lower case; put a part that contains a dot in
+    /// double quotes. `.upsert` requires a primary key or unique index on its columns. The password
+    /// is read at every connection. Locks are awaited for half of `timeout`, and at most 5 s.
     /// - Parameters:
     ///   - url: `postgresql://USER@HOST:PORT/DATABASE`, with any libpq parameters but no password.
     ///   - table: `TABLE` or `SCHEMA.TABLE`.

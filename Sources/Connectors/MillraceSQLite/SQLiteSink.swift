@@ -4,6 +4,12 @@ public import MillraceStreams
 extension Sink where Element: Codable & SendableMetatype {
     /// Writes each element as a row of an existing SQLite table, exactly once. Submit the job with
     /// `--on WORKER`, because the file is local to one host.
+    ///
+    /// A `Bool` is 0 or 1, and a nested value is JSON text. A time is UTC text such as `2024-02-29
+    /// 13:05:00.250` in a text, `DATE`, `DATETIME` or `TIMESTAMP` column, and Unix milliseconds
+    /// otherwise. A `Decimal` or 128-bit integer is exact in a text column; a numeric column rounds
+    /// what is not a 64-bit integer. NaN and a `UInt64` above `Int64.max` are bad records, except
+    /// in a text column.
     /// - Parameters:
     ///   - path: an existing database file.
     ///   - name: identifies the sink's position. The default is the table's name.

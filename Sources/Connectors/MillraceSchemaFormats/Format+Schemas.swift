@@ -4,6 +4,9 @@ public import MillraceStreams
 // Formats with a schema registry. `JobTest` has no registry, and uses plain JSON for them.
 extension Format where Element: Codable & SendableMetatype {
     /// Avro records with a schema registry's prefix. Fields match by name.
+    ///
+    /// The type sees the same JSON as `millrace consume`. Use `Timestamp` or `Date` for timestamps.
+    /// `JobTest` has no registry, and uses plain JSON instead.
     /// - Parameters:
     ///   - subject: nil is `TOPIC-value` or `TOPIC-key`.
     ///   - schema: the text that a sink registers. With nil, it uses a version of the subject that

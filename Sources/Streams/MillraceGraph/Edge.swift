@@ -2,6 +2,9 @@
 ///
 /// A graph has at most one edge from one vertex to another. Adding it again replaces its weight and
 /// restarts its expiry.
+///
+/// Its JSON is `{"from":1,"to":2,"weight":0.5,"removed":false}`, where the last two fields are
+/// optional.
 public struct Edge: Hashable, Sendable {
     /// The ID of the source vertex.
     public var from: Int64

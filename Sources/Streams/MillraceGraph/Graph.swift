@@ -23,6 +23,8 @@ extension DataStream where Element == Edge {
     ///
     /// The elements of `vertices` do not expire. The other parameters are those of
     /// `graph(every:keeping:parallelism:memoryLimit:late:)`.
+    ///
+    /// A snapshot waits for the watermarks of both streams. Late vertices are dropped and counted.
     public func graph<Property>(
         vertices: DataStream<Vertex<Property>>, every: Duration, keeping: Duration? = nil,
         parallelism: Int? = nil, memoryLimit: Int? = nil, late: ((DataStream<Edge>) -> Void)? = nil
@@ -37,6 +39,10 @@ extension DataStream where Element == Edge {
 /// the previous one.
 ///
 /// Each algorithm stores its own copy of the graph.
+///
+/// Two algorithms of the same kind need different names. An upgrade cannot change `parallelism`, or
+/// the types of values and properties. The memory limit does not measure large `pregel` values or
+/// messages.
 public struct Graph<Property: Codable & Sendable> {
     private final class LateOutput {
         var connect: ((DataStream<Edge>) -> Void)?

@@ -11,6 +11,24 @@ from harness.markdown import code_blocks
 # The tests share one build directory and one copy of the sources, so the library is compiled once.
 SCRATCH = ROOT / ".build/guide"
 BROKER_NAMES = ["Storage", "Raft", "Server"]
+EXAMPLES = ROOT / "Examples/Swift"
+SHOP_MANIFEST = """// swift-tools-version: 6.2
+import PackageDescription
+
+let package = Package(
+    name: "shop",
+    dependencies: [.package(path: "../millrace")],
+    targets: [
+        .target(name: "Storage"),
+        .target(name: "Raft"),
+        .target(name: "Server"),
+        .executableTarget(
+            name: "Shop",
+            dependencies: [
+                "Storage", "Raft", "Server", .product(name: "MillraceClient", package: "millrace"),
+            ]),
+    ])
+"""
 
 
 def blocks(page, label):
@@ -46,28 +64,18 @@ def plan_build(run):
         "swift", "build", "--package-path", package, "--print-manifest-job-graph", timeout=1200, **options).stdout
 
 
-def stream_examples():
+def page_examples():
     """Each example is in its own function, because they use the same names."""
-    pages = [f"swift/{name}.md" for name in ("operators", "from-spark", "records", "state", "windows", "dashboards")]
-    assert all(blocks(page, "swift") for page in pages)
-    shown = [code for page in pages for code in blocks(page, "swift")] + blocks("swift/README.md", "swift parameters")
-    assert len(shown) > 8
+    shown = blocks("swift/jobs.md", "swift") + blocks("swift/jobs.md", "swift parameters")
+    types = blocks("swift/connectors.md", "swift types")
+    assert len(shown) > 1 and types
     functions = [f"func example{number}(_ job: Job) throws {{\n{code}}}\n" for number, code in enumerate(shown)]
-    return "\n".join(["import Millrace", *(code for page in pages for code in blocks(page, "swift types")), *functions])
+    return "\n".join(["import Millrace", *types, *functions])
 
 
-def analytics_examples():
-    """Each page is in its own namespace. The tutorials only quote the example jobs."""
-    pages = [f"swift/{name}.md" for name in ("graphs", "learning", "sketches")]
-    text = "import Millrace\nimport MillraceGraph\nimport MillraceML\n"
-    for number, page in enumerate(pages):
-        assert blocks(page, "swift"), page
-        text += f"enum Page{number} {{\n" + "\n".join(blocks(page, "swift types"))
-        for index, code in enumerate(blocks(page, "swift")):
-            code = re.sub(r"(?m)^import .*\n", "", code.replace("@main ", ""))
-            text += f"\nstatic func example{index}(_ job: Job) throws {{\n{code}}}"
-        text += "\n}\n"
-    return text
+def client_program():
+    """The examples of the page form one program, which then calls those of Examples/."""
+    return "".join(blocks("swift/client.md", "swift")) + "try await readPartition(client, reading)\ntry await readQueue(client)\n"
 
 
 def add_products(manifest, names):
@@ -86,9 +94,11 @@ def new_job(millrace, directory, library, run):
 
 
 def add_examples(package):
-    write(package / "Sources/TopWords/Examples.swift", stream_examples())
-    write(package / "Sources/TopWords/AnalyticsExamples.swift", analytics_examples())
-    write(package / "Sources/TopWords/TopRoutes.swift", "".join(blocks("swift/README.md", "swift job")))
+    write(package / "Sources/TopWords/Examples.swift", page_examples())
+    assert len(files := list(EXAMPLES.glob("*.swift"))) > 8
+    for path in files:
+        shutil.copy(path, package / "Sources/TopWords")
+    write(package / "Sources/TopWords/TopRoutes.swift", "".join(blocks("swift/jobs.md", "swift job")))
 
 
 @pytest.mark.core
@@ -98,6 +108,7 @@ def test_new_job_and_the_examples_of_the_manual_have_valid_types(millrace, direc
     build = Path(os.environ.get("MILLRACE_BUILD") or millrace.parent).resolve()
     run(millrace, "job", "new", "top-words", "--source", ROOT, cwd=directory)
     add_examples(directory / "top-words")
+    write(directory / "top-words/Sources/TopWords/LoadOrders.swift", "".join(blocks("swift/connectors.md", "swift job")))
     maps = [*ROOT.glob("Sources/C/*/module.modulemap"), *build.glob("CMillrace*.build/module.modulemap")]
     run("swiftc", "-typecheck", "-wmo", "-swift-version", "6", "-module-name", "TopWords", "-I", build / "Modules",
         "-module-cache-path", build / "ModuleCache", *(word for path in maps for word in ("-Xcc", f"-fmodule-map-file={path}")),
@@ -110,7 +121,7 @@ def test_new_job_with_the_examples_of_the_manual(new_job, swift, run):
     add_examples(new_job)
     write(new_job / "Tests/TopWordsTests/GuideTests.swift",
           "import Millrace\nimport MillraceTestKit\nimport Testing\n@testable import TopWords\n"
-          + "".join(blocks("swift/README.md", "swift test")))
+          + "".join(blocks("swift/jobs.md", "swift test")))
     add_products(new_job / "Package.swift", ["MillraceML", "MillraceGraph"])
     assert "2 tests" in swift("test", new_job)
     assert "countByValue" in run(SCRATCH / "debug/TopWords", "plan").stdout
@@ -136,10 +147,11 @@ def test_swift_client_guide(cluster, directory, library, swift):
     """The package's targets have the names of the broker's."""
     shop = directory / "shop"
     (directory / "millrace").symlink_to(library)
-    write(shop / "Package.swift", blocks("swift/client.md", "swift manifest")[0])
+    write(shop / "Package.swift", SHOP_MANIFEST)
     for name in BROKER_NAMES:
         write(shop / f"Sources/{name}/Room.swift", f"public struct {name}Room {{}}\n")
-    program = "".join(f"import {name}\n" for name in BROKER_NAMES) + "".join(blocks("swift/client.md", "swift"))
+    program = "".join(f"import {name}\n" for name in BROKER_NAMES) + client_program()
+    shutil.copytree(EXAMPLES / "Client", shop / "Sources/Shop")
     node = cluster(tls=True)
     write(shop / "Sources/Shop/main.swift", program.replace("localhost:9093", node.bootstrap).replace("ca.pem", node.ca))
     assert swift("run", shop, "Shop").endswith("order 0 of orders\nparcel: two apples\n")

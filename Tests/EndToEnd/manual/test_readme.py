@@ -63,7 +63,7 @@ def test_swift_job_quick_start(follow, millrace):
         commands = re.sub(r"(?m)^(millrace job new|swift build).*\n", "", commands)
         return commands.replace(".build/release/MyJob", str(millrace.with_name("WordCount"))).replace("MyJob", "WordCount")
 
-    result = follow("Submit a Swift job", "/tmp/jobs", use_word_count, page="docs/swift/README.md")
+    result = follow("Submit a Swift job", "/tmp/jobs", use_word_count, page="docs/swift/jobs.md")
     assert "to 2\n" in result.stdout
     assert result.stderr.endswith("Stopped and removed.\n")
 

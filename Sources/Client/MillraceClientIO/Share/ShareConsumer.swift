@@ -8,6 +8,9 @@ internal import MillraceRecords
 /// `poll` locks records for this member, and nothing is fetched ahead. A record that is not
 /// acknowledged is delivered again when its lock expires or the consumer closes. The consumer is
 /// safe to use from multiple tasks.
+///
+/// It fetches from one leader at a time, so each additional leader adds up to 25 ms of latency. If
+/// `commit` throws, some records may be delivered again, and the consumer remains usable.
 public actor ShareConsumer {
     private let admin: Admin
     private let membership: ShareMembership

@@ -3,6 +3,10 @@ public import MillraceStreams
 extension Sink where Element: ~Escapable {
     /// Writes each element to a Kinesis data stream, at least once. A table's key is the partition
     /// key. A stream's elements are spread over all shards, in no particular order.
+    ///
+    /// After a failure, the sink can repeat a batch of about 1 MiB. In an envelope, `outbox`,
+    /// `partition` and `offset` together identify a record, and `data` is base64. A deleted key
+    /// becomes a record with empty data, or with `"data":null` in an envelope.
     /// - Parameters:
     ///   - stream: a name or an ARN.
     ///   - envelope: wraps each record in a JSON object with its outbox position, by which a

@@ -2,6 +2,10 @@ public import MillraceStreams
 
 /// A sink that prints each record as a line on standard output, at least once. `print()` and
 /// `Sink.console` add it to a job.
+///
+/// A deleted key is printed as `key: (deleted)`. Times are RFC 3339 text, or Unix milliseconds in a
+/// key. Control characters are escaped, and invalid UTF-8 becomes U+FFFD. The default names are
+/// `console`, `console-2` and so on.
 public struct ConsoleSink: SinkConnector {
     private let label: String?
     private let descriptor: Int32

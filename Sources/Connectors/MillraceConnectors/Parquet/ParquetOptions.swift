@@ -10,6 +10,9 @@ public struct ParquetOptions: Hashable, Sendable {
         /// As JSON text.
         case json
         /// As Parquet's lists, maps and structs.
+        ///
+        /// A part without a fixed structure, such as an enumeration with associated values or a
+        /// recursive type, is still JSON.
         case native
     }
 

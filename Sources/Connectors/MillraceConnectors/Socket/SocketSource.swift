@@ -5,6 +5,8 @@ extension Job {
     /// Connects to a TCP server and reads lines of text, like Spark's `socketTextStream`.
     ///
     /// A socket cannot replay, so a crash loses the lines that were received but not yet committed.
+    ///
+    /// Empty lines are kept. Each address of a host name is tried for up to 10 s.
     /// - Parameter name: identifies the source's journal topic `JOB.in.NAME`.
     @inlinable
     public func socketText(host: String, port: Int, name: String = "socket") -> DataStream<Text> {

@@ -1,4 +1,8 @@
 /// How a topic's JSON represents a `Timestamp`. RFC 3339 strings are always read.
+///
+/// A `Timestamp` is rounded down to milliseconds. `eventTime` treats a time more than 2,200 years
+/// from 1970 as a bad record, which does not move the watermark. It warns about a time from 11
+/// January to 18 February 1970, which is probably in seconds.
 public enum TimestampFormat: Hashable, Sendable {
     /// Seconds since 1970, with up to three decimals when written.
     case seconds
@@ -35,6 +39,9 @@ public enum DateFormat: Hashable, Sendable {
 }
 
 /// How NaN and infinities are written to a topic. JSON has no numbers for them.
+///
+/// `NaN`, `Infinity` and `-Infinity` are always read into `Double` and `Float`, and state and
+/// shuffle records store them.
 public enum NonFiniteFormat: Hashable, Sendable {
     /// The element is a bad record.
     case reject
@@ -45,6 +52,12 @@ public enum NonFiniteFormat: Hashable, Sendable {
 }
 
 /// The representations that a JSON reader or writer uses. The defaults are those of stored state.
+///
+/// Unknown fields are skipped, even if they hold invalid UTF-8 or an unpaired surrogate. Of a
+/// repeated field, the first value is used. A `Decimal` is a number that is exact to 38 digits, and
+/// `Data` is a base64 string. A `URL` is a string, or `{"relative":…,"base":…}` if it has a base.
+/// Keys and state store these three types in their own `Codable` forms, which topics may also
+/// contain.
 @usableFromInline
 package struct JSONOptions: Sendable {
     var timestamps = TimestampFormat.milliseconds

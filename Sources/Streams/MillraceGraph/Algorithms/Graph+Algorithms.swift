@@ -4,6 +4,8 @@ extension Graph {
     /// Computes the PageRank of each vertex. The ranks of a snapshot sum to 1.
     ///
     /// Weights are ignored. A vertex without outgoing edges gives its rank to all vertices equally.
+    ///
+    /// GraphX's ranks sum to the number of vertices, and its `resetProb` is 1 − `damping`.
     /// - Parameters:
     ///   - iterations: The number of iterations (default: 20). With `tolerance`, the maximum number
     ///     (default: 1,000); reaching it is reported as not converged.
@@ -73,6 +75,9 @@ extension Graph {
     ///
     /// Each vertex starts with its ID as its label. In each iteration it takes the most frequent
     /// label of its neighbors in both directions; a tie goes to the smallest label.
+    ///
+    /// A mutual pair or a self-loop counts twice. Labels can alternate forever, so the number of
+    /// iterations defines the result, and it is always reported as converged.
     /// - Parameters:
     ///   - iterations: The number of iterations.
     ///   - name: The name of the operator's state.

@@ -29,6 +29,9 @@ extension Graph {
     ///
     /// The functions must be deterministic. Values and messages other than `Double`, `Int64` and
     /// `Int` are encoded as JSON.
+    ///
+    /// JSON has no infinity, so use nil for a missing value. Each snapshot starts again from
+    /// `initial`. Unlike in GraphX, the sender cannot read the receiver's value.
     /// - Parameters:
     ///   - direction: The edges of a vertex along which it sends.
     ///   - maxSteps: The most steps. If messages remain, the run is reported as not converged.

@@ -2,6 +2,9 @@
 ///
 /// A feature's index is derived from the 32-bit MurmurHash3 of its name in UTF-8. The result is the
 /// same in every process, and equal to that of scikit-learn's `FeatureHasher`.
+///
+/// The seed is 0, and Spark's is 42, so the indices differ from Spark's. Features with the same
+/// index are added.
 public struct FeatureHasher: Sendable, Hashable {
     /// The size of the vectors.
     public let dimensions: Int

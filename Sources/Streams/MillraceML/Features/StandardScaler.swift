@@ -81,6 +81,10 @@ public struct StandardScaler: PredictiveModel, Equatable {
 }
 
 /// Fits a `StandardScaler` to all vectors of a stream so far.
+///
+/// Each version changes the scale, and a model that is trained on the output is not adjusted for
+/// that. Use a fixed scaler if the scale must be stable. If a variance overflows, the batch is
+/// discarded with a warning.
 public struct StreamingStandardScaler: Learner {
     /// Examples have no label.
     public typealias Example = Vector

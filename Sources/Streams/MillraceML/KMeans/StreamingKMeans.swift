@@ -1,6 +1,8 @@
 internal import CMillraceKernels
 
 /// Mini-batch k-means with decay, using the update rule of Spark's `StreamingKMeans`.
+///
+/// Unlike in Spark, empty batches decay the weights only after the first point.
 public struct StreamingKMeans: Learner {
     /// Points have no label.
     public typealias Example = Vector

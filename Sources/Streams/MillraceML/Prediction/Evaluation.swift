@@ -36,6 +36,9 @@ extension DataStream where Element == LabeledPoint {
     ///
     /// On the model's own training stream, this is the test-then-train error. A label that is not
     /// finite is a bad record.
+    ///
+    /// Late points are dropped. Errors are summed exactly, so a score does not depend on the order
+    /// of the points. A squared error that overflows counts as the largest finite number.
     public func rootMeanSquaredError<Model: PredictiveModel>(
         of model: ModelStream<Model>, name: String? = nil
     ) -> DataStream<BatchScore> where Model.Prediction == Double {

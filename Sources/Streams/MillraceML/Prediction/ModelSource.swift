@@ -35,6 +35,11 @@ extension Job {
     /// Reads the models that another job writes with `model.versions.to(.topic(name, as: .json))`.
     ///
     /// On the job's first start, the topic is read to its end before any stream.
+    ///
+    /// The highest version wins, and a repeated one is ignored. A record that cannot be decoded, or
+    /// whose model is not finite, is a bad record. With `asOf: .eventTime`, an element waits until
+    /// the topic has a version at or after its time, so give the topic one partition. A version is
+    /// one record: about 50,000 weights exceed the default `max.message.bytes`.
     /// - Parameters:
     ///   - name: The topic.
     ///   - type: The type of the model.

@@ -19,6 +19,10 @@ public struct HeavyHitter<Item: StreamKey>: Codable, Hashable, Sendable {
 ///
 /// The bounds always hold. Their values depend on the order of additions and merges once there are
 /// more distinct items than counters.
+///
+/// Every item that occurs more than `count / (capacity + 1)` times has a counter. With at most
+/// `capacity` distinct items, the counts are exact. Items with overlapping bounds may be in the
+/// wrong order. As a key's state, the sketch must fit in a Kafka message.
 public struct HeavyHitters<Item: StreamKey & Comparable>: Hashable, Sendable {
     /// The lower bound of each tracked item.
     @usableFromInline var counters: [Item: Int] = [:]

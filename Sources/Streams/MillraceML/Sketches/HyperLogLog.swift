@@ -1,6 +1,11 @@
 /// Estimates the number of distinct items in bounded memory.
 ///
 /// The sketch depends only on the set of items, not on their order or on how they were merged.
+///
+/// It has m registers of one byte, where m is the smallest power of two, from 128, with 1.054/√m ≤
+/// `relativeSD`. About 95% of estimates are within two standard deviations. Up to m/8 items use a
+/// sparse form, whose count is exact unless two hashes collide. The hash is XXH64 with seed 0, so a
+/// producer that selects items by their hash can distort the estimate.
 public struct HyperLogLog: Hashable, Sendable {
     private static var precisions: ClosedRange<Int> { 7...18 }
     /// A sparse entry is a register of this precision: its index, then its rank in 6 bits.

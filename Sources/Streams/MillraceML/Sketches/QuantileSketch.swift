@@ -4,6 +4,11 @@ internal import Glibc
 ///
 /// This is DDSketch with uniform collapsing: when there are too many buckets, all are merged in
 /// pairs. The sketch depends only on the values, not on their order or on how they were merged.
+///
+/// The bound applies to the value, not to the rank as in Spark's `approxQuantile`. It is rounded
+/// down to a supported one, so 0.01 becomes 0.0054, and the defaults cover at least nine orders of
+/// magnitude of one sign. Zero and the probabilities 0 and 1 are exact. The bound does not cover
+/// subnormal numbers. Results are equal on hosts with the same C math library.
 public struct QuantileSketch: Hashable, Sendable {
     private static var bucketLimits: ClosedRange<Int> { 128...32768 }
     /// At the lowest scale, all finite values fit in the smallest bucket limit.

@@ -21,6 +21,11 @@ public struct Quantiles: Codable, Hashable, Sendable {
 extension KeyedStream {
     /// Estimates the number of distinct items of each key, with a `HyperLogLog`.
     /// `relativeSD` is the highest standard deviation, as a fraction of the true count.
+    ///
+    /// Items are identified by their key bytes. Unlike in Spark, `of` selects the item, and the
+    /// estimates differ. An upgrade may change the parameters of any sketch operator, but a key or
+    /// open window continues with the coarser of the old and new settings. To start again, use a
+    /// new `name` and drop the old state.
     @inlinable
     public func countApproxDistinctByKey<Item: StreamKey>(
         relativeSD: Double = 0.05, name: String? = nil,

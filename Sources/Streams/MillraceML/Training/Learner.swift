@@ -1,8 +1,13 @@
 /// An algorithm that updates a model from batches of examples.
 ///
 /// In each step, every lane with examples computes a `partial`. Every participating lane then
-/// merges all partials in lane order and applies the same `update` to its copy of the model.
-/// These three methods must be deterministic, because a lane repeats them after a failure.
+/// merges all partials in lane order and applies the same `update` to its copy of the model. These
+/// three methods must be deterministic, because a lane repeats them after a failure. They must not
+/// use the clock, unseeded random numbers, or the order of a `Set` or `Dictionary`. Models and
+/// partials are stored in binary, where `[Double]` is the fastest field type. Avoid sets, and
+/// dictionaries whose keys are not `String` or `Int`, because their encoded order differs between
+/// processes. A model that cannot decode the previous build's fields stops the lane; change
+/// `modelShape` with it, so that the upgrade is refused instead.
 public protocol Learner: Sendable {
     associatedtype Example: TrainingExample
     associatedtype Model: PredictiveModel

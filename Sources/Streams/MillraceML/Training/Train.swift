@@ -17,6 +17,10 @@ extension DataStream {
     /// Trains a model on tumbling windows of this stream, like Spark's `trainOn`.
     ///
     /// An example with invalid features or an invalid label is a bad record.
+    ///
+    /// All lanes parse and validate, but an upgrade cannot change `parallelism`. Each step across
+    /// several lanes takes a transaction, so more lanes help k-means, but help regression only with
+    /// large batches.
     /// - Parameters:
     ///   - learner: The algorithm and its parameters.
     ///   - every: The length of a batch.

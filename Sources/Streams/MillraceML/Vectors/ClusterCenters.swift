@@ -4,6 +4,9 @@ internal import CMillraceKernels
 ///
 /// Creating the value copies the centers, so create it once for each model. If several centers are
 /// equally near, a search returns the lowest index.
+///
+/// A search costs centers × dimensions operations per row, even for a sparse row. The kernels use
+/// AVX2 and FMA where available, so their rounding depends on the kind of CPU.
 public struct ClusterCenters: Sendable {
     /// The number of centers.
     public let count: Int

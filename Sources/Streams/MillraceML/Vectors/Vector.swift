@@ -3,6 +3,9 @@
 /// In JSON, a dense vector is an array of numbers, and a sparse vector is
 /// `{"size":5,"indices":[0,3],"values":[1.5,2]}`. A dense and a sparse vector with the same
 /// elements are equal.
+///
+/// Declare a field as `Vector` rather than `[Double]`, because the JSON reader has a faster path
+/// for it.
 public struct Vector: Sendable {
     /// The number of elements, including zeros that are not stored.
     public let size: Int

@@ -1,6 +1,11 @@
 /// One panel of a dashboard: its kind, and how a value becomes a row. See `Sink.dashboard`.
 ///
 /// In each factory, `name` identifies the panel and its state, and `title` is its heading.
+///
+/// A keyed stream's current value is the latest element of each key. A key that `updateStateByKey`
+/// deletes leaves its panel. A result without an event time is plotted at the current time. Only
+/// `Windowed` and `Interval` keys select a window, so `number` and `top` treat a `Timestamp` key
+/// like any other. `top` requires a table or a keyed stream.
 public struct DashboardPanel<Value>: Sendable {
     @usableFromInline package let settings: PanelSettings
     @usableFromInline package let encode: @Sendable (Value, PanelSender) throws -> Void

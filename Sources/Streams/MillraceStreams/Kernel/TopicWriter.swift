@@ -13,6 +13,12 @@ package struct RejectedResult: Error, CustomStringConvertible {
 
 /// Collects one sink's records, and rejects those that the broker would refuse. A refusal by the
 /// broker fails the whole transaction and does not identify the record.
+///
+/// A result is a bad record if it exceeds `max.message.bytes` on its own, if its timestamp violates
+/// `message.timestamp.after.max.ms` or `message.timestamp.before.max.ms`, or if it has no key and
+/// the topic is compacted. The job restarts its lanes within about 10 s of a change to these
+/// settings. Without the DescribeConfigs permission it cannot make these checks, and a refused
+/// record stops the lane.
 public final class TopicWriter {
     package let topic: String
     package var limits = TopicLimits()

@@ -7,6 +7,11 @@ extension Sink where Element: Codable & SendableMetatype {
     ///
     /// A table's rows also have the columns of its key. A scalar key has the name in
     /// `SinkOptions.keyColumns`, or `key`. A window adds `window_start` and `window_end`.
+    ///
+    /// If the value has a field with the name of a key's column, the row has only the value's
+    /// field. A table that deletes keys requires that the key columns come from its key, and a
+    /// value whose field differs from the key is a bad record. The job refuses to start if a key
+    /// column does not exist, or if a custom `init(from:)` hides the type's fields.
     /// - Parameter name: identifies the sink's position and its outbox topic `JOB.out.NAME`.
     @inlinable
     public static func rows(_ connector: some SinkConnector, name: String) -> Sink<Element> {

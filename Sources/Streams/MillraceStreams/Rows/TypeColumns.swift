@@ -4,6 +4,10 @@ internal import MillraceBase
 extension RowSchema {
     /// Derives the columns from a type's `Decodable` conformance. A type that is not encoded as an
     /// object with fixed fields has the single column `value`.
+    ///
+    /// Integers of up to 32 bits are `int32`, except `UInt32`, which is `int64` like `Int`. `UInt`
+    /// and `UInt64` are `uint64`. `UUID`, `URL` and `Data` (base64) are `string`. A type with a raw
+    /// value has the column type of that value.
     /// - Throws: `ConnectorError` if the type's `init(from:)` does not reveal all its fields.
     public init(_ type: any Decodable.Type) throws {
         self.init(columns: try TypeColumns(type).columns)

@@ -13,8 +13,11 @@ package struct StateMigration: Sendable {
 extension Job {
     /// Converts a state's values from an older type when the job is upgraded to this build.
     ///
-    /// The function runs once for every value of type `New` that the state stores or has in
-    /// flight. It does not run if the state already has this version.
+    /// The function runs once for every value of type `New` that the state stores or has in flight.
+    /// It does not run if the state already has this version. That includes buffered elements,
+    /// records in the shuffle topic, and overwritten values that compaction has not removed yet. If
+    /// it throws, the upgrade is refused and the state stays as it was. Keep the newest migration
+    /// in the source, because a build with a lower version than the state is refused.
     /// - Parameters:
     ///   - state: the state's name, as `NAME plan` prints it.
     ///   - version: the state's version after the migration. A state without migrations has

@@ -1,6 +1,17 @@
 public import MillraceStreams
 
 /// How CSV files are read. The defaults detect the separator and the header of each file.
+///
+/// Columns are matched to fields in any order, ignoring letter case, spaces, `_` and `-`. Extra
+/// columns are ignored. An optional field is nil if its value is empty or, with a warning, if its
+/// column is absent. Nested fields are JSON. Titles above the header, `sep=` lines, repeated
+/// headers and blank rows are skipped. So are trailing separators, if the header or all of the
+/// first rows have them, or the last column cannot be empty. The header must be within the first
+/// 100 lines that are not blank.
+///
+/// An ambiguous value, such as `1,234` or `01/02/2026`, is a bad record whose cause names the
+/// option to set. If two of a file's first 20 rows have such values, the source stops before the
+/// file, and reads it once the option is set.
 public struct CSVReadOptions: Hashable, Sendable {
     /// The order of day and month in a date such as `01/02/2026`.
     public enum DateOrder: Hashable, Sendable { case dayFirst, monthFirst }

@@ -19,6 +19,9 @@ extension FileSourceFormat where Element == Text {
 
 extension FileSourceFormat where Element: Codable & SendableMetatype {
     /// One JSON value per line. The options are those of `Format.json`.
+    ///
+    /// Blank lines are skipped. A line can have several objects, as Firehose writes them. Field
+    /// names must match exactly.
     @inlinable
     public static func jsonLines(
         _ type: Element.Type = Element.self, timestamps: TimestampFormat = .milliseconds,
@@ -49,6 +52,11 @@ extension Job {
     ///
     /// gzip files are decompressed. Names that start with `.` or `_` are skipped, and so are
     /// temporary names such as `*.tmp`.
+    ///
+    /// Lines can end with LF, CRLF or CR, and text can be UTF-8 or UTF-16. A glob has `*`, `?`,
+    /// `[a-z]` and `{a,b}`. A new or growing file is checked sooner than `pollInterval`, and after
+    /// a slow listing the source waits four times as long as it took. `lastLineDelay` is at most 24
+    /// hours. A new `name` reads all files again, and more than one partition loses the order.
     /// - Parameters:
     ///   - name: identifies the checkpoint and the journal topic. The default is `files`.
     ///   - matching: a glob such as `*.{csv,csv.gz}`. It applies to the file's name, or to its

@@ -2,6 +2,15 @@ public import MillraceStreams
 
 extension Sink where Element: Codable & SendableMetatype {
     /// Writes each element as a row of a file, exactly once.
+    ///
+    /// A missing directory is created. The outbox partitions share `rollBytes`, down to 8 MiB each.
+    /// A table is written as its changes, and each update is a new row. Tombstones are skipped,
+    /// with one warning and the counter `skippedTombstones`.
+    ///
+    /// A time is a `TIMESTAMP` of milliseconds in Parquet, RFC 3339 text in CSV, and Unix
+    /// milliseconds in JSON Lines. `Decimal` and 128-bit integers are strings in Parquet. In CSV,
+    /// nil is an empty field and empty text is `""`. CSV and JSON Lines have the words `NaN`,
+    /// `Infinity` and `-Infinity`, which strict JSON parsers reject.
     /// - Parameters:
     ///   - partitionBy: columns whose values become directories named `column=value`. The files
     ///     omit these columns.

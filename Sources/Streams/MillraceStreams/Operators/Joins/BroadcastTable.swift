@@ -13,7 +13,9 @@ public struct BroadcastTable<Key: StreamKey, Value: Codable & Sendable> {
 }
 
 extension JoinableTable where Value: Codable & Sendable {
-    /// Copies the table to every lane.
+    /// Copies the table to every lane. The limit also stops the job under `.deadLetter`. With a
+    /// higher limit, the job continues from its checkpoint. Lookups use the latest value, and
+    /// decoded rows are cached.
     /// - Parameter maxBytes: the limit for the encoded keys and values together. The job stops if
     ///   the table grows beyond it.
     @inlinable

@@ -2,6 +2,18 @@ extension KeyedStream where Value: Codable & Sendable {
     /// Pairs the elements that have equal keys and times at most `within` apart.
     ///
     /// A result is emitted as soon as both elements have arrived, with the later of their times.
+    ///
+    /// An element is late if it is more than `allowedLateness` below its partition's watermark.
+    /// Late elements are counted and go only to `late`. Elements are deleted in groups, at the
+    /// latest when the watermark is 3 × `within` + `allowedLateness` past them. In a self-join,
+    /// each element also matches itself. The results are not late in a following join or window.
+    ///
+    /// While one side is idle, the watermark follows the other, and elements of the idle side that
+    /// arrive below it are late. A key with m and n matching elements gives m × n results, in
+    /// transactions of bounded size; its lane reads no input until it has written them. If
+    /// `combine` throws, the element that arrived second is a bad record, with one dead letter in
+    /// each transaction in which a result fails. An upgrade cannot change `within` or
+    /// `allowedLateness`.
     /// - Parameters:
     ///   - other: the right side. It may be this stream.
     ///   - within: the largest time difference of a pair, inclusive.
@@ -23,7 +35,8 @@ extension KeyedStream where Value: Codable & Sendable {
     }
 
     /// Like `join(_:within:)`, and also calls `combine` once with each unmatched element of this
-    /// stream. That result has the element's time and is emitted when no match can arrive.
+    /// stream. That result has the element's time and is emitted when no match can arrive. That is
+    /// when the watermark of both streams is more than `within` + `allowedLateness` past it.
     @inlinable
     public func leftOuterJoin<Other: Codable & Sendable, Output>(
         _ other: KeyedStream<Key, Other>, within: Duration, allowedLateness: Duration? = nil,

@@ -6,6 +6,16 @@ public struct TableVersion: Hashable, Sendable {
     public static let latest = TableVersion(isByEventTime: false)
     /// The last version at or before the element's time. The element waits until the watermarks of
     /// the stream and the table have passed it.
+    ///
+    /// A version's time is its Kafka timestamp, and the offset breaks a tie. A row is never late:
+    /// if it arrives below the watermark, it applies to the elements that are not joined yet. The
+    /// join keeps each key's newest version below the watermark, and all later ones. It forgets a
+    /// tombstone after 24 hours of event time, and an older row that arrives after that brings the
+    /// key back.
+    ///
+    /// A table that rarely changes delays the join by `job.idleTimeout` after each change.
+    /// Compaction deletes old versions, so set the topic's `min.compaction.lag.ms` to cover the
+    /// history that you reprocess.
     public static let eventTime = TableVersion(isByEventTime: true)
 }
 
@@ -13,6 +23,11 @@ extension KeyedStream where Value: Codable & Sendable {
     /// Looks up each element's key in a table, and drops the elements that have no row.
     ///
     /// A result has the element's time. A change of the table emits nothing.
+    ///
+    /// With `.latest`, each element is joined exactly once with the row that its lane has at that
+    /// moment, so a rerun can give other results. The job does not wait for the table of an
+    /// aggregation or of `updateStateByKey` on its first start. Each join keeps its own copy of the
+    /// table, and there is no join of two tables. If `combine` throws, the element is a bad record.
     /// - Parameters:
     ///   - table: a topic's table, or the result of an aggregation.
     ///   - version: which version of the row is used.

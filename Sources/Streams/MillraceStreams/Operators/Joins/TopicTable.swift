@@ -29,6 +29,11 @@ public struct TopicTable<Key: StreamKey, Value: Codable & Sendable>: JoinableTab
 extension Job {
     /// Reads a topic as a table. On the job's first start, the topic is read to its end before any
     /// stream.
+    ///
+    /// An `Int` key of exactly 8 decimal characters could be text or binary, and is a bad record.
+    /// Pass the key format `.json(Int.self)` or `.bigEndian` to avoid that. After an upgrade, a new
+    /// or dropped join does not reread a table topic that the job has already read. To load the
+    /// whole table, write its rows to the topic again, or run the job under a new `--name`.
     /// - Parameters:
     ///   - name: the topic. A record without a key is a bad record.
     ///   - key: the key type. A `String` is UTF-8, an `Int` is 8 bytes or decimal text, and any

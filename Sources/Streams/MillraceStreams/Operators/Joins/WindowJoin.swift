@@ -4,6 +4,10 @@ extension WindowedStream where Value: Codable & Sendable {
     /// Pairs the elements that have equal keys and lie in the same window.
     ///
     /// The results of a window are emitted when it closes, with the time `end` minus 1 ms.
+    ///
+    /// Late elements go to each side's `late` stream. An element is stored once for each window
+    /// that contains it. If `combine` throws, the left or the unmatched element is a bad record.
+    /// Windowed joins and `cogroup` support neither session windows nor `emit(.onUpdate)`.
     /// - Parameters:
     ///   - other: the right side. Its window and allowed lateness must equal this stream's.
     ///   - name: the name of the state. The default comes from the source topics.

@@ -25,6 +25,8 @@ extension KeyedStream where Value: Codable & Sendable {
 extension DataStream where Element: Codable & Sendable {
     /// Collects the elements of each partition and batch in an array, in their order. An array has
     /// the highest event time of its elements.
+    ///
+    /// A batch is what a lane processes in one transaction. An empty partition gives no array.
     @inlinable
     public func glom(name: String? = nil) -> DataStream<[Element]> { batches("glom", name: name) }
 

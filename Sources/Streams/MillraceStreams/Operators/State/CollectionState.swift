@@ -45,6 +45,9 @@ extension ProcessContext {
 }
 
 /// One key's list, in the order of appending. It is valid during the call that opened it.
+///
+/// Lists and maps read their entries page by page, and decode an entry at every read. `removeAll`
+/// deletes all entries in one transaction.
 public struct StoredList<Element: Codable & Sendable>: Sequence {
     /// Nil if the list is not declared; the lane then stops.
     @usableFromInline let store: CollectionStore?

@@ -7,6 +7,10 @@ public import MillraceBase
 ///
 /// An error that a method throws is a bad record. Under `.deadLetter`, what the method changed or
 /// emitted before the error is kept, so validate the input first.
+///
+/// The value is decoded and encoded once per batch, and must fit in a Kafka message. Setting it to
+/// nil does not cancel the key's timers or clear its lists and maps. The dead letter of an element
+/// has its key, its JSON and its source position; that of a timer has only the key.
 public protocol KeyedProcess<Key, Input, Output>: Sendable {
     associatedtype Key: StreamKey
     associatedtype Input: Codable & Sendable
@@ -37,6 +41,12 @@ extension KeyedProcess {
 }
 
 /// The order in which a keyed operator gets the elements of a key.
+///
+/// In event-time order, a timer fires after the elements of the same time. The results then depend
+/// neither on timing nor on the number of lanes, unless a partition becomes idle or the process
+/// uses processing time. Elements from another keyed operator have no offset, so their JSON breaks
+/// ties. In arrival order, event-time timers fire at the end of a batch, so a later element can
+/// overtake a timer.
 public enum ProcessOrder: Hashable, Sendable {
     /// At once, in the order of each source partition. No element is late.
     case arrival
@@ -85,7 +95,15 @@ public struct ProcessContext<Output> {
     /// Sets a timer for this key. Setting the same timer again has no effect.
     ///
     /// An event-time timer fires when the watermark is above `time`. A timer that sets another one
-    /// on the same clock must choose a later time than its own.
+    /// on the same clock must choose a later time than its own. Otherwise the new timer is not set,
+    /// and the call is a bad record. Timers are part of the state, so those that became due while
+    /// the job was stopped fire after the restart. Very many due timers fire over several
+    /// transactions. A timer that repeats at `time + period` catches up on every missed period; use
+    /// `processingTime + period` to skip them.
+    ///
+    /// At the end of the input, all event-time timers fire. After the lane's last element, a timer
+    /// can have 100 successors, or fewer if one call sets several. Further ones are dropped with a
+    /// warning. Processing-time timers that are not due stay in the state.
     public func setTimer(at time: Timestamp, clock: TimeDomain = .eventTime) {
         scope.timers.set(at: time.bounded.rawValue, clock: clock)
     }
@@ -105,6 +123,10 @@ struct ProcessError: Error, CustomStringConvertible {
 
 extension KeyedStream where Value: Codable & Sendable {
     /// Runs custom logic with state and timers for each key.
+    ///
+    /// Expired state is invisible at once, and a sweep then deletes it. A timer never expires, and
+    /// starts the TTL only if it creates the value. An upgrade can change the length of the TTL,
+    /// but not the order, the TTL's clock, whether there is a TTL, or the names of lists and maps.
     /// - Parameters:
     ///   - ttl: deletes a key's value this long after the key's last element, and a list or map
     ///     entry this long after it was written.

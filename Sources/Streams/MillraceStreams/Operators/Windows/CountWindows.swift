@@ -2,6 +2,9 @@ public import MillraceBase
 
 /// A keyed stream that is divided into windows of a number of elements. The elements of one
 /// partition keep their order; those of different partitions are counted as they arrive.
+///
+/// A result has the element's key and the time of the window's last element. An incomplete window
+/// is never emitted and never expires.
 public struct CountWindowedStream<Key: StreamKey, Value: Codable & Sendable> {
     @usableFromInline package let keyed: KeyedStream<Key, Value>
     @usableFromInline package let size: Int64

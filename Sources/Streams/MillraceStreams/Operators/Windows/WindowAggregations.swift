@@ -1,5 +1,16 @@
 extension WindowedStream {
     /// Counts the elements of each key in each window.
+    ///
+    /// Like every windowed result, it has a key such as `{"start":0,"end":60000,"key":"a"}`, in
+    /// Unix milliseconds, and the Kafka timestamp `end` − 1. An empty window has no result. With
+    /// `emit(.onUpdate)`, an update's timestamp is the watermark, limited to the window's bounds,
+    /// and nothing more is emitted when the window closes. Each update replaces the previous one,
+    /// so do not aggregate updates again.
+    ///
+    /// A record of a partition that was idle may be missing from `late` if it arrives just while
+    /// another lane closes its window. It then counts as late once for its key and batch. In a
+    /// session window, an element is late if its time is below its partition's watermark minus
+    /// `allowedLateness`, even if its session is still open.
     @inlinable
     public func countByKey(name: String? = nil) -> Table<Windowed<Key>, Int> {
         counted("countByKeyAndWindow", name: name)
@@ -58,7 +69,8 @@ extension WindowedStream where Value: Codable & Sendable {
     ) -> Table<Windowed<Key>, Value> { reduced("reduceByKeyAndWindow", name: name, combine) }
 
     /// Collects the elements of each key in each window, in no particular order. They are stored
-    /// and emitted as one record, so prefer an aggregation for keys with many elements.
+    /// and emitted as one record, so prefer an aggregation for keys with many elements. That record
+    /// must fit in a Kafka message, which is about 1 MB by default.
     @inlinable
     public func groupByKey(name: String? = nil) -> Table<Windowed<Key>, [Value]> {
         aggregated(
