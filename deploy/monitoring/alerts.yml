@@ -112,7 +112,7 @@ groups:
             The certificate of listener {{ $labels.listener }} on {{ $labels.instance }} has less than 30 days
             left.
           remedy: >-
-            Renew the certificates as described in docs/cluster/certificates.md.
+            Renew the certificates as described in docs/cluster/security.md#renew-certificates.
 
       - alert: MillraceMetricsOmitted
         expr: millrace_metrics_omitted_series > 0

@@ -1,4 +1,4 @@
-"""Files and flags from Kafka start nodes, and the copy script of docs/cluster/moving-from-kafka.md works."""
+"""Files and flags from Kafka start nodes, and the copy script of docs/moving/from-kafka.md works."""
 import json
 import os
 import re
@@ -15,7 +15,7 @@ from harness.waiting import wait_until
 
 pytestmark = pytest.mark.core
 
-PAGE = ROOT / "docs/cluster/moving-from-kafka.md"
+PAGE = ROOT / "docs/moving/from-kafka.md"
 SECRET = "hunter2-secret"
 
 

@@ -1,4 +1,4 @@
-"""Runs the example of docs/cluster/google-cloud.md on hosts of deploy/lab, with a stand-in for gcloud.
+"""Runs the example of docs/cluster/deploy.md#create-a-cluster-on-google-cloud on hosts of deploy/lab, with a stand-in for gcloud.
 
     unshare --net google_cloud.py --millrace PATH --dir DIR
 """

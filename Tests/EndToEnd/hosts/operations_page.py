@@ -50,7 +50,7 @@ try:
     assert "RecordMetadata(topic='hello'" in hosts.run(sys.executable, "-c", example)
     assert deploy("--dry-run").count(": nothing to change\n") == 3
     admin = pathlib.Path(options.dir, "admin")
-    login = re.search(r"```properties\n(.*?)```", (ROOT / "docs/start/kafka-tutorials.md").read_text(), re.S)[1]
+    login = re.search(r"```properties\n(.*?)```", (ROOT / "docs/moving/from-kafka.md").read_text(), re.S)[1]
     (admin / "client.properties").write_text(login.replace("PASSWORD", (admin / "app.password").read_text().strip()))
     assert hosts.run(ROOT / "deploy/kafka/bin/kafka-topics.sh", "--bootstrap-server", f"{addresses['a']}:9095",
                      "--command-config", "client.properties", "--list") == "flights\n"

@@ -1,4 +1,4 @@
-"""Follows docs/cluster/secure-existing-cluster.md on hosts of deploy/lab, with producers and a job running.
+"""Follows docs/cluster/security.md#secure-an-existing-cluster on hosts of deploy/lab, with producers and a job running.
 
 unshare --net secure_migration.py --millrace PATH --dir DIR
 """

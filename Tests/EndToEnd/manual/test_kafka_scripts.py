@@ -17,7 +17,7 @@ from harness.waiting import wait_until
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 
 BIN = ROOT / "deploy/kafka/bin"
-PAGE = (ROOT / "docs/start/kafka-tutorials.md").read_text()
+PAGE = (ROOT / "docs/moving/from-kafka.md").read_text()
 DESERIALIZERS = "org.apache.kafka.common.serialization"
 
 
