@@ -1,4 +1,4 @@
-"""The PostgreSQL job of the three-host tutorial, on a secure local cluster. hosts/three_hosts_tutorial.py runs the other blocks."""
+"""The PostgreSQL job of the three-host tutorial, on a local cluster. hosts/three_hosts_tutorial.py runs the other blocks."""
 import json
 
 from harness import ROOT
