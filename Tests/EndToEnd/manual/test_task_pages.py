@@ -20,7 +20,7 @@ def test_topics_page(millrace, cluster, run):
     def shell(code):
         return run("bash", "-ec", code, env=environment).stdout
 
-    create, read, configure, reset, grow, delete = examples("cluster/topics.md", "sh")
+    create, read, configure, reset, grow, delete, queue, drop_queue = examples("cluster/topics.md", "sh")
     shell(create)
     assert sorted(shell(read).splitlines()) == ["ada paid 12", "bao paid 7"]
     assert re.search(r"retention\.ms\s+86400000", shell(configure))
@@ -28,12 +28,26 @@ def test_topics_page(millrace, cluster, run):
     assert sorted(shell(read).splitlines()) == ["ada paid 12", "ada paid 12", "bao paid 7", "bao paid 7"]
     shell(grow + "millrace consume orders --partition 5 --exit")
     assert "orders" not in shell(delete + "millrace topic list")
+    assert shell(queue).splitlines()[-3:] == ["1", "2", "3"]
+    assert "workers" in shell(drop_queue)
+    assert "workers" not in shell("millrace group list")
+    assert "KafkaProducer" in shell(examples("cluster/monitoring.md", "sh")[0])
+
+
+def test_tiered_storage_page(millrace, directory, run):
+    commands = examples("cluster/tiered-storage.md", "sh")[0].replace("/tmp/", f"{directory}/")
+    try:
+        result = run("bash", "-ec", commands, env={"PATH": f"{millrace.parent}:{os.environ['PATH']}"})
+    finally:
+        run(millrace, "local", "down", "--dir", directory / "tiered")
+    assert "100000" in result.stdout.splitlines()
+    assert list((directory / "tiered-store").glob("*/millrace-store"))
 
 
 def test_csv_files_stream_to_parquet_and_sqlite(millrace, cluster, directory, run):
     (directory / "incoming").mkdir()
     (directory / "incoming/a.csv").write_text("id,day,total\n1,2026-03-02,9.5\n2,2026-03-03,4\n")
-    program = examples("connectors/files.md", "python")[0] + examples("connectors/sqlite.md", "python")[1]
+    program = examples("connectors/files.md", "python")[0] + examples("connectors/databases.md", "python")[2]
     program = program.replace("/srv/data", str(directory)).replace("awaitTermination", "processAllAvailable")
     (directory / "app.py").write_text(program + "print(sorted(row.total for row in spark.read.parquet('lake').collect()))")
     result = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON, "app.py", cwd=directory)
