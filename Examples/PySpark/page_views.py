@@ -1,6 +1,6 @@
 """Counts the views of each page in a sliding window, and writes the counts to files, to PostgreSQL and to a dashboard.
 
-docs/pyspark/dstream-tutorial.md creates the table and runs this program as a job.
+page_views.md creates the table and runs this program as a job.
 """
 import argparse
 import json

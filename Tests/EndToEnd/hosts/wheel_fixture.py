@@ -74,7 +74,7 @@ def leftovers(temporary):
 
 
 def check_manual(directory):
-    page = (ROOT / "docs/start/testing-from-python.md").read_text()
+    page = (ROOT / "docs/pyspark/starting.md").read_text().split("## Test with a cluster")[1]
     (directory / "test_page.py").write_text("\n".join(code for _, code in code_blocks(page)))
     result = subprocess.run([sys.executable, "-m", "pytest", "-q", "--strict-markers", "test_page.py"], cwd=directory,
                             capture_output=True, text=True)

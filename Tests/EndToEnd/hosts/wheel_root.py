@@ -131,7 +131,7 @@ def check_connectors(user):
 
 
 def check_fixture(user):
-    page = (ROOT / "docs/start/testing-from-python.md").read_text()
+    page = (ROOT / "docs/pyspark/starting.md").read_text().split("## Test with a cluster")[1]
     (user.home / "test_page.py").write_text("\n".join(code for _, code in code_blocks(page)))
     assert "2 passed" in user.shell("venv/bin/pip install -q pytest kafka-python; venv/bin/pytest -q test_page.py")
 

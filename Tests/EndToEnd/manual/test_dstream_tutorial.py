@@ -92,7 +92,7 @@ def shell(millrace, directory, server):
 @pytest.mark.parametrize("faults", [pytest.param(False, id="page"), pytest.param(True, id="faults", marks=pytest.mark.slow)])
 def test_dstream_tutorial(shell, server, directory, faults):
     programs = "".join((ROOT / "Examples/PySpark" / name).read_text() for name in ("send_views.py", "page_views.py"))
-    page = (ROOT / "docs/pyspark/dstream-tutorial.md").read_text()
+    page = (ROOT / "Examples/PySpark/page_views.md").read_text()
     *blocks, (_, clean_up) = code_blocks(page.replace("5432", str(server.port)).replace("/tmp/site", str(directory / "site")))
     assert [label for label, _ in blocks].count("text") == 2
 

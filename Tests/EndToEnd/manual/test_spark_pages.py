@@ -43,7 +43,7 @@ def test_rdd_and_dstream_pages(millrace, cluster, directory, run):
     node = cluster()
     (directory / "lines.txt").write_text("to be or  not to\n")
     run(millrace, "produce", "lines", directory / "lines.txt", "-b", node.bootstrap)
-    (_, rdds), (_, shown), (_, dstreams) = *blocks("rdds.md"), *blocks("dstreams.md")
+    (_, dstreams), (_, rdds), (_, shown) = blocks("dstreams.md")
     (directory / "app.py").write_text(rdds + dstreams.replace("ssc.awaitTermination()", "ssc.stop(stopGraceFully=True)"))
     output = run(millrace, "spark", "submit", "-b", node.bootstrap, "--python", PYTHON, "app.py", cwd=directory).stdout
     assert output.startswith(shown)
@@ -56,3 +56,28 @@ def test_learning_page(millrace, cluster, directory, run):
     (directory / "app.py").write_text("".join(code for label, code in page if label == "python"))
     output = run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON, "app.py", cwd=directory).stdout
     assert [code in output for label, code in page if label == "text"] == [True, True, True], output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("page, count, shown", [
+    ("starting.md", 1, ["|Oslo|         42|"]),
+    ("dataframes.md", 1, ["|Oslo|"]),
+    ("python-functions.md", 3, ["example.org|", "|     9|    81|"]),
+    ("differences.md", 1, ["|  0|    4|\n|  1|    3|"]),
+])
+def test_examples_without_a_cluster(millrace, directory, run, page, count, shown):
+    programs = [code for label, code in blocks(page) if label == "python"]
+    (directory / "app.py").write_text("".join(programs[:count]))
+    output = run(millrace, "spark", "submit", "--python", PYTHON, "app.py", cwd=directory).stdout
+    assert all(text in output for text in shown), output
+
+
+@pytest.mark.slow
+def test_streaming_page(millrace, cluster, directory, run):
+    node = cluster()
+    (directory / "orders.txt").write_text("apple\npear\n")
+    run(millrace, "produce", "orders", directory / "orders.txt", "-b", node.bootstrap)
+    (directory / "app.py").write_text(blocks("streaming.md")[0][1] + """
+print([row.value.decode() for row in spark.read.format("kafka").option("subscribe", "counts").load().collect()])
+""")
+    assert run(millrace, "spark", "submit", "-b", node.bootstrap, "--python", PYTHON, "app.py", cwd=directory).stdout == "['2']\n"

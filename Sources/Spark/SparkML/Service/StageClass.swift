@@ -35,7 +35,7 @@ struct StageClass: Sendable {
     static func unsupported(_ name: String) -> SparkError {
         .unsupported(
             "pyspark.ml's \(name)",
-            instead: "use a class that docs/pyspark/machine-learning.md lists, or scikit-learn in "
+            instead: "use a class that docs/pyspark/learning.md lists, or scikit-learn in "
                 + "foreachBatch or a pandas_udf")
     }
 
