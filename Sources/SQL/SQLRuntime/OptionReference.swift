@@ -6,14 +6,15 @@ package enum OptionReference {
         let introduction = """
             # Connector options
 
-            <!-- `make docs` generates this page. -->
+            `make docs` generates this page from the option tables and from `.ci/reference/`.
 
             Each row has an option's usual name, followed by its synonyms. PySpark ignores the \
             letter case of names.
             An unknown option is an error in SQL, and a warning in PySpark.
-            SQL accepts a secret option only as [`${secret:NAME}`](../connectors/secrets.md); \
+            SQL accepts a secret option only as \
+            [`${secret:NAME}`](../connectors/README.md#secrets); \
             PySpark also accepts the value.
-            SQL tables also have the options of their [format](../sql/connectors.md).
+            The sections from [formats](#formats-in-sql) on have further options of one language.
 
             """
         return ([introduction] + OptionTable.all.map(section)).joined(separator: "\n")

@@ -14,7 +14,7 @@ parser.add_argument("--dir", type=Path, required=True)
 options = parser.parse_args()
 
 with PostgresServer(password="superuser", settings={"wal_level": "logical", "fsync": "off"}) as server:
-    page = (ROOT / "docs/connectors/lakehouse-tutorial.md").read_text()
+    page = (ROOT / "Examples/Lakehouse/README.md").read_text()
     blocks = code_blocks(page.replace("5432", str(server.port)).replace("/tmp/lakehouse", str(options.dir / "lakehouse")))
     shell = PageShell(options.dir, server, [options.millrace, sys.executable], "shop")
     assert [label for label, _ in blocks].count("text") == 3

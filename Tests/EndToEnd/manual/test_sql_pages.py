@@ -12,7 +12,7 @@ from harness.markdown import code_blocks
 
 @pytest.mark.core
 def test_socket_word_count(millrace):
-    script, = (code for label, code in code_blocks((ROOT / "docs/connectors/socket.md").read_text()) if label == "sql")
+    script, _ = (code for label, code in code_blocks((ROOT / "docs/connectors/kinesis-sockets.md").read_text()) if label == "sql")
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
         script = script.replace("localhost", "127.0.0.1").replace("9999", str(server.getsockname()[1]))
@@ -40,7 +40,7 @@ def test_tutorial_needs_no_checkout(millrace, directory, run):
     assert download in commands
     commands = re.sub(r"^millrace sql (?!--bounded)", "millrace sql --bounded ", commands.replace(download, ""), flags=re.M)
     result = run("bash", "-ec", commands, env={"PATH": f"{millrace.parent}:{os.environ['PATH']}"}, cwd=directory, timeout=600)
-    counts, _, destinations, _ = (code for label, code in blocks if label == "text")
+    counts, _, destinations = (code for label, code in blocks if label == "text")
     assert destinations in result.stdout
     assert set(counts.splitlines()) <= set(result.stdout.splitlines())
     assert "2013-12-31" in result.stdout and "Submitted totals" in result.stderr
@@ -48,9 +48,16 @@ def test_tutorial_needs_no_checkout(millrace, directory, run):
 
 @pytest.mark.core
 def test_secure_pipeline(millrace, directory, run):
-    page = (ROOT / "docs/sql/secure-pipeline.md").read_text()
+    page = (ROOT / "Examples/SQL/secure-pipeline.md").read_text()
     forms = {"sh": "{}", "python": "python - <<'END'\n{}END\n", "sql": "cat > climate.sql <<'END'\n{}END\n"}
     commands = "".join(forms[label].format(code) for label, code in code_blocks(page)).replace("/tmp/secure", str(directory))
     result = run("bash", "-ec", commands, env={"PATH": f"{millrace.parent}:{ROOT}/.venv/test/bin:{os.environ['PATH']}"})
     shown = [line.strip() for line in page.splitlines() if line.startswith('    {"')]
     assert len(shown) == 2 and sorted(result.stdout.splitlines()[-2:]) == shown
+
+
+def test_first_python_function(millrace, directory, run):
+    (_, module), (_, script), *_ = code_blocks((ROOT / "docs/sql/python.md").read_text())
+    (directory / "text.py").write_text(module)
+    rows = map(json.loads, run(millrace, "sql", "--bounded", "-o", "json", script, cwd=directory).stdout.splitlines())
+    assert {row["w"]: row["n"] for row in rows} == {"to": 2, "be": 2, "or": 1, "not": 1}

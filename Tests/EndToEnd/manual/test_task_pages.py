@@ -44,6 +44,15 @@ def test_tiered_storage_page(millrace, directory, run):
     assert list((directory / "tiered-store").glob("*/millrace-store"))
 
 
+def test_first_scripts_of_connector_pages(millrace, directory, run):
+    def first_script(page):
+        return run(millrace, "sql", examples(f"connectors/{page}.md", "sql")[0], cwd=directory).stdout
+
+    assert first_script("README").splitlines() == ["+I[1, 1]", "+I[2, 4]", "+I[3, 9]"]
+    first_script("iceberg")
+    assert list((directory / "lake/shop/stock").rglob("*.parquet"))
+
+
 def test_csv_files_stream_to_parquet_and_sqlite(millrace, cluster, directory, run):
     (directory / "incoming").mkdir()
     (directory / "incoming/a.csv").write_text("id,day,total\n1,2026-03-02,9.5\n2,2026-03-03,4\n")

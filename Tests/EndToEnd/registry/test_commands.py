@@ -10,7 +10,7 @@ from harness import ROOT
 from harness.registry import Registry, RegistryAPI, document
 from harness.waiting import wait_until
 
-EXAMPLES = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/connectors/schema-registry.md").read_text(), re.DOTALL)
+REGISTER, RECORDS, COPY, LOGINS = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/connectors/schemas.md").read_text(), re.DOTALL)
 
 
 @pytest.fixture
@@ -29,7 +29,7 @@ def shell(millrace, directory):
 
 
 def test_schema_commands_of_the_manual(shell):
-    changes = [line for line in shell(EXAMPLES[0]).splitlines() if line[:2] in ("+ ", "- ")]
+    changes = [line for line in shell(REGISTER).splitlines() if line[:2] in ("+ ", "- ")]
     assert changes == ['+    {"name": "note", "type": ["null", "string"], "default": null}']
     assert "int cannot read long" in shell("sed -i s/long/int/ order.avsc; millrace schema check orders-value order.avsc", 2)
     assert "40901" in shell("millrace schema register orders-value order.avsc", 1)
@@ -54,7 +54,7 @@ def test_logins_acls_and_https(shell, millrace, directory):
     cluster = json.loads(shell("millrace local up --dir cluster --secure -o json"))
     shell("echo secret-of-registry > password; millrace user create registry --password-file password")
     shell("millrace acl create --principal User:app --topic orders --operation Write")
-    shell(EXAMPLES[1].split("millrace registry")[0])
+    shell(LOGINS.split("millrace registry")[0])
     login, node = "app:" + Path(cluster["users"]["app"]["password_file"]).read_text(), directory / "cluster/node-1"
     with Registry(millrace, cluster["bootstrap"]["sasl_ssl"], "--ca", cluster["ca"], "--sasl-login", "--sasl-user", "registry",
                   "--sasl-password-file", directory / "password", "--http-cert", node / "node.crt",
@@ -74,6 +74,5 @@ def test_logins_acls_and_https(shell, millrace, directory):
 
 
 def test_record_examples_of_the_manual(shell):
-    first, copy = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/connectors/schemas.md").read_text(), re.DOTALL)
-    assert re.search(r'\{"id":1,"note":"gift"\}.*next_id.*2\W+gift', shell(first), re.DOTALL)
-    assert shell(copy + "millrace consume notes --decode -e") == '{"id":1,"note":"GIFT"}\n'
+    assert re.search(r'\{"id":1,"note":"gift"\}.*next_id.*2\W+gift', shell(REGISTER + RECORDS), re.DOTALL)
+    assert shell(COPY + "millrace consume notes --decode -e") == '{"id":1,"note":"GIFT"}\n'

@@ -58,7 +58,7 @@ package enum IcebergOptions {
                     + "`header.X-Api-Key` must be `${secret:NAME}`."),
             ConnectorOption(
                 sql: ["aws.*"], .text,
-                "The region, endpoint and keys, as for [files in S3](../connectors/s3.md)."),
+                "The region, endpoint and keys, as for [files in S3](../connectors/buckets.md)."),
             ConnectorOption(
                 sql: properties, spark: properties, .text,
                 "Stored as table properties. The sink uses those under "

@@ -31,7 +31,8 @@ package enum KinesisSourceOptions {
     static let misrouted = ConnectorOption(
         sql: ["source.misrouted-aggregates"], spark: ["misroutedAggregates"],
         .choice(["drop", "keep", "reject"]), default: "drop",
-        "The handling of a [KPL aggregate in the wrong shard](../connectors/kinesis.md#source).")
+        "The handling of a [KPL aggregate in the wrong shard]"
+            + "(../connectors/kinesis-sockets.md#reading-kinesis).")
 
     package static let table = OptionTable(
         "Kinesis source",

@@ -25,7 +25,7 @@ package enum PostgresChangeOptions {
         "The table's exact name, not a pattern.")
     package static let slot = ConnectorOption(
         sql: ["slot.name"], spark: ["slotName", "slot.name"], .text,
-        "The [replication slot](../connectors/postgresql-cdc.md#slots) to create. In SQL, the "
+        "The [replication slot](../connectors/change-capture.md#slots) to create. In SQL, the "
             + "default is `millrace_JOB_DATABASE`, and tables with the same slot name share it.")
     static let publication = ConnectorOption(
         sql: ["publication.name", "debezium.publication.name"],
@@ -42,7 +42,7 @@ package enum PostgresChangeOptions {
     package static let namesUnchanged = ConnectorOption(
         spark: ["includeUnchangedColumns"], .flag, default: "false",
         "Adds the column `_unchanged_columns`, for updates that "
-            + "[omit large values](../connectors/postgresql-cdc.md#pyspark).")
+            + "[omit large values](../connectors/change-capture.md#pyspark).")
     /// They have the names of libpq's parameters.
     private static let tls = [
         libpq(
