@@ -51,9 +51,9 @@ struct FunctionReferenceTests {
         }
     }
 
-    @Test func aggregatesPageListsAllAggregates() throws {
+    @Test func functionsPageListsAllAggregates() throws {
         let name = try Regex(#"`([A-Z][A-Z0-9_]*)[(`]"#)
-        let found = try page("sql-aggregates.md").matches(of: name).compactMap {
+        let found = try page("sql-functions.md").matches(of: name).compactMap {
             $0.output[1].substring
         }
         #expect(aggregates.subtracting(found.map { String($0) }) == [])

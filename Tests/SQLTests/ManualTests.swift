@@ -8,8 +8,10 @@ import Testing
 @Suite struct ManualTests {
     private static let docs = URL(filePath: #filePath).deletingLastPathComponent()
         .appending(path: "../../docs").standardized
-    /// Prefixes of the pages on learning and graphs. `test_sql_analytics.py` runs their functions.
-    private static let analyticsPages = ["features", "graph", "learning", "prediction"]
+    /// End-to-end tests run the examples of the other pages in docs/sql.
+    private static let otherPages = [
+        "start/concepts.md", "sql/language.md", "sql/windows.md", "../Examples/SQL/windows.md",
+    ]
 
     /// Tables last until the end of a page, and settings until the end of a block.
     /// - Returns: the number of queries.
@@ -19,6 +21,8 @@ import Testing
             environment: RunningQuery.Environment(), settings: QuerySettings())
         var queries = 0
         for block in text.components(separatedBy: "\n```") where block.hasPrefix("sql\n") {
+            // This example needs a bounded query. `test_patterns.py` runs it.
+            if block.contains("MATCH_RECOGNIZE") { continue }
             for statement in try Parser.statements(in: "RESET;" + block.dropFirst(3)) {
                 guard case .query(let query) = try session.execute(statement) else { continue }
                 _ = try query.localPlan(
@@ -35,9 +39,9 @@ import Testing
             try FileManager.default
                 .contentsOfDirectory(atPath: Self.docs.appending(path: directory).path)
                 .filter { $0.hasSuffix(".md") }.map { "\(directory)/\($0)" }
-        }.filter { page in !Self.analyticsPages.contains { page.hasPrefix("jobs/\($0)") } }
+        }
         var queries = 0
-        for page in pages + ["start/concepts.md", "sql/joins.md"] {
+        for page in pages + Self.otherPages {
             switch await TestScripts.onLargeStack({ Result { try Self.planExamples(in: page) } }) {
             case .success(let count): queries += count
             case .failure(let error): Issue.record("\(page): \(error)")

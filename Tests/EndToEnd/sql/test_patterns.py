@@ -24,8 +24,8 @@ SELECT * FROM w"""
 
 @pytest.mark.core
 def test_example_of_the_manual(millrace, run):
-    page = (ROOT / "docs/sql/patterns.md").read_text()
-    script, = (code for label, code in code_blocks(page) if label == "sql")
+    page = (ROOT / "docs/sql/windows.md").read_text()
+    script, = (code for label, code in code_blocks(page) if label == "sql" and "MATCH_RECOGNIZE" in code)
     row = json.loads(run(millrace, "sql", "--bounded", "-o", "json", script).stdout)
     assert f"| {' | '.join(map(str, row.values()))} |" in page
 

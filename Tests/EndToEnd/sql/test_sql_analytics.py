@@ -6,9 +6,9 @@ from harness import ROOT
 from harness.markdown import code_blocks
 
 
-@pytest.mark.parametrize("page", ["learning", "graphs"])
+@pytest.mark.parametrize("page", ["docs/sql/learning.md", "Examples/SQL/learning.md"], ids=["manual", "examples"])
 def test_sql_examples_of_the_analytics_pages(millrace, run, directory, page):
-    blocks = code_blocks((ROOT / f"docs/jobs/{page}.md").read_text())
+    blocks = code_blocks((ROOT / page).read_text())
     assert blocks[0][0] in ("sql", "sh")
     for (label, code), (_, shown) in itertools.pairwise([*blocks, (None, None)]):
         if label == "sh":

@@ -2,7 +2,7 @@
 package enum DashboardOptions {
     static let kind = ConnectorOption(
         sql: ["panel"], spark: ["panel"], .choice(["table", "number", "top", "series", "scatter"]),
-        default: "table", "What the [panel](../sql/connectors.md#dashboard) shows.")
+        default: "table", "What the [panel](../jobs/dashboards.md#panels) shows.")
     static let dashboard = ConnectorOption(
         sql: ["dashboard"], spark: ["dashboard"], .text,
         "The dashboard that has the panel. The default is the name of the table or the query.")
