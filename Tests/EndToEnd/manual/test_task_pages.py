@@ -6,6 +6,7 @@ from contextlib import closing
 
 from harness import ROOT
 from harness.markdown import code_blocks
+from harness.postgres_server import PostgresServer
 
 PYTHON = ROOT / ".venv/spark/bin/python"
 
@@ -63,3 +64,18 @@ def test_csv_files_stream_to_parquet_and_sqlite(millrace, cluster, directory, ru
     assert result.stdout == "[4.0, 9.5]\n"
     with closing(sqlite3.connect(directory / "shop.db")) as database:
         assert database.execute("SELECT id, total FROM orders ORDER BY id").fetchall() == [(1, 9.5), (2, 4.0)]
+
+
+def test_first_stream_to_postgresql(millrace, cluster, directory, run):
+    program = examples("connectors/databases.md", "python")[0].replace(".awaitTermination()", "") + (
+        "query, = spark.streams.active\n"
+        "while not any(batch.numInputRows for batch in query.recentProgress):\n"
+        "    query.awaitTermination(0.1)\n")
+    (directory / "database-password").write_text("secret-of-app")
+    with PostgresServer(password="superuser") as server:
+        server.execute("CREATE ROLE app LOGIN PASSWORD 'secret-of-app'")
+        server.execute("GRANT CREATE ON SCHEMA public TO app")
+        (directory / "app.py").write_text(program.replace("localhost:5432/shop", f"127.0.0.1:{server.port}/postgres"))
+        run(millrace, "spark", "submit", "-b", cluster().bootstrap, "--python", PYTHON, "--secrets-dir", directory, "app.py",
+            cwd=directory)
+        assert server.execute("SELECT min(value) FROM ticks") == [(0,)]
