@@ -111,14 +111,20 @@ lint: ## Run swift format, ruff, shellcheck and mypy on files not in .ci/lint-ex
 	@.ci/lint
 	@.venv/lint/bin/pytest -q Tests/Tidy
 
-docs: ## Regenerate the generated pages in docs/reference/ and the tables of SQL functions
+docs: ## Regenerate the generated pages in docs/reference/
+	@mkdir -p .build
+	for name in features log_codes metrics permissions pyspark_functions settings swift_api; do \
+	  python3 .ci/reference/$$name.py > .build/page.md && mv .build/page.md docs/reference/$$(echo $$name | tr _ -).md || exit; \
+	done
 	@.ci/deps build
 	$(call selected,millrace millrace-sql)
 	$(BUILT)/millrace docs --dir docs/reference
-	$(BUILT)/millrace-sql function-reference docs/reference/sql-functions.md > .build/functions.md
-	mv .build/functions.md docs/reference/sql-functions.md
-	$(BUILT)/millrace-sql option-reference > docs/reference/connector-options.md
-	python3 .ci/feature_table.py > docs/start/features.md
+	python3 .ci/reference/sql_functions.py > .build/outline.md
+	$(BUILT)/millrace-sql function-reference .build/outline.md > .build/page.md
+	mv .build/page.md docs/reference/sql-functions.md
+	$(BUILT)/millrace-sql option-reference > .build/page.md
+	python3 .ci/reference/connector_options.py >> .build/page.md
+	mv .build/page.md docs/reference/connector-options.md
 
 site: ## Build the manual as a static site with search in .build/site/
 	@.ci/deps site

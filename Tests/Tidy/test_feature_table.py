@@ -1,4 +1,4 @@
-"""The table of features by API is current, and its evidence exists."""
+"""The evidence for the table of features by API exists. test_reference.py checks that the page is current."""
 import importlib
 import re
 
@@ -8,18 +8,14 @@ from source_tree import ROOT
 
 @pytest.fixture
 def table(monkeypatch):
-    monkeypatch.syspath_prepend(ROOT / ".ci")
-    return importlib.import_module("feature_table")
+    monkeypatch.syspath_prepend(ROOT / ".ci/reference")
+    return importlib.import_module("features")
 
 
 def exists(test):
     name, _, function = test.partition("::")
     path = ROOT / "Tests" / name
     return path.is_file() and (not function or bool(re.search(rf"\b(def|func) {function}\(", path.read_text(encoding="utf-8"))))
-
-
-def test_page_is_current(table):
-    assert (ROOT / "docs/start/features.md").read_text(encoding="utf-8") == table.page(), "run `make docs`"
 
 
 def test_every_supported_cell_names_a_page_and_a_test(table):

@@ -9,7 +9,7 @@ import pytest
 from source_tree import ROOT
 
 DOCS = ROOT / "docs"
-PARTS = {"start", "pyspark", "sql", "connectors", "jobs", "cluster", "swift", "reference", "contributing"}
+PARTS = {"start", "pyspark", "sql", "connectors", "jobs", "cluster", "moving", "swift", "reference", "contributing"}
 OWN_URL = r"(?i)millrace|://(?:localhost|127\.0\.0\.1|HOST\b|[\\{$])"
 # The site has these files, and docs/ does not.
 SITE_FILES = {"docs/search.html", "docs/search.js", "docs/search-index.js", "docs/site.css", "docs/favicon.svg"}

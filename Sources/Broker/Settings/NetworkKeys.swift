@@ -30,8 +30,8 @@ enum NetworkKeys {
           Addresses that clients and other nodes connect to, if they differ from `listeners`.
         listener.security.protocol.map|string|SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,\#
         SASL_PLAINTEXT:SASL_PLAINTEXT|per-broker|-|low
-          Security protocol of each listener, as `NAME:PROTOCOL`. `PLAINTEXT` and `SSL` are
-          supported.
+          Security protocol of each listener, as `NAME:PROTOCOL`. The protocols are `PLAINTEXT`,
+          `SSL`, `SASL_PLAINTEXT` and `SASL_SSL`.
         socket.send.buffer.bytes|int|102400|read-only|-|high
           SO_SNDBUF of accepted connections. -1 uses the system default. If it is not set, 262144 is
           used, although DescribeConfigs reports Kafka's default.

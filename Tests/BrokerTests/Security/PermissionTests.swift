@@ -54,7 +54,7 @@ import Testing
         let page = try String(contentsOf: path.appending(path: "permissions.md"), encoding: .utf8)
         let words = Set(page.split { !$0.isLetter }.map(String.init))
         let missing = Self.served.keys.map(\.name).filter { !words.contains($0) }
-        #expect(missing.isEmpty, "add these to docs/reference/permissions.md")
+        #expect(missing.isEmpty, "run `make docs` to add these to permissions.md")
     }
 
     @Test(arguments: PermissionRow.all)

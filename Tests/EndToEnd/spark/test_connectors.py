@@ -13,6 +13,6 @@ def test_kinesis_and_captured_changes_arrive_once_through_kills(script, flags):
 
 @pytest.mark.core
 def test_option_reference_is_current(millrace):
-    """`make docs` generates the page."""
+    """`make docs` generates the page. Tests/Tidy/test_reference.py checks the part that follows."""
     page = subprocess.run([f"{millrace}-sql", "option-reference"], capture_output=True, text=True, check=True).stdout
-    assert page == (ROOT / "docs/reference/connector-options.md").read_text()
+    assert (ROOT / "docs/reference/connector-options.md").read_text().startswith(f"{page}\n## Formats in SQL\n")

@@ -1,5 +1,12 @@
 // The reference entries for arrays, maps and rows.
 extension FunctionReference {
+    /// Arrays, maps and rows.
+    ///
+    /// Array indices start at 1. If a map key repeats, its last value is used.
+    ///
+    /// Nested values support `=` and `<>`, but have no order. These operators ignore the order of a
+    /// map's entries. As a key of `GROUP BY` or of a join, or as elements in an array function, two
+    /// maps match only if their entries are in the same order.
     static let nested: [Entry] = [
         Entry(
             "ARRAY[a, …]", "An array. Also `ARRAY(a, …)`.",

@@ -1,5 +1,25 @@
 // The reference entries for logic, numbers and random values.
 extension FunctionReference {
+    /// Comparison and logic.
+    ///
+    /// `CASE`, `IF` and `COALESCE` evaluate only the branch that a row needs, so
+    /// `CASE WHEN b <> 0 THEN a / b END` cannot divide by zero.
+    ///
+    /// `CAST(a AS type)` and `a::type` fail for an invalid or too large value, and `TRY_CAST` gives
+    /// NULL. They make these conversions:
+    ///
+    /// - Between numbers and BOOLEAN. A cast to an integer truncates, and one to a decimal rounds
+    ///   half away from zero.
+    /// - From any type to STRING: `TRUE`, `1.0E7`, `2024-01-31 12:00:00.000`, `[1, 2]`, `{a=1}`,
+    ///   `(1, a)`.
+    /// - From STRING to a number, BOOLEAN, BYTES, DATE or a timestamp. Except for BYTES,
+    ///   surrounding spaces are ignored. A timestamp may have `T` and a UTC offset.
+    /// - Between DATE and timestamps. Extra digits are dropped.
+    /// - Between ARRAY, MAP or ROW types of the same shape, part by part.
+    ///
+    /// Without a `CAST`, numbers convert to wider numbers, DATE to TIMESTAMP, and TIMESTAMP to
+    /// TIMESTAMP_LTZ. A string converts when it is compared with a date or a timestamp, but not
+    /// with a number.
     static let logic: [Entry] = [
         Entry(
             "a = b",
@@ -45,6 +65,23 @@ extension FunctionReference {
             example: "TYPEOF(1.5)", result: "DECIMAL(2, 1)"),
     ]
 
+    /// Numbers.
+    ///
+    /// Integer and decimal overflow and division by zero are errors. FLOAT and DOUBLE follow IEEE
+    /// 754 and give `Infinity` or `NaN`.
+    ///
+    /// Two integers give the wider type. A FLOAT with an integer or a FLOAT gives FLOAT, and any
+    /// other combination with FLOAT or DOUBLE gives DOUBLE. With a decimal, an INT counts as
+    /// DECIMAL(10, 0) and a BIGINT as DECIMAL(19, 0). For DECIMAL(p1, s1) and DECIMAL(p2, s2):
+    ///
+    /// | Operator | Digits before the point | Scale |
+    /// | --- | --- | --- |
+    /// | `+`, `-` | max(p1 − s1, p2 − s2) + 1 | max(s1, s2) |
+    /// | `*` | p1 − s1 + p2 − s2 + 1 | s1 + s2 |
+    /// | `/` | p1 − s1 + s2 | max(6, s1 + p2 + 1) |
+    /// | `%` | min(p1 − s1, p2 − s2) | max(s1, s2) |
+    ///
+    /// If that is more than 38 digits, the scale is reduced, but not below 6.
     static let numbers: [Entry] = [
         Entry(
             "a + b", "Also `-`, `*` and `/`. Integer division truncates.",
@@ -107,6 +144,18 @@ extension FunctionReference {
         Entry("BITXOR(a, b)", "The bitwise exclusive OR.", example: "BITXOR(6, 3)", result: "5"),
     ]
 
+    /// Random values.
+    ///
+    /// Each call gives a new value for each row. To use one value twice, select it in a subquery.
+    /// Random functions are refused in the condition of an outer join, and in a condition that
+    /// matches rows with those of a subquery.
+    ///
+    /// A literal seed gives the same sequence as in Flink. Each lane starts that sequence, and
+    /// starts it again after a restart. With a column as the seed, equal seeds give equal values.
+    ///
+    /// If its input can be updated, a query stores the results of random functions, `NOW()` and
+    /// Python calls for each distinct input row, so that a retraction removes the row that was
+    /// emitted. `table.exec.state.ttl` applies to this state.
     static let random: [Entry] = [
         Entry(
             "RAND([seed])", "A DOUBLE that is at least 0 and less than 1.",

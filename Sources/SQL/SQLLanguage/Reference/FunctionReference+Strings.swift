@@ -1,5 +1,11 @@
 // The reference entries for strings, patterns, hashes and JSON.
 extension FunctionReference {
+    /// Strings.
+    ///
+    /// Positions start at 1. Positions and lengths count Unicode code points.
+    ///
+    /// A computed string or nested value can have up to 16 MiB, and those of one row 128 MiB in one
+    /// operator. A row that exceeds a limit is a bad record.
     static let strings: [Entry] = [
         Entry(
             "CONCAT(a, …)", "The joined strings. Also `a || b`. Use `CAST` for other types.",
@@ -136,6 +142,16 @@ extension FunctionReference {
             example: "URL_DECODE('a+b%26c')", result: "a b&c"),
     ]
 
+    /// Patterns.
+    ///
+    /// Regular expressions have RE2's syntax, without backreferences, lookaround or nested classes
+    /// such as `[a-z&&[^x]]`. An invalid literal pattern is a script error. An invalid computed
+    /// pattern makes the row a bad record, except that it matches nothing in `REGEXP`,
+    /// `REGEXP_SUBSTR`, `REGEXP_EXTRACT` and `REGEXP_REPLACE`.
+    ///
+    /// Unlike in Spark, a backslash in a string literal is not doubled: write `'\d+'`. These
+    /// constants cause a warning: a pattern such as `'\\d+'`, a `$1` or `\1` in the replacement of
+    /// `REGEXP_REPLACE`, and a separator such as `'|'` or `'.'`, which matches at every position.
     static let patterns: [Entry] = [
         Entry(
             "s [NOT] LIKE pattern [ESCAPE 'c']",
@@ -188,6 +204,9 @@ extension FunctionReference {
             example: "STR_TO_MAP('a=1,b=2')", result: #"{"a":"1","b":"2"}"#),
     ]
 
+    /// Hashes and encodings.
+    ///
+    /// The digests take a STRING, as UTF-8, or BYTES.
     static let encodings: [Entry] = [
         Entry(
             "MD5(s)", "The MD5 digest in hexadecimal.",
@@ -240,6 +259,20 @@ extension FunctionReference {
             example: "DECODE(X'E9', 'ISO-8859-1')", result: "é"),
     ]
 
+    /// JSON.
+    ///
+    /// JSON is held in STRING values. A path looks like `'$.items[0].name'`, `'$["first name"]'` or
+    /// `'$.items[*]'`; filters, slices and `..` are not supported. A document that is nested more
+    /// than 200 levels deep counts as invalid. The path's mode decides which clause applies:
+    ///
+    /// | Path | A missing value or `null` | A value of another kind, or invalid JSON |
+    /// | --- | --- | --- |
+    /// | `'lax $.a'` | `ON EMPTY` | `ON EMPTY` |
+    /// | `'strict $.a'` | `ON ERROR` | `ON ERROR` |
+    /// | `'$.a'` | `ON EMPTY` if the call has it, otherwise `ON ERROR` | `ON ERROR` |
+    ///
+    /// A value that does not convert to the type of `RETURNING` is always an error. `ERROR` makes
+    /// the row a bad record.
     static let json: [Entry] = [
         Entry(
             "s IS [NOT] JSON [VALUE | SCALAR | ARRAY | OBJECT]",

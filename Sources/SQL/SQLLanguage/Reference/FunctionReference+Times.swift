@@ -1,5 +1,45 @@
 // The reference entries for dates and times.
 extension FunctionReference {
+    /// Dates and timestamps.
+    ///
+    /// Functions read a TIMESTAMP_LTZ in the zone `table.local-time-zone`. A local time that occurs
+    /// twice means its first occurrence, and a skipped one moves forward by the gap. Years range
+    /// from 0000 to 9999. A zone is an IANA name such as `Europe/Berlin`, or an offset such as
+    /// `+08:00` or `GMT+08:00`. An unknown zone is an error.
+    ///
+    /// The units are `MILLENNIUM`, `CENTURY`, `DECADE`, `YEAR`, `QUARTER`, `MONTH`, `WEEK`, `DAY`,
+    /// `HOUR`, `MINUTE`, `SECOND`, `MILLISECOND` and `MICROSECOND`. A string argument is read as a
+    /// timestamp.
+    ///
+    /// A format has these fields of Java's `DateTimeFormatter`. Put other letters in single quotes,
+    /// as in `'yyyy-MM-dd''T''HH:mm'`.
+    ///
+    /// | Field | Meaning |
+    /// | --- | --- |
+    /// | `yyyy`, `yy` | Year |
+    /// | `MM`, `M`, `MMM`, `MMMM` | Month: `01`, `1`, `Jan`, `January`. Both names are read. |
+    /// | `dd`, `d`, `DDD` | Day of the month; of the year |
+    /// | `EEE`, `EEEE` | `Mon`, `Monday` |
+    /// | `ww`, `w` | Week, only written. It starts on Sunday, and week 1 contains January 1. |
+    /// | `YYYY`, `YY` | The year of that week, only written |
+    /// | `HH`, `H` | Hour, 0–23 |
+    /// | `hh`, `h`, `a` | Hour, 1–12; AM or PM |
+    /// | `mm`, `ss`, `SSS` | Minute, second, fraction |
+    /// | `XXX`, `Z` | UTC offset: `+01:00`, `+0100` |
+    ///
+    /// `[` and `]` enclose an optional section, as in `'yyyy/MM/dd HH:mm[:ss]'`, and also match
+    /// brackets in the text. `DATE_FORMAT` writes the section without its brackets, and
+    /// `FROM_UNIXTIME` with them. As in Flink, the functions read a format in two ways:
+    ///
+    /// - `TO_TIMESTAMP` and `TO_TIMESTAMP_LTZ` match the whole text. Other text is read if it is a
+    ///   standard timestamp, and otherwise gives NULL. `yy` is from 2000 to 2099.
+    /// - `TO_DATE` and `UNIX_TIMESTAMP` ignore text after the format's end, unless it adds digits
+    ///   to the last field. Other text gives NULL. `yy` is from 80 years ago to 19 years ahead, or
+    ///   has four digits.
+    ///
+    /// The first text that gives NULL because of its format causes a warning. So does a letter that
+    /// probably has the wrong case, as in `'yyyy-mm-dd'`. For a `strftime` format such as
+    /// `'%Y-%m-%d'`, the error or warning gives the equivalent format.
     static let times: [Entry] = [
         Entry(
             "NOW()", "The time at which the row's batch is processed, as TIMESTAMP_LTZ(3).",

@@ -1,5 +1,6 @@
 /// The descriptions and examples of the built-in functions and operators. The tables of
-/// docs/reference/sql-functions.md are generated from them and from the function tables. A test
+/// docs/reference/sql-functions.md are generated from them and from the function tables, and its
+/// headings and rules from the comment of each list (.ci/reference/sql_functions.py). A test
 /// checks that every function has an entry, and runs every example.
 package enum FunctionReference {
     /// One row of a table.
