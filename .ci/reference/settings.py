@@ -80,6 +80,13 @@ def worker() -> Iterator[str]:
     yield layout.table(["Setting", "Type", "Default", "Valid", "Meaning"], rows)
 
 
+def client(code: str) -> Iterator[str]:
+    sections = described.read("client-settings.toml")
+    described.check("client-settings.toml", sections, [], code)
+    for section in sections:
+        yield from section.blocks(COLUMNS)
+
+
 def environment(code: str) -> Iterator[str]:
     sections = described.read("variables.toml")
     own = re.findall(r'"(MILLRACE_\w+)"', code)
@@ -96,6 +103,7 @@ def blocks() -> Iterator[str]:
     yield from pyspark(code)
     yield from sql()
     yield from worker()
+    yield from client(code)
     yield from environment(code)
 
 
