@@ -312,7 +312,7 @@ func library(_ path: String, _ imports: String = "", _ options: Option...) -> Ta
         plugins: plugins(options))
 }
 
-/// Executables that are built on Debian 12 also run on other distributions (decision 054). Other hosts build for themselves.
+/// Executables that are built on Debian 12 also run on other distributions. Other hosts build for themselves.
 func isPortable() -> Bool { (try? String(contentsOfFile: "/etc/debian_version", encoding: .utf8))?.hasPrefix("12.") == true }
 
 func program(_ path: String, named name: String, _ imports: String, _ options: Option...) -> Target {

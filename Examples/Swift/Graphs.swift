@@ -26,11 +26,6 @@ enum GraphExamples {
         backlinks.snapshots.to(.topic("snapshots", as: .json))
     }
 
-    struct Link: Codable {
-        var page: Int64
-        var target: Int64
-    }
-
     struct LinkAnalysis: StreamJob {
         func build(_ job: Job) {
             let graph = job.topic("links", as: .json(Link.self))

@@ -11,6 +11,7 @@ import Testing
     /// End-to-end tests run the examples of the other pages in docs/sql.
     private static let otherPages = [
         "start/concepts.md", "sql/language.md", "sql/windows.md", "../Examples/SQL/windows.md",
+        "../Examples/SQL/operators.md",
     ]
 
     /// Tables last until the end of a page, and settings until the end of a block.

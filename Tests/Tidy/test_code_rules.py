@@ -94,7 +94,7 @@ def test_no_work_is_left_in_comments():
 
 
 def test_state_machines_use_no_system_clock_or_generator():
-    """Their behavior must follow from their inputs and a seed (decision 002)."""
+    """Their behavior must follow from their inputs and a seed."""
     machines = {"Raft", "Metadata", "Replication", "Coordinators", "MillraceClientCore", "Settings", "Broker", "Storage",
                 "MillraceRecords"}
     assert machines <= {target["name"] for target in targets()}

@@ -1,4 +1,4 @@
-"""Check that ELF files run on the oldest supported hosts: glibc 2.34 and GCC 11, as on RHEL 9. See decision 054."""
+"""Check that ELF files run on the oldest supported hosts: glibc 2.34 and GCC 11, as on RHEL 9."""
 import os
 import re
 import subprocess
