@@ -76,4 +76,5 @@ def test_site(run, directory):
     sections = json.loads((directory / "search-index.js").read_text().partition("=")[2].rstrip(";\n"))
     assert "cluster/recovery.html#replace-a-dead-host" in [each["url"] for each in sections if "dead host" in each["title"]]
     assert any("mergeSchema" in each["text"] for each in sections)
-    assert {directory / each["url"].partition("#")[0] for each in sections} == documents.keys() - {directory / "search.html"}
+    indexed = {directory / unquote(each["url"].partition("#")[0]) for each in sections}
+    assert indexed == documents.keys() - {directory / "search.html"}
