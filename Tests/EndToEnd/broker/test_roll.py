@@ -1,4 +1,4 @@
-"""`cluster roll` on three nodes under load. The nodes start as the current build, or as a release that the roll upgrades."""
+"""`cluster roll` on three nodes under load. The nodes start as the current build, or as the previous release."""
 import atexit
 import json
 import os
@@ -10,8 +10,6 @@ from harness import ROOT
 from harness.cluster import Cluster
 from harness.load import TimedLoad
 
-# What the roll prints for the releases whose nodes do not report their version.
-UNREPORTED_VERSIONS = {"1a4c4b5": "unknown", "82ed6a4": "0.3.0 or earlier", "ed7b7fc": "0.3.0 or earlier"}
 # The exit status of .ci/release.
 COMMIT_IS_MISSING = 3
 
@@ -84,11 +82,11 @@ def version_of(program):
     return subprocess.check_output([program, "--version"], text=True).split()[1]
 
 
-def check_refusals(nodes, release):
+def check_refusals(nodes):
     assert "--yes" in nodes.roll(status=64)
 
     stuck = nodes.command("cluster", "roll", "--exec", "true {id}", "-y", "--node-timeout", "1s", status=3)
-    assert ("without restart detection" if release == "1a4c4b5" else "has not registered again") in stuck
+    assert "has not registered again" in stuck
 
     nodes.command("topic", "create", "pair", "--replication-factor", "2", "--config", "min.insync.replicas=2")
     for node in nodes.bootstrap.split(","):
@@ -101,16 +99,16 @@ def check_refusals(nodes, release):
 def check_versions(nodes, release, progress, resumed):
     """`progress` is the text of the roll that restarted the first node, and `resumed` the result of the next roll."""
     version = version_of(nodes.program)
-    earlier = None if release in UNREPORTED_VERSIONS else version_of(nodes.first_program)
+    earlier = version_of(nodes.first_program)
 
-    assert f"restarting node {resumed['skipped'][0]} (version {earlier or UNREPORTED_VERSIONS[release]})\n" in progress
+    assert f"restarting node {resumed['skipped'][0]} (version {earlier})\n" in progress
     assert f" s (version {version}{'' if release else ', unchanged'})\n" in progress
     assert [(node["version_before"], node["version_after"]) for node in resumed["nodes"]] == [(earlier, version)] * 2
 
 
 def check_roll(nodes, loads, release):
     before = nodes.processes()
-    check_refusals(nodes, release)
+    check_refusals(nodes)
     for load in loads:
         load.progress()
         load.gap = 0.0
@@ -151,6 +149,6 @@ def test_roll_under_load_stops_on_failure_and_resumes(nodes, loads):
 @pytest.mark.slow
 @pytest.mark.compiles
 @pytest.mark.timeout(1800, func_only=True)
-@pytest.mark.parametrize("release", ["1a4c4b5", "82ed6a4", "ed7b7fc", "8932f6d"])
+@pytest.mark.parametrize("release", ["1bc4c99f"])
 def test_rolling_upgrade_under_load(nodes, loads, release):
     check_roll(nodes, loads, release)

@@ -9,6 +9,9 @@ from kafka import KafkaProducer
 
 from harness.judge import Judge
 
+# Seconds between the bursts of a load that runs for minutes on the hosts of deploy/lab.
+LAB_INTERVAL = 0.05
+
 
 class KafkaPython:
     def __init__(self, load):
@@ -77,7 +80,8 @@ CLIENTS = {"kafka-python": KafkaPython, "librdkafka": Librdkafka, "java": Java}
 class Load:
     """Makes the topic, sends to all its partitions from a thread of its own, and notes every answer."""
 
-    def __init__(self, cluster, topic, client="librdkafka", partitions=4, seed=1):
+    def __init__(self, cluster, topic, client="librdkafka", partitions=4, seed=1, interval=0.01):
+        self.interval = interval
         self.cluster, self.topic, self.partitions = cluster, topic, partitions
         self.chance = random.Random(seed)
         cluster.admin.create_topics([NewTopic(topic, partitions, 3)])[topic].result(30)
@@ -102,7 +106,7 @@ class Load:
             self.client.send(number, partition, b"x" * self.chance.randrange(20, 1000))
             number += 1
             if number % 10 == 0:
-                time.sleep(0.01)
+                time.sleep(self.interval)
 
     def progress(self, count=200, timeout=60):
         """Until so many more records are acknowledged, and some on each partition."""

@@ -1,11 +1,12 @@
 """`cluster deploy` on hosts like a cloud's, and on a cluster of the latest release."""
 import json
+import re
 import subprocess
 from pathlib import Path
 
 import pytest
 from harness import ROOT
-from harness.load import TimedLoad
+from harness.load import LAB_INTERVAL, TimedLoad
 from harness.waiting import wait_for_value, wait_until
 from hosts.hosts import Browser, HostedCluster, Hosts
 
@@ -15,7 +16,7 @@ NODES = {"a": "10.77.0.1", "b": "10.77.0.2", "c": "10.77.0.3"}
 EXTERNAL = {"a": "10.77.0.129", "b": "10.77.0.130", "c": "10.77.0.131"}
 EXTERNAL_NETWORK = "10.77.0.128/29"
 WORKER = "10.77.0.9"
-RELEASE = "8932f6d"
+RELEASE = "1bc4c99f"
 OUTPUT = "/srv/job output"
 # As on Ubuntu 24.04 without tzdata-legacy, with other PySparks, and behind a security group.
 WORKER_IMAGE = f"""set -e
@@ -185,14 +186,29 @@ def wait_for_totals(hosts, count):
                           details=hosts.logs)
 
 
+def remove_private_listeners(directory):
+    """Make workers and services use the external addresses, as in a cluster that was created before 0.5.0."""
+    for path in directory.glob("*/server.properties"):
+        path.write_text(re.sub(r",PRIVATE_[^,\n]+|listener\.name\.private_.*\n", "", path.read_text()))
+
+    for pattern in ("*/worker.properties", "w*/install.sh", "*/*.env"):
+        for path in directory.glob(pattern):
+            text = path.read_text()
+            for name, address in NODES.items():
+                for private, public in [(9096, 9092), (9097, 9095), (8081, 8081)]:
+                    text = text.replace(f"{address}:{private}", f"{EXTERNAL[name]}:{public}")
+            path.write_text(text)
+
+
 @pytest.mark.compiles
 def test_cluster_of_the_latest_release_is_upgraded_without_downtime(create_hosts, release, millrace):
     program, source = release
     hosts = create_hosts(program, NODES, {"w1": NODES["b"], "w2": NODES["c"]}, source=source)
+    remove_private_listeners(hosts.folder / "admin/cluster")
     deploy(hosts)
-    assert [version[:5] for version in hosts.versions_in_use()] == ["0.4.0"] * 7
+    assert [version[:5] for version in hosts.versions_in_use()] == ["0.5.0"] * 7
 
-    load = TimedLoad(HostedCluster(hosts), "load")
+    load = TimedLoad(HostedCluster(hosts), "load", interval=LAB_INTERVAL)
     write(hosts, "totals.py", COUNT_JOB)
     hosts.run("millrace", "topic", "create", "totals", "-p", "1")
     hosts.run("millrace", "acl", "grant", "--job", "totals", "--input", "load", "--output", "totals")
