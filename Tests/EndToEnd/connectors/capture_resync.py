@@ -19,14 +19,15 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", type=Path, required=True)
 parser.add_argument("--seed", type=int, default=1)
-parser.add_argument("--steps", type=int, default=30)
-parser.add_argument("--rows", type=int, default=10_000_000)
+parser.add_argument("--steps", type=int, default=10)
+parser.add_argument("--rows", type=int, default=600_000)
 parser.add_argument("scenario", choices=["repairs", "edits", "seeded", "large"])
 options = parser.parse_args()
 
 KEY = "PRIMARY KEY (id) NOT ENFORCED"
 TOTALS = "CREATE TABLE totals (id int PRIMARY KEY, n bigint, total numeric(38, 3), remark text)"
 ADVICE = "millrace job resync copy"
+LIMIT_MIB = 1024
 
 
 def job(verb, *words, error=None):
@@ -345,9 +346,12 @@ def check_seeded():
 
     submit(script)
     script.expect_exact()
-    actions = [write, ddl, ddl, upgrade, upgrade, resubmit, kill, interrupted_resync, lose_slot, rescale, drop_table]
+    actions = [ddl, ddl, upgrade, upgrade, resubmit, kill, interrupted_resync, lose_slot, rescale, drop_table]
+    # Every ten steps have each action.
+    remaining = []
     for number in range(options.steps):
-        action = chance.choice(actions)
+        remaining = remaining or chance.sample(actions, len(actions))
+        action = remaining.pop()
         action()
         write()
         step = f"seed {options.seed}, step {number} ({action.__name__})"
@@ -360,9 +364,15 @@ def check_seeded():
 
 
 def check_large():
-    """The worker has its default memory limit, and the script has no settings."""
+    """The rows have 2 kB, so the table exceeds the worker's memory limit. The script has no settings."""
+    cluster.local("kill", "worker-1")
+    with open(cluster.description["workers"][0]["config_file"], "a", encoding="utf-8") as file:
+        file.write(f"millrace.worker.memory.max.bytes={LIMIT_MIB << 20}\nmillrace.worker.processors=2\n")
+    cluster.local("start", "worker-1")
+
     columns = "id BIGINT, " + ", ".join(f"n{index} INT, t{index} STRING" for index in range(4)) + f", at TIMESTAMP(6), {KEY}"
-    values = ", ".join(f"n % {1000 + index} AS n{index}, 'text-' || n % {9973 + index} AS t{index}" for index in range(4))
+    values = ", ".join(f"n % {1000 + index} AS n{index}, rpad('text-' || n % {9973 + index}, 480, '.') AS t{index}"
+                       for index in range(4))
     server.execute(f"""
         CREATE TABLE big AS SELECT n::bigint AS id, {values}, localtimestamp AS at FROM generate_series(1, {options.rows}) n;
         ALTER TABLE big ADD PRIMARY KEY (id)""")

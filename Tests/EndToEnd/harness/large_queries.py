@@ -45,18 +45,19 @@ class Run:
 
 
 class LargeInput:
-    """Records of 140 bytes with unique ids, in the topic and the directory `events`.
+    """Records of 108 bytes plus a unique id, in the topic and the directory `events`.
 
     The topic `repeats` has every hundredth record again, a millisecond later, in reverse order.
     """
 
-    def __init__(self, millrace, bootstrap, directory, records):
+    def __init__(self, millrace, bootstrap, directory, records, id_length=32):
         assert 1000 <= records <= RECORDS_MAX, f"{records} records; use 1000 to {RECORDS_MAX}"
         self.millrace, self.node, self.directory, self.records = millrace, Clients(bootstrap, None), directory, records
         (directory / "events").mkdir(parents=True)
         self.database = duckdb.connect(config={"temp_directory": str(directory / "duckdb")})
         self.database.execute("SET enable_progress_bar = false")
-        self.database.execute(f"""CREATE TABLE events AS SELECT md5(i::VARCHAR) AS id, (hash(i) % 100000)::BIGINT AS "user",
+        self.database.execute(f"""CREATE TABLE events AS SELECT rpad(md5(i::VARCHAR), {id_length}, md5(i::VARCHAR)) AS id,
+            (hash(i) % 100000)::BIGINT AS "user",
             i * 7919 % 10000 AS amount, 1700000000000 + 5 * i AS t, 'https://example.com/items/' || i * 31 % 1000003 AS url,
             (i % 100 = 0)::BIGINT AS repeats, i % {PARTITIONS} AS part FROM range({records}) numbers(i)""")
         self.others = set(self.topics())

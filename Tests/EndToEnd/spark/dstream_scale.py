@@ -9,7 +9,7 @@ from pathlib import Path
 from pyspark import SparkContext
 from pyspark.streaming import StreamingContext
 
-BATCHES = int(os.environ.get("BATCHES", 10_000))
+BATCHES = int(os.environ.get("BATCHES", 2000))
 sc = SparkContext("local[2]")
 
 
@@ -58,17 +58,18 @@ def batches():
 
     early, late = BATCHES // 10, BATCHES * 9 // 10 - 1
     print("resident bytes", sizes, "seconds", [(median(early, clock), median(late, clock)) for clock in (0, 1)])
-    assert sizes[BATCHES] < sizes[BATCHES // 5] + (16 << 20)
-    assert median(late, 1) < 2 * median(early, 1)
+    assert sizes[BATCHES] < sizes[BATCHES // 5] + (16 << 20) * BATCHES // 10_000
+    assert median(late, 1) < 1.5 * median(early, 1)
 
 
 def shuffle():
-    count, keys = 3_000_000, 1_000_000
+    # Each shuffle has 750 MB.
+    count, keys = 375_000, 125_000
     # The keys cannot be compared with each other.
-    pairs = sc.range(count, numSlices=2).map(lambda n: (n % keys if n % keys % 2 else f"k{n % keys}", f"{n:0500}"))
+    pairs = sc.range(count, numSlices=2).map(lambda n: (n % keys if n % keys % 2 else f"k{n % keys}", f"{n:<2000}"))
     groups = pairs.groupByKey().map(lambda pair: [int(value) // keys for value in pair[1]] == [0, 1, 2])
     assert groups.countByValue() == {True: keys}
-    ordered = sc.range(count, numSlices=2).map(lambda n: f"{n * 7919 % count:0500}").sortBy(int, ascending=False).cache()
+    ordered = sc.range(count, numSlices=2).map(lambda n: f"{n * 7919 % count:<2000}").sortBy(int, ascending=False).cache()
     assert ordered.zipWithIndex().filter(lambda pair: int(pair[0]) != count - 1 - pair[1]).isEmpty()
     assert ordered.map(lambda text: (text,)).toDF(["text"]).rdd.map(lambda row: int(row.text)).sum() == count * (count - 1) // 2
 

@@ -7,10 +7,13 @@ from pathlib import Path
 from harness.large_queries import STATEFUL, LargeInput
 
 MILLRACE, BROKER, DIRECTORY = sys.argv[1:]
-RECORDS, SETTINGS = int(os.environ.get("RECORDS", 10_000_000)), os.environ.get("SETTINGS", "")
+RECORDS, SETTINGS = int(os.environ.get("RECORDS", 500_000)), os.environ.get("SETTINGS", "")
 KNOWN = ["copy", *STATEFUL, "killed_deduplication"]
-QUERIES = os.environ["QUERIES"].split(",") if os.environ.get("QUERIES") else KNOWN
-LIMIT = 1 << 30
+# The killed deduplication checks the same result as the uninterrupted one.
+DEFAULT = [query for query in KNOWN if query != "deduplication"]
+QUERIES = os.environ["QUERIES"].split(",") if os.environ.get("QUERIES") else DEFAULT
+# Long ids make 500,000 records larger than their limit.
+LIMIT, ID_LENGTH = (1 << 30, 32) if RECORDS > 500_000 else (512 << 20, 1200)
 
 
 def killed_deduplication(data):
@@ -22,14 +25,14 @@ def killed_deduplication(data):
     finally:
         data.delete_results()
     # A small input can end between two checks.
-    assert 0 < run.value < RECORDS or RECORDS < 1_000_000, f"the restart read {run.value} records"
+    assert 0 < run.value < RECORDS or RECORDS < 500_000, f"the restart read {run.value} records"
     return run
 
 
 def main():
     assert set(QUERIES) <= set(KNOWN), f"QUERIES is {QUERIES}; choose from {KNOWN}"
     started, failures = time.monotonic(), 0
-    data = LargeInput(MILLRACE, BROKER, Path(DIRECTORY), RECORDS)
+    data = LargeInput(MILLRACE, BROKER, Path(DIRECTORY), RECORDS, ID_LENGTH)
     print(f"\ngenerated {RECORDS:,} records in {time.monotonic() - started:.1f} s")
     print(f"{'query':<22}{'seconds':>9}{'server CPU':>12}{'peak resident MiB':>19}{'peak data MiB':>15}", flush=True)
     for query in QUERIES:

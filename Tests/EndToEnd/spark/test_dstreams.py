@@ -123,6 +123,6 @@ def test_memory_and_batch_time_do_not_grow(millrace, cluster, directory, run):
 
 @pytest.mark.slow
 def test_shuffles_larger_than_the_memory_limit_finish(millrace, run):
-    result = run("prlimit", f"--data={1 << 30}", millrace, "spark", "submit", *PYTHON, HERE / "dstream_scale.py", "shuffle",
-                 timeout=1800)
+    result = run("prlimit", f"--data={512 << 20}", millrace, "spark", "submit", *PYTHON, HERE / "dstream_scale.py", "shuffle",
+                 env={"OPENBLAS_NUM_THREADS": "1"}, timeout=1800)
     assert "dstream_scale: ok" in result.stdout
