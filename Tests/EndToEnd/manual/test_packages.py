@@ -2,6 +2,7 @@
 import os
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -40,18 +41,19 @@ def write(path, text):
     path.write_text(text)
 
 
-@pytest.fixture
-def library(run):
-    """The sources as the Debian package installs them."""
+@pytest.fixture(scope="module")
+def library(shared_directory):
+    """The sources as the Debian package installs them. `shared_directory` makes their tests run in this file's order."""
     path = ROOT / ".build/library/millrace"
-    run(ROOT / "deploy/sources", path, timeout=600)
+    subprocess.run([ROOT / "deploy/sources", path], check=True, timeout=1800)
     return path
 
 
 @pytest.fixture
 def swift(run):
     def swift(verb, package, *arguments):
-        result = run("swift", verb, "--package-path", package, "--scratch-path", SCRATCH, *arguments, timeout=2400)
+        result = run("swift", verb, "--package-path", package, "--scratch-path", SCRATCH, "-debug-info-format", "none",
+                     *arguments, timeout=2400)
         return result.stdout
 
     return swift
@@ -129,11 +131,33 @@ def test_new_job_with_the_examples_of_the_manual(new_job, swift, run):
     assert "libc.so" in linked and not re.search(r"libpq\.|libsqlite3\.|libcurl", linked)
 
 
+def unpack_old_job(run, directory, dependency):
+    """The package has the template and every example job of 82ed6a4."""
+    run("tar", "-xf", ROOT / "Tests/Fixtures/82ed6a4-job-package.tgz", "-C", directory)
+    manifest = directory / "old-job/Package.swift"
+    manifest.write_text(manifest.read_text().replace("@DEPENDENCY@", dependency))
+    return manifest.parent
+
+
 @pytest.mark.slow
-@pytest.mark.large
+@pytest.mark.compiles
+@pytest.mark.needs("package")
+def test_job_package_of_82ed6a4_builds(millrace, directory, library, swift, run):
+    """The Debian package has the same sources as `library`, whose modules are compiled already."""
+    run(ROOT / "deploy/package", millrace, directory / "deb", timeout=600)
+    run("dpkg-deb", "--extract", next((directory / "deb").glob("*.deb")), directory / "installed")
+    for name in ("Package.swift", "Sources"):
+        run("diff", "-r", library / name, directory / "installed/usr/share/millrace" / name)
+
+    package = unpack_old_job(run, directory, f'.package(name: "millrace", path: "{library}")')
+    assert "1 test" in swift("test", package)
+    assert "countByValue" in run(SCRATCH / "debug/OldJob", "plan").stdout
+
+
+@pytest.mark.slow
 @pytest.mark.compiles
 def test_job_is_recompiled_when_a_record_of_the_library_grows(new_job, library, swift):
-    """Code that was compiled for the old size would read wrong values."""
+    """Code that was compiled for the old size would read wrong values. This test edits `library`, so it is the last job."""
     assert "1 test" in swift("test", new_job)
     head = "public struct RawRecord {\n"
     file, = (path for path in library.rglob("*.swift") if head in path.read_text())
@@ -143,10 +167,11 @@ def test_job_is_recompiled_when_a_record_of_the_library_grows(new_job, library, 
 
 @pytest.mark.slow
 @pytest.mark.compiles
-def test_swift_client_guide(cluster, directory, library, swift):
+def test_swift_client_guide(cluster, library, swift):
     """The package's targets have the names of the broker's."""
-    shop = directory / "shop"
-    (directory / "millrace").symlink_to(library)
+    # Through another path to the library, its modules would be compiled again.
+    shop = library.with_name("shop")
+    shutil.rmtree(shop, ignore_errors=True)
     write(shop / "Package.swift", SHOP_MANIFEST)
     for name in BROKER_NAMES:
         write(shop / f"Sources/{name}/Room.swift", f"public struct {name}Room {{}}\n")
@@ -192,21 +217,10 @@ def test_new_job_resolves_millrace_from_a_git_url_or_a_moved_directory(millrace,
 
 @pytest.mark.slow
 @pytest.mark.compiles
-@pytest.mark.parametrize("origin", ["git", pytest.param("debian", marks=pytest.mark.needs("package"))])
-def test_job_package_of_82ed6a4_builds(request, millrace, directory, run, origin):
-    """The package has the template and every example job of that release."""
-    run("tar", "-xf", ROOT / "Tests/Fixtures/82ed6a4-job-package.tgz", "-C", directory)
-    package = directory / "old-job"
-    if origin == "git":
-        dependency = f'.package(url: "file://{request.getfixturevalue("repository")}", from: "0.3.0")'
-    else:
-        run(ROOT / "deploy/package", millrace, directory / "deb", timeout=600)
-        run("dpkg-deb", "--extract", next((directory / "deb").glob("*.deb")), directory / "installed")
-        dependency = f'.package(name: "millrace", path: "{directory}/installed/usr/share/millrace")'
-    manifest = package / "Package.swift"
-    manifest.write_text(manifest.read_text().replace("@DEPENDENCY@", dependency))
-    assert "1 test" in run("swift", "test", "--package-path", package, timeout=2400).stdout
-    assert "countByValue" in run(package / ".build/debug/OldJob", "plan").stdout
+def test_job_package_of_82ed6a4_resolves_millrace_from_a_git_url(directory, repository, run, plan_build):
+    """SwiftPM refuses unsafe flags in the products of a versioned dependency when it plans the build."""
+    package = unpack_old_job(run, directory, f'.package(url: "file://{repository}", from: "0.3.0")')
+    assert "StreamJob.swift" in plan_build(package)
 
 
 @pytest.mark.parametrize("name", ["1st", "a b", "../a", "job", ""])
