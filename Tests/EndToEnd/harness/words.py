@@ -17,12 +17,12 @@ class Words:
     `diagnose` returns the text to show after a failure.
     """
 
-    def __init__(self, cluster, diagnose, replicas=3):
+    def __init__(self, cluster, diagnose, replicas=3, interval=0.01):
         topics = [NewTopic("lines", PARTITIONS, replicas), NewTopic("words", 2, replicas)]
         for made in cluster.admin.create_topics(topics).values():
             made.result(30)
         self.sent, self.found, self.problems = collections.Counter(), {}, []
-        self.diagnose = diagnose
+        self.diagnose, self.interval = diagnose, interval
         self.start(cluster)
 
     def start(self, cluster):
@@ -48,7 +48,7 @@ class Words:
 
     def send(self):
         chance = random.Random(1)
-        while not self.stop.wait(0.01):
+        while not self.stop.wait(self.interval):
             for partition in range(PARTITIONS):
                 line = [f"{partition}-{chance.randrange(50)}" for _ in range(10)]
                 self.sent.update(line)

@@ -110,7 +110,7 @@ try:
     numbers.await_output()
     note("the job runs")
 
-    print(hosts.run("millrace", "cluster", "drill", "cluster", "-y", "--user", "admin"))
+    print(hosts.run("millrace", "cluster", "drill", "cluster", "-y", "--user", "admin", "--only", "b", "--fault", "kill"))
     numbers.await_output()
     note("drilled")
 

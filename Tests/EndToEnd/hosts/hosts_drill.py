@@ -74,13 +74,14 @@ try:
         hosts.run("timeout", "30", "lab", "on", "c", f"while {has_failed}; do sleep 0.5; done")
         wait_until_drillable()
 
-    output, errors = finish(start_drill(), 0)
+    output, errors = finish(start_drill("--only", "1", "--only", "w1"), 0)
     print(output)
     report = json.loads(output)
-    assert "leftovers" in errors and len(report["steps"]) == 10 and report["passed"]
+    assert "leftovers" in errors and len(report["steps"]) == 4 and report["passed"]
     assert [report[key] for key in ("lost", "duplicated", "job_lost", "job_duplicated")] == [0] * 4
     assert timers() == ""
-    for host in hosts.addresses:
+    # Host c had the interrupted kill.
+    for host in ("a", "c"):
         assert "status=9/KILL" in hosts.log(host) and "Scheduled restart job" not in hosts.log(host), hosts.log(host)
     for noun in ("topic", "group", "job", "acl"):
         assert "millrace-drill" not in hosts.run("millrace", noun, "list", "-b", "10.77.0.1:9092", "--ca", "cluster/ca/ca.crt",

@@ -13,6 +13,7 @@ import re
 import time
 
 from hosts import HostedCluster, Hosts
+from harness.load import LAB_INTERVAL
 from harness.words import Words
 
 parser = argparse.ArgumentParser()
@@ -71,7 +72,7 @@ try:
     hosts.run("ssh", "w1", "runuser -u millrace-job -- /opt/millrace/python/bin/python3 -c 'import pyspark.sql'")
     note("installed")
     cluster = HostedCluster(hosts)
-    words = Words(cluster, lambda: f"{job('describe')}\n{job('logs')}\n{hosts.logs()}")
+    words = Words(cluster, lambda: f"{job('describe')}\n{job('logs')}\n{hosts.logs()}", interval=LAB_INTERVAL)
     program = os.path.join(os.path.dirname(options.millrace), "WordCount")
     note(follow(submit.replace("FILE", f"{program} --processes 2")).strip())
     wait_for_processes(w1=1, w2=1)

@@ -8,7 +8,7 @@ import time
 
 import pages
 from hosts import HostedCluster, Hosts
-from harness.load import Load
+from harness.load import LAB_INTERVAL, Load
 
 FLIGHT = '{"origin": "JFK", "delay": 75}\n'
 parser = argparse.ArgumentParser()
@@ -44,7 +44,7 @@ try:
     cluster = HostedCluster(hosts)
     cluster.bootstrap = hosts.environment["MILLRACE_BOOTSTRAP_SERVER"]
     cluster.wait_for_voters([1, 2, 3])
-    load = Load(cluster, "load")
+    load = Load(cluster, "load", interval=LAB_INTERVAL)
     follow("Add a host")
     assert brokers_with_replicas(cluster) == {1, 2, 3, 4}
     follow("Retire a host")

@@ -9,7 +9,7 @@ import pathlib
 import time
 
 from hosts import HostedCluster, Hosts
-from harness.load import Load
+from harness.load import LAB_INTERVAL, Load
 from pages import NODES, WORKERS, follow
 from harness.waiting import wait_for_value
 from harness.words import Words
@@ -47,7 +47,8 @@ def start_open_cluster():
 
 try:
     anonymous = start_open_cluster()
-    before, words = Load(anonymous, "before", "kafka-python"), Words(anonymous, hosts.logs)
+    before = Load(anonymous, "before", "kafka-python", interval=LAB_INTERVAL)
+    words = Words(anonymous, hosts.logs, interval=LAB_INTERVAL)
     program = pathlib.Path(options.millrace).with_name("WordCount")
     hosts.run("millrace", "job", "submit", program, "--cert", "cluster/submitter.crt", "--key", "cluster/submitter.key")
     words.counted()
@@ -65,7 +66,7 @@ try:
     hosts.run("millrace", "acl", "create", "--principal=User:app", "--operation=Create", "--topic=events")
     hosts.run("millrace", "acl", "create", "--principal=User:app", "--operation=Read", "--group=judge")
     password = pathlib.Path(options.dir, "admin/app.password").read_text(encoding="utf-8").strip()
-    after = Load(HostedCluster(hosts, login=("app", password)), "events")
+    after = Load(HostedCluster(hosts, login=("app", password)), "events", interval=LAB_INTERVAL)
     acknowledged = before.finish()
     words.reconnect(admin)
     follow(hosts, "Move the workers and jobs")

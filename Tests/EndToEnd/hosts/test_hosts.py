@@ -12,7 +12,6 @@ def test_operations_pages_lead_to_a_cluster_that_survives(script):
 
 @pytest.mark.slow
 @pytest.mark.needs("lab", "root")
-@pytest.mark.large
 def test_deployment_guide_loses_and_duplicates_nothing(script):
     script("deploy_guide.py", timeout=2400, private_host=True)
 
