@@ -1,12 +1,16 @@
 """Every built-in function ends on edge arguments, and gives Spark's result. The generator is in edge_calls/."""
 import os
+import random
 
 import pytest
+from harness import soak
 from harness.spark_session import settings
 from pyspark.errors import PySparkException
 from spark.edge_calls import differences, engines, generator
 
 SEED = os.environ.get("EDGE_SEED", "1")
+# A comparison with Spark takes one of these shares of each form's calls.
+PARTS = 8
 MODES = pytest.mark.parametrize("is_ansi", [True, False], ids=["ansi", "legacy"])
 
 
@@ -100,12 +104,8 @@ def test_registered_functions_are_listed(spark):
     assert [function.name for function in other.catalog.listFunctions(pattern="abs*")] == ["abs", "abs_twice"]
 
 
-@pytest.mark.slow
-@pytest.mark.needs("pyspark")
-@pytest.mark.timeout(1800)
-@MODES
-def test_calls_match_spark(spark, is_ansi, directory):
-    expected = engines.on_spark(generator.calls(SEED), is_ansi, directory)
+def compare_with_spark(spark, is_ansi, directory, part):
+    expected = engines.on_spark(generator.calls(SEED, part, PARTS), is_ansi, directory)
     valid = [call for call, outcome in expected.items() if outcome.kind == "value"]
     failing = [[call] for call, outcome in expected.items() if outcome.kind != "value"]
     found = evaluate(spark, is_ansi, engines.batches(valid) + failing)
@@ -113,6 +113,21 @@ def test_calls_match_spark(spark, is_ansi, directory):
     faults = [f"{call}\n  Millrace: {found[call].text[:200]}\n  Spark: {theirs.text[:200]}" for call, theirs in expected.items()
               if not differences.agree(found[call], theirs) and not differences.known_difference(call, found[call], theirs)]
     assert not faults, "\n".join(faults[:100])
+
+
+@pytest.mark.slow
+@pytest.mark.needs("pyspark")
+@pytest.mark.timeout(1800)
+@MODES
+def test_calls_match_spark(spark, is_ansi, directory):
+    compare_with_spark(spark, is_ansi, directory, part=int(is_ansi))
+
+
+@pytest.mark.soak
+@pytest.mark.needs("pyspark")
+def test_more_calls_match_spark(spark, directory):
+    for seed in soak.seeds(random.randrange(2 * PARTS)):
+        compare_with_spark(spark, bool(seed % 2), directory, part=seed // 2 % PARTS)
 
 
 def test_calls_that_only_spark_refuses_keep_their_results(spark):

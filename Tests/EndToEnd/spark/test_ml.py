@@ -9,6 +9,10 @@ from spark.full_package import FULL
 HERE = Path(__file__).parent
 # A wrong size in a damaged model must not take the machine's memory.
 LIMITED = ["prlimit", f"--data={4 << 30}"]
+# These differ from another saved model of their class only in values, and not in the layout of their files.
+SAME_FILES = (r"LogisticRegression-(threshold|multinomial-)|LinearRegression-lasso|NaiveBayes-(bernoulli|complement)"
+              r"|DecisionTreeClassifier-entropy|DecisionTreeRegressor-default|RFormula-(interactions|missing)|KMeans-euclidean"
+              r"|Normalizer-sparse|VectorIndexer-default|RegexTokenizer-non-words|HashingTF-default|CountVectorizer-default")
 
 
 @pytest.fixture
@@ -31,7 +35,8 @@ def test_results_equal_those_of_spark(submit, run, directory, pattern):
 @pytest.mark.needs("pyspark")
 def test_spark_loads_the_models_and_gets_the_same_results(submit, run, directory):
     run(*submit, HERE / "ml_cases.py", "save", "models", cwd=directory, timeout=300)
-    assert_no_difference(run(FULL / "bin/python", HERE / "ml_cases.py", "load", "models", cwd=directory, timeout=900))
+    assert_no_difference(run(FULL / "bin/python", HERE / "ml_cases.py", "load", "models", f"(?!{SAME_FILES})", cwd=directory,
+                             timeout=900))
 
 
 @pytest.mark.soak

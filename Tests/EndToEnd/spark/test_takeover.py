@@ -10,7 +10,7 @@ from harness.moto_server import Moto
 from harness.spark_session import settings
 from pyspark.errors import PySparkException
 from spark import takeover_program as program
-from spark.full_package import FULL
+from spark.full_package import FULL, QUICK_JVM
 from spark.test_buckets import bucket_flags
 from spark.test_jobs import PYTHON, pool  # noqa: F401
 
@@ -305,21 +305,24 @@ def test_a_location_that_cannot_be_read_gives_a_warning(spark, spark_server, roo
 def test_spark_reads_the_continued_output_and_can_return(spark, tmp_path, first, exports):
     def on_spark(action):
         command = [FULL / "bin/python", program.__file__, tmp_path, action]
-        variables = {"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "SPARK_LOCAL_IP": "127.0.0.1"}
+        variables = {"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "SPARK_LOCAL_IP": "127.0.0.1", **QUICK_JVM}
         return json.loads(subprocess.check_output(command, env=variables, cwd=tmp_path, timeout=300))
 
+    # Millrace compacts the log at batches 9 and 19.
+    last = 22
     program.add(tmp_path, range(first))
     query_id, _ = on_spark("copy")
-    program.add(tmp_path, range(first, 32))
+    program.add(tmp_path, range(first, last))
 
     assert str(program.copy(spark, tmp_path).id) == query_id
-    assert on_spark("read") == [None, list(range(32))]
 
+    # After an export, Spark's last run also reads the log that Millrace has written.
     if exports:
         return_to_spark(spark, lambda: program.copy(spark, tmp_path))
     else:
+        assert on_spark("read") == [None, list(range(last))]
         for log in (tmp_path / "out/_spark_metadata").glob("[0-9]*"):
             if int(log.stem) >= first:
                 log.unlink()
-    program.add(tmp_path, [32])
-    assert on_spark("copy") == [query_id, list(range(33))]
+    program.add(tmp_path, [last])
+    assert on_spark("copy") == [query_id, list(range(last + 1))]

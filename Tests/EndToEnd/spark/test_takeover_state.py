@@ -13,12 +13,12 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 import pytest
 from harness import ROOT
-from harness.marks import core, large, slow
+from harness.marks import core, slow
 from harness.recorded import Recording, printed
 from harness.spark_session import PYTHON, settings
 from pyspark.errors import PySparkException
 from pyspark.sql import functions as F
-from spark.full_package import FULL
+from spark.full_package import FULL, QUICK_JVM
 from spark.program_inputs import ROUNDS
 from spark.test_programs import sorted_tables
 from spark.test_takeover import HEAD, ID, contents
@@ -26,8 +26,9 @@ from spark.test_takeover import HEAD, ID, contents
 HERE = Path(__file__).parent
 REFUSED = {"sketch": "taking over the state of the aggregate approx_count_distinct"}
 CORE = "sums collections tumbling_append sessions outer_join deduplicate_within_watermark"
-# These use functions that Spark 3.5 lacks.
-NOT_ON_SPARK_3 = {"progress", "small_triggers"}
+# Each kind of operator, both state stores and a refusal. The recorded checkpoints have all programs, from Spark 4.
+ON_SPARK = {"pyspark": "sums tumbling_append sessions outer_join deduplicate_within_watermark pandas_state sketch"}
+ON_SPARK["pyspark3"] = f"{ON_SPARK['pyspark']} decimals variances choices collections deduplicate enrich_to_kafka"
 
 COUNTING = """import json
 from pyspark.sql import SparkSession
@@ -99,9 +100,9 @@ def test_recorded_checkpoints_continue(millrace, cluster, directory, run, host, 
 @pytest.mark.needs("pyspark3")
 @pytest.mark.parametrize("environment", ["pyspark3", "pyspark"])
 def test_programs_start_on_spark_and_finish_on_millrace(millrace, directory, run, host, capfd, environment):
-    names = [name for name in host.NAMES if environment == "pyspark" or name not in NOT_ON_SPARK_3]
+    names = ON_SPARK[environment].split()
     runs = [(name, number) for name in names for number in range(host.rounds_on_spark(name))]
-    variables = {"SPARK_LOCAL_IP": "127.0.0.1", "LC_ALL": "C.UTF-8"}
+    variables = {"SPARK_LOCAL_IP": "127.0.0.1", "LC_ALL": "C.UTF-8", **QUICK_JVM}
     on_spark = run(ROOT / f".venv/{environment}/bin/python", host.__file__, *steps(runs),
                    env=variables, cwd=directory, timeout=900)
     assert "\nERROR " not in on_spark.stdout
@@ -211,7 +212,7 @@ def write_counts(directory, keys):
 
 
 @pytest.mark.parametrize("keys, kills, has_cluster",
-                         [slow(700_000, 6, False), slow(700_000, 6, True), large(10_000_000, 1, False)])
+                         [slow(700_000, 6, False), slow(700_000, 6, True), slow(10_000_000, 1, False)])
 def test_a_killed_import_repeats_within_one_gibibyte(millrace, cluster, directory, keys, kills, has_cluster):
     write_counts(directory / "checkpoint", keys)
     new = [0, 6, keys // 2, keys - 1, keys]

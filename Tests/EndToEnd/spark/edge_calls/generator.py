@@ -60,11 +60,16 @@ def fill(name, form, values):
     return Call(name, *re.fullmatch(r"(.*?)( FROM (?:VALUES|\(SELECT) .*|)", text).groups())
 
 
-def calls(seed):
-    """Each form has its own random numbers, so a new form does not change the calls of the others."""
+def calls(seed, part, parts):
+    """One of `parts` random shares of each form's calls. A form with few calls has one in every share.
+
+    Each form has its own random numbers, so a new form does not change the calls of the others.
+    """
     for name, form in forms():
         chance = random.Random(f"{seed} {form}")
-        for values in dict.fromkeys(combinations(SLOT.findall(form), chance)):
+        rows = list(dict.fromkeys(combinations(SLOT.findall(form), chance)))
+        random.Random(f"{seed} {name} {form}").shuffle(rows)
+        for values in rows[part % len(rows)::parts]:
             yield fill(name, form, values)
 
 
