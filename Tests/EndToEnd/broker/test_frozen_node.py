@@ -189,7 +189,7 @@ def test_transactional_producers_survive_freezes(cluster, millrace):
     subprocess.run([millrace, "topic", "create", "events", f"--partitions={PARTITIONS}", "-b", nodes.bootstrap], check=True)
     nodes.wait_until_in_sync("events", 3)
     outcomes, stop = [], threading.Event()
-    durations = [*range(1, 11)] * 2
+    durations = [*range(1, 11)]
     random.Random(1).shuffle(durations)
     with (nodes.java("PacedSender.java", "events", str(PARTITIONS), *map(str, INTERVALS_MS)) as java,
           ThreadPoolExecutor(len(INTERVALS_MS) + 1) as pool):

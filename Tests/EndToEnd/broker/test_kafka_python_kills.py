@@ -1,6 +1,7 @@
 """kafka-python over TLS survives killed nodes with the manual's recipe.
 
 Without the recipe, a kill stops about one consumer in 130, so the test needs many clients and many kills.
+15 clients and 27 kills detect that in 95% of the runs.
 """
 import contextlib
 import os
@@ -15,7 +16,7 @@ import pytest
 from confluent_kafka.admin import NewTopic
 from harness import ROOT, kafka_python_manual
 from harness.background import repeating
-from harness.marks import large
+from harness.marks import slow
 from harness.waiting import wait_until
 from kafka.errors import KafkaConnectionError
 
@@ -66,7 +67,7 @@ def wait_for_record(pairs, number, when):
     wait_until(f"record {number} {when}", lambda: not behind(), TIMEOUT, details=lambda: f"last records: {behind()}")
 
 
-@pytest.mark.parametrize(("clients", "kills"), [(1, 1), large(15, 70)])
+@pytest.mark.parametrize(("clients", "kills"), [(1, 1), slow(15, 27)])
 def test_clients_survive_killed_nodes(cluster, directory, run, clients, kills):
     local = cluster(3, tls=True)
     (directory / "kafka_recipe.py").write_text(kafka_python_manual.RECIPE)

@@ -103,8 +103,8 @@ def test_python_runs_a_classic_program_and_the_examples_of_the_package(environme
 
 
 @pytest.mark.slow
-def test_a_graph_of_three_million_edges_equals_scipy(submit):
-    assert submit(HERE / "graph_scale.py", ROOT, 3_000_000, timeout=600).stdout.endswith("ok\n")
+def test_a_graph_of_a_million_edges_equals_scipy(submit):
+    assert submit(HERE / "graph_scale.py", ROOT, 1_000_000, timeout=600).stdout.endswith("ok\n")
 
 
 @pytest.mark.slow

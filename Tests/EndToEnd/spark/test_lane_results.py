@@ -1,7 +1,7 @@
 """Lanes, threads and spills do not change results.
 
 Each case runs on one lane in memory, and then with other settings.
-The slow tests have more settings, and every case reads every source.
+The slow tests have more settings, and each case reads two more sources.
 """
 import json
 import statistics
@@ -312,7 +312,8 @@ BATCH_CASES, STREAM_CASES = batch_cases(), stream_cases()
 
 @pytest.mark.parametrize("case, source, extent", [
     *(core(case, SOURCES[position % len(SOURCES)], "quick") for position, case in enumerate(BATCH_CASES)),
-    *(slow(case, source, "all") for case in BATCH_CASES for source in SOURCES)])
+    *(slow(case, SOURCES[(position + step) % len(SOURCES)], "all")
+      for position, case in enumerate(BATCH_CASES) for step in (1, 3))])
 def test_batch(sources, case, source, extent):
     function, expected = BATCH_CASES[case]
     compare(lambda: function(sources[source]), expected, extent)

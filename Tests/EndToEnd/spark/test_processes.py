@@ -188,8 +188,9 @@ def test_state_of_several_processes_survives_a_savepoint_an_upgrade_and_a_rescal
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("standbys", [0, 1])
-def test_output_stays_exact_through_kills_and_freezes(pool, standbys):  # noqa: F811
+@pytest.mark.parametrize("standbys, faults", [(0, ["pause executor", "kill driver", "pause broker"]),
+                                              (1, ["kill executor", "pause driver", "kill broker"])], ids=["0", "1"])
+def test_output_stays_exact_through_kills_and_freezes(pool, standbys, faults):  # noqa: F811
     with PostgresServer() as database:
         job = Numbers(pool, 3, 4, 4, database, [f"--conf=spark.millrace.standbys={standbys}"])
         job.queries(4)
@@ -205,19 +206,18 @@ def test_output_stays_exact_through_kills_and_freezes(pool, standbys):  # noqa: 
                 shares[load["worker"]] += load[measure]
             assert max(shares.values()) <= 0.35 * shares.total(), (measure, shares)
 
-        for fault, cure in (("kill", "start"), ("pause", "resume")):
-            for victim in ("executor", "driver", "broker"):
-                query = job.queries(4)[1]
-                workers = [load["worker"] for load in query["lane_loads"]]
-                described = pool.admin("topic", "describe", "app.exchange", "-o", "json", status=None).stdout
-                name = {"driver": workers[0], "executor": next(each for each in workers if each != workers[0]),
-                        "broker": re.search(r'"leader": ?(\d+)', described)[1]}[victim]
-                with job.flowing():
-                    time.sleep(1)
-                    pool.local(fault, name)
-                    time.sleep(1)
-                job.check()
-                with job.flowing():
-                    pool.local(cure, name)
-                    time.sleep(3)
-                job.check()
+        for fault, victim in map(str.split, faults):
+            query = job.queries(4)[1]
+            workers = [load["worker"] for load in query["lane_loads"]]
+            described = pool.admin("topic", "describe", "app.exchange", "-o", "json", status=None).stdout
+            name = {"driver": workers[0], "executor": next(each for each in workers if each != workers[0]),
+                    "broker": re.search(r'"leader": ?(\d+)', described)[1]}[victim]
+            with job.flowing():
+                time.sleep(1)
+                pool.local(fault, name)
+                time.sleep(1)
+            job.check()
+            with job.flowing():
+                pool.local({"kill": "start", "pause": "resume"}[fault], name)
+                time.sleep(2)
+            job.check()

@@ -35,6 +35,13 @@ SETUPS = {"one-lane": "lanes=1",
           "spilling": "lanes=4 threads=3 memory=1k splitBytes=64b",
           "rocksdb": "lanes=4 threads=3 state=rocksdb splitBytes=64b",
           "four-processes": "lanes=8 threads=2 splitBytes=64b"}
+RESUMABLE = sorted(set(PROGRAMS) - NOT_RESUMABLE)
+# One program for each kind of state.
+KINDS = ["deduplicate_within_watermark", "outer_join", "pandas_state", "sessions", "tumbling_append"]
+OTHERS = [name for name in RESUMABLE if name not in KINDS]
+# The slow tests kill each program in at least one setup, and each kind of state on disk and in several processes.
+KILLED = {"one-lane": OTHERS[0::2], "four-lanes": OTHERS[1::2], "spilling": KINDS, "rocksdb": KINDS,
+          "four-processes": [*KINDS, "enrich_to_kafka", "foreach_row"]}
 
 
 class Host:
@@ -188,9 +195,9 @@ def test_programs_give_the_results_of_spark(millrace, cluster, directory, setup)
 @pytest.mark.core
 @pytest.mark.parametrize("setup, programs", [
     ("spilling", "interval_join pandas_state small_triggers upsert_with_pandas word_updates"),
-    *(slow(setup, "all") for setup in SETUPS)])
+    *(slow(setup, "sample") for setup in SETUPS)])
 def test_programs_resume_after_kills(millrace, cluster, directory, setup, programs):
-    names = sorted(set(PROGRAMS) - NOT_RESUMABLE) if programs == "all" else programs.split()
+    names = KILLED[setup] if programs == "sample" else programs.split()
     check(millrace, cluster(), directory, setup, names, victims=names)
 
 

@@ -110,7 +110,7 @@ class Walk:
         self.pool.wait("app", f"exact results after {step}", self.results, self.expected().__eq__)
 
 
-@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.slow), pytest.param(3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.soak), pytest.param(3, marks=pytest.mark.soak)])
 def test_each_edit_is_refused_or_exact(pool, seed):  # noqa: F811
     pool.start(nodes=1, workers=1)
     pool.admin("topic", "create", "in", "a", "b", "--partitions=1")

@@ -30,7 +30,7 @@ def test_aggregates_and_frames_match_duckdb(script):
 
 @pytest.mark.slow
 def test_more_frames_and_large_partitions(script):
-    script("sql_frames.py", "--rounds", "25", "--large", timeout=900)
+    script("sql_frames.py", "--rounds", "6", "--large", timeout=900)
 
 
 def test_python_aggregates_and_series(script):

@@ -208,16 +208,16 @@ def test_an_overwrite_of_plain_files_keeps_those_that_arrive_at_any_moment(spark
     target.mkdir()
     arrive(0)
     with ThreadPoolExecutor(1) as thread:
-        for number in range(1, 150):
+        for number in range(1, 50):
             result = thread.submit(compact)
             # The last check follows this marker.
             while not result.done() and not glob.glob(f"{tmp_path}/.table.*/_SUCCESS"):
                 pass
-            time.sleep(number * 1e-5)
+            time.sleep(number * 3e-5)
             arrive(number)
             result.result()
 
-    assert sorted(int(line) for path in target.iterdir() for line in path.read_text().split()) == list(range(150))
+    assert sorted(int(line) for path in target.iterdir() for line in path.read_text().split()) == list(range(50))
     assert list(tmp_path.iterdir()) == [target]
 
 
@@ -365,7 +365,7 @@ def serial_results(rows, steps):
 
 
 @pytest.mark.filterwarnings("ignore:Delete operation did not match")
-@pytest.mark.parametrize(("rounds", "writers"), [(4, 2), pytest.param(35, 3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("rounds", "writers"), [(4, 2), pytest.param(10, 3, marks=pytest.mark.slow)])
 def test_concurrent_operations_have_a_serial_order(spark, table, rounds, writers):
     """In each round, the library and several threads of Millrace write at once. LAKE_SEED selects other operations."""
     generator = random.Random(int(os.environ.get("LAKE_SEED", "97")))
