@@ -8,7 +8,3 @@ def core(*values):
 
 def slow(*values):
     return pytest.param(*values, marks=pytest.mark.slow)
-
-
-def large(*values):
-    return pytest.param(*values, marks=[pytest.mark.slow, pytest.mark.large])
