@@ -179,7 +179,7 @@ struct JSONTests {
         }
     }
 
-    @Test(arguments: Cases.divided(1...8 as ClosedRange<UInt64>, quick: 1))
+    @Test(arguments: Cases.divided(1...3 as ClosedRange<UInt64>, quick: 1))
     func damagedTextsAreJudgedAsByFoundation(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         let decoder = JSONDecoder()

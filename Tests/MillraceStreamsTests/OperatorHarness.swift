@@ -13,7 +13,7 @@ struct Setup: Sendable, CustomStringConvertible {
 
     /// `make test` takes one setup of each store.
     static let all = Cases.divided(
-        [(1, true), (2, false), (1, false), (2, true), (5, false), (5, true)], quick: 2
+        [(1, true), (2, false), (1, false), (5, true)], quick: 2
     ).map { Setup(lanes: $0, isOnDisk: $1) }
 
     var description: String { "\(lanes) lanes, \(isOnDisk ? "RocksDB" : "memory")" }

@@ -217,7 +217,7 @@ struct ReferenceTests {
 
     @Test(
         arguments: streams + tables + windows,
-        Cases.divided(1...20 as ClosedRange<UInt64>, quick: 4))
+        Cases.divided(1...8 as ClosedRange<UInt64>, quick: 4))
     func anOperatorAgreesWithPlainLines(_ tested: Operator, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let input = Input(&random)

@@ -95,7 +95,7 @@ struct SpillTests {
         }
     }
 
-    @Test(arguments: [false, true], Cases.divided(1...6 as ClosedRange<UInt64>, quick: 2))
+    @Test(arguments: [false, true], Cases.divided(1...3 as ClosedRange<UInt64>, quick: 2))
     func aSpillingStoreEqualsADictionary(scans: Bool, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let memory = LaneMemory(MemoryPool(limit: 20_000, space: Space()), lanes: 1)

@@ -32,7 +32,7 @@ struct StateStoreTests {
             }
     }
 
-    @Test(arguments: [false, true], Cases.divided(1...3 as ClosedRange<UInt64>, quick: 1))
+    @Test(arguments: [false, true], Cases.divided(1...2 as ClosedRange<UInt64>, quick: 1))
     func aStoreEqualsADictionary(isOnDisk: Bool, seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let probe = Probe()

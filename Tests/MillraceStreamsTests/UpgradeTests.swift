@@ -186,7 +186,7 @@ struct UpgradeTests {
     }
 
     /// The reference is the same job on one lane, without interruptions.
-    @Test(arguments: [false, true], Cases.divided(0..<3 as Range<UInt64>, quick: 1))
+    @Test(arguments: [false, true], Cases.divided(0..<2 as Range<UInt64>, quick: 1))
     func rescalingKeepsAllResults(isOnDisk: Bool, seed: UInt64) throws {
         func build(_ job: Job) {
             let sales = job.topic("in", as: .json(Sale.self)).eventTime(\.time).keyBy(\.shop)

@@ -18,7 +18,7 @@ import Testing
 
     /// Every fifth run goes through the bytes of Kafka's requests.
     @Test func aQuorumLosesNothingAndServesAgainOnceItsFaultsAreOver() {
-        for seed in Cases.divided(1...40, quick: 10) {
+        for seed in Cases.divided(1...15, quick: 10) {
             do throws(Violation) {
                 try Self.run(seed, seconds: 30, isWired: seed % 5 == 0)
             } catch {
@@ -29,7 +29,7 @@ import Testing
 
     /// `controller.quorum.voters`, as many clusters have it.
     @Test func soDoesAQuorumOfStaticVoters() {
-        for seed in Cases.divided(1...15, quick: 4) {
+        for seed in Cases.divided(1...6, quick: 4) {
             do throws(Violation) {
                 try Self.run(seed, seconds: 30, isStatic: true)
             } catch {

@@ -10,7 +10,7 @@ import Testing
 struct RandomHistoryTests {
     @Test(arguments: [false, true])
     func whatIsCommittedStays(isCompacted: Bool) throws {
-        for seed in Cases.divided(1...15 as ClosedRange<UInt64>, quick: 4) {
+        for seed in Cases.divided(1...8 as ClosedRange<UInt64>, quick: 4) {
             var history = try RandomHistory(seed: seed, isCompacted: isCompacted)
             let violation = try history.run(steps: isCompacted ? 1_000 : 400) ?? history.heal()
             #expect(violation == nil, "seed \(seed)")

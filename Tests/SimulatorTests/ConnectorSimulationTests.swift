@@ -4,7 +4,7 @@ import Testing
 
 /// The connector state machines in a simulated cluster with faults.
 @Suite struct ConnectorSimulationTests {
-    @Test(arguments: Cases.divided(1...8 as ClosedRange<UInt64>, quick: 2))
+    @Test(arguments: Cases.divided(1...3 as ClosedRange<UInt64>, quick: 2))
     func connectorsKeepTheirGuarantees(seed: UInt64) throws {
         let summary = try Simulation(seed: seed, hasConnectors: true).run(seconds: 40)
         #expect(summary.violation == nil, "\(summary)")

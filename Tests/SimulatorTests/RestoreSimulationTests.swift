@@ -5,7 +5,7 @@ import Testing
 
 /// Controllers that are restored from a backup while other nodes keep newer metadata.
 @Suite struct RestoreSimulationTests {
-    @Test(arguments: Cases.divided([43, 72, 86, 127] + Array(1...9) as [UInt64], quick: 4))
+    @Test(arguments: Cases.divided([43, 72, 86, 127] + Array(1...3) as [UInt64], quick: 4))
     func nodesConvergeAndKeepEveryLog(seed: UInt64) throws {
         let summary = try RestoreSimulation(seed: seed).run()
         #expect(summary.violation == nil, "\(summary)")

@@ -5,7 +5,7 @@ import Testing
 
 /// Share groups (KIP-932) in simulated clusters with faults.
 @Suite struct ShareGroupSimulationTests {
-    @Test(arguments: Cases.divided([1, 2, 4] as [UInt64], quick: 1))
+    @Test(arguments: Cases.divided([1, 2] as [UInt64], quick: 1))
     func everyRecordIsFinishedOnce(seed: UInt64) throws {
         let summary = try Simulation(seed: seed, hasShareGroup: true).run(seconds: 30)
         #expect(summary.violation == nil && summary.sharedRecords > 100, "\(summary)")

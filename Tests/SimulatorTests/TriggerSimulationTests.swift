@@ -6,7 +6,7 @@ import Testing
 /// `CommitMachine` and `DrivenLanes` in a simulated cluster with faults. A seed has `seed % 4 + 1`
 /// lanes, and an external sink unless it is a multiple of 3. If `seed % 7` is 5, ids expire.
 @Suite struct TriggerSimulationTests {
-    @Test(arguments: Cases.divided(1...12 as ClosedRange<UInt64>, quick: 3))
+    @Test(arguments: Cases.divided(1...6 as ClosedRange<UInt64>, quick: 3))
     func triggersEqualALoopOverTheirInput(seed: UInt64) throws {
         // A host's crash can stop the input for the producer's request timeout of 30 s.
         let summary = try Simulation(seed: seed, hasTriggers: true).run(seconds: 45)

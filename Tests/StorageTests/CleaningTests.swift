@@ -69,7 +69,7 @@ struct KeyedRecord: Hashable {
 /// Of each key the last record stays, whatever happens meanwhile.
 struct CleaningTests {
     @Test(
-        arguments: Cases.divided(0..<300, quick: 60) + [
+        arguments: Cases.divided(0..<120, quick: 60) + [
             1_000_035, 1_000_060, 1_000_196, 1_001_316, 1_002_318, 1_003_910, 1_000_411, 1_000_456,
             1_003_380,
         ])

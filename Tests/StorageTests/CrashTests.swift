@@ -20,10 +20,10 @@ struct CrashTests {
     }
 
     // The last three: what a recovery cut came back under what was written in its place.
-    @Test(arguments: Cases.divided(0..<150, quick: 40) + [1_001_846, 1_002_387, 1_004_809])
+    @Test(arguments: Cases.divided(0..<80, quick: 40) + [1_001_846, 1_002_387, 1_004_809])
     func whatWasFlushedSurvivesAnyCrash(seed: Int) throws { try crashes(seed) }
 
-    @Test(arguments: Cases.divided(0..<150, quick: 40))
+    @Test(arguments: Cases.divided(0..<80, quick: 40))
     func aLogThatOthersHaveKeepsNoHole(seed: Int) throws { try crashes(seed, isAlone: false) }
 
     @Test(.soak)

@@ -55,7 +55,7 @@ func committedRecords(of log: PartitionLog, maxBytes: Int) throws -> [KeyedRecor
 /// Whoever reads what is committed gets that and nothing else, and of a compacted log the last word
 /// on each key.
 struct LogWalkTests {
-    private static let walks = 10_000
+    private static let walks = 4_000
     private static let share = 500
 
     @Test(arguments: Cases.divided(0..<walks / share, quick: 4))

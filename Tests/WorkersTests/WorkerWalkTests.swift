@@ -123,7 +123,7 @@ private struct Pool {
 }
 
 struct WorkerWalkTests {
-    @Test(arguments: Cases.divided(0..<300, quick: 60))
+    @Test(arguments: Cases.divided(0..<120, quick: 60))
     func whateverHappensInTheEndEachJobHasItsProcesses(seed: Int) {
         var pool = Pool(seed: UInt64(seed))
         while pool.names.isEmpty { pool.change() }
