@@ -2,13 +2,12 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := build
-.PHONY: deps build quick unit e2e test-python test test-all test-changed check release-check test-slow test-fresh soak sim demo bench bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql screenshot lint docs site package clean help
+.PHONY: deps build quick unit e2e test-python test test-all check release-check test-slow test-fresh soak sim demo bench screenshot lint docs site package clean help
 
 MINUTES ?= 60
 SEED ?= 1
 # Simulated seconds.
 LENGTH ?= 60
-PART ?= 1/1
 BIN ?= $(MILLRACE_BIN)
 # $(call release,TARGET...) builds these targets of Package.swift and their dependencies, and nothing else.
 release = MILLRACE_ONLY=$$(tr ' ' , <<<'$(1)') .ci/build -c release
@@ -53,22 +52,18 @@ test: ## Run the static checks and the core of the tests, or whole areas: make t
 
 test-all: ## Run the core and every area
 	@.ci/deps python
-	@.ci/test --all $(TEST_OPTIONS)
+	@.ci/test --area all $(TEST_OPTIONS)
 
-test-changed: ## Run the tests that CI adds to the core: the changed areas that fit into its time
+check: package ## Build the packages, and run the core and the areas of a finished change on them: make check AREA=name,...
+	@.ci/test --check $(if $(AREA),--area '$(AREA)') $(TEST_OPTIONS)
+
+release-check: ## Run every test once and list the failures, or continue that: make release-check [FAILED=1] [RESTART=1]
 	@.ci/deps python
-	@.ci/test --changed $(TEST_OPTIONS)
+	@exec .ci/release-check $(if $(filter-out 0,$(FAILED)),--failed) $(if $(filter-out 0,$(RESTART)),--restart)
 
-check: package ## Check a finished change: the optimized packages, the changed areas and the next slice of the slow tests
-	@.ci/test --check $(TEST_OPTIONS)
-
-release-check: ## Run all tests of a release, continuing an earlier run: make release-check [PARTS=name,...] [AGAIN=name,...]
+test-slow: ## Run the long fixed cases on the optimized build: make test-slow [AREA=name,...] [F=name]
 	@.ci/deps python
-	@exec .ci/release-check $(if $(PARTS),--only '$(PARTS)') $(if $(AGAIN),--again '$(AGAIN)')
-
-test-slow: ## Run the long fixed cases on the optimized build: make test-slow [AREA=name,...] [PART=1/4]
-	@.ci/deps python
-	@.ci/test --slow '$(PART)' $(if $(AREA),--area '$(AREA)') $(TEST_OPTIONS)
+	@.ci/test --slow $(if $(AREA),--area '$(AREA)') $(TEST_OPTIONS)
 
 test-fresh: ## Run the README's commands in a new Debian system: make test-fresh [F=name] [KEEP=1] [STEPS=demo,...] [COLD=1]
 	@.ci/deps fresh
@@ -89,7 +84,6 @@ demo: ## Watch a PySpark job's live dashboard on a local cluster while a node an
 	@.ci/deps demo & $(call selected,millrace millrace-sql); wait $$!
 	@MILLRACE=$${MILLRACE:-$(BUILT)/millrace} deploy/demo/run
 
-BENCH_ALIASES := bench-stream bench-connectors bench-console bench-analytics bench-security bench-connections bench-changes bench-sql
 # MINUTES is passed on only if the user sets it; its default belongs to the soak.
 BENCH_OPTIONS = $(if $(ONLY),--only $(ONLY)) $(if $(BASELINE),--baseline $(BASELINE)) $(if $(SPARK),--spark $(SPARK)) \
     $(if $(FLINK),--flink $(FLINK)) $(if $(INPUT),--input $(INPUT)) $(if $(EVENTS),--events $(EVENTS)) \
@@ -97,9 +91,6 @@ BENCH_OPTIONS = $(if $(ONLY),--only $(ONLY)) $(if $(BASELINE),--baseline $(BASEL
 
 bench: ## Run a benchmark suite: make bench [SUITE=broker] [ONLY=workload,...] [ARGS=--help]; SUITE=list lists them
 	@Benchmarks/run $(or $(SUITE),broker) $(BENCH_OPTIONS)
-
-$(BENCH_ALIASES):
-	@Benchmarks/run $(@:bench-%=%) $(BENCH_OPTIONS)
 
 screenshot: ## Regenerate the README's screenshot, docs/images/dashboard.png
 	@.ci/deps build browser

@@ -3,16 +3,17 @@ import json
 import re
 import subprocess
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 
 from .areas import PACKAGE_TESTS, SWIFT_TARGETS, owner_of
-from .tasks import LOGS, ROOT, Cost, Lane, Task
+from .tasks import LOGS, ROOT, Lane, Task
 
 PYTEST = [str(ROOT / ".venv/test/bin/python"), "-m", "pytest"]
 LISTING = LOGS / "tests.json"
 COLLECT = [*PYTEST, "--collect-only", "-qq", f"--list-tests={LISTING}"]
 # The first of these markers that a test has is its tier.
-TIER_MARKERS = ("soak", "large", "slow", "core")
+TIER_MARKERS = ("soak", "slow", "core")
 
 
 @dataclass(frozen=True)
@@ -29,9 +30,6 @@ class PytestGroup:
     def matches(self, text: str) -> bool:
         return text in self.name or any(text in word for word in self.command if "::" in word)
 
-    def cpu(self, costs: dict[str, Cost]) -> float:
-        return costs.get(self.name, Cost()).cpu
-
     def task(self) -> Task:
         task = Task(self.name, [*self.command, "-q", "--tb=short"], self.lane, tier=self.tier)
         task.command.append(f"--junitxml={task.report}")
@@ -46,6 +44,7 @@ class SwiftGroup:
     tier: str
     tools: frozenset[str] = frozenset()
     programs: frozenset[str] = frozenset()
+    # The target's files, with a form feed between them.
     source: str = ""
 
     def matches(self, text: str) -> bool:
@@ -53,13 +52,21 @@ class SwiftGroup:
         declared = re.search(rf"\b(struct |class |func (?=soak|slowCase))\w*{re.escape(text)}", self.source)
         return text in self.name or owner_of(text) == self.name or bool(declared)
 
-    def cpu(self, costs: dict[str, Cost]) -> float:
-        return sum(cost.cpu for name, cost in costs.items() if (owner_of(name), cost.tier) == (self.name, self.tier))
+    @cached_property
+    def divided_tests(self) -> set[str] | None:
+        """The functions that call `Cases.divided`; None if a helper calls it, so that any test may have further cases."""
+        files = [file.split("@Test") for file in self.source.split("\f")]
+        if any("Cases.divided" in helpers for helpers, *_ in files):
+            return None
+        return {re.findall(r"func (\w+)", test)[0] for _, *tests in files for test in tests if "Cases.divided" in test}
+
+    def has_further_cases(self, test: str) -> bool:
+        return self.divided_tests is None or test.partition("(")[0].rpartition("/")[2] in self.divided_tests
 
     def task_name(self, test: str) -> str | None:
         """The task that runs a test of this target; None if the test is in another tier."""
         tier = swift_tier(test)
-        if tier in ("core", "area") and self.tier == "slow" and "Cases.divided" in self.source:
+        if tier in ("core", "area") and self.tier == "slow" and self.has_further_cases(test):
             return f"{self.name}/remaining"
         if tier != self.tier:
             return None
@@ -91,16 +98,15 @@ Group = PytestGroup | SwiftGroup
 def swift_tier(test: str) -> str | None:
     """None for a test that another test starts in a new process."""
     rules = SWIFT_TARGETS[owner_of(test)]
-    patterns = {None: ["[./]childWith"], "soak": ["[./]soak"], "large": rules.large, "slow": ["[./]slowCase"],
-                "core": rules.core, "area": rules.area}
+    patterns = {None: ["[./]childWith"], "soak": ["[./]soak"], "slow": ["[./]slowCase"], "core": rules.core, "area": rules.area}
     return next((tier for tier, each in patterns.items() if any(re.search(pattern, test) for pattern in each)), "core")
 
 
 def swift_groups() -> list[Group]:
     groups: list[Group] = []
     for target, rules in SWIFT_TARGETS.items():
-        source = "".join(path.read_text() for path in (ROOT / "Tests" / target).rglob("*.swift"))
-        has_tests = {"core": True, "area": rules.area, "large": rules.large, "soak": "func soak" in source,
+        source = "\f".join(path.read_text() for path in (ROOT / "Tests" / target).rglob("*.swift"))
+        has_tests = {"core": True, "area": rules.area, "soak": "func soak" in source,
                      "slow": "func slowCase" in source or "Cases.divided" in source}
         groups += [SwiftGroup(target, tier, frozenset(rules.tools if tier != "core" else []), frozenset(rules.programs), source)
                    for tier in has_tests if has_tests[tier]]

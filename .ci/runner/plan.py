@@ -53,7 +53,8 @@ class Plan:
         return [*steps, tools, Task("list the tests", COLLECT, Lane.STEP, (tools.name,), then=self.later_steps)]
 
     def later_steps(self) -> list[Task]:
-        groups = self.selection.apply(pytest_groups() + swift_groups(), self.costs)
+        groups = self.selection.apply(pytest_groups() + swift_groups())
+        groups = [group for group in groups if isinstance(group, SwiftGroup) or group.name not in self.selection.omitted]
         python = [group for group in groups if isinstance(group, PytestGroup)]
         swift = [group for group in groups if isinstance(group, SwiftGroup)]
 
@@ -68,7 +69,7 @@ class Plan:
         # A soak divides its time between all tests, so they start together.
         if "soak" in self.selection.tiers:
             needs = tuple(step.name for step in steps)
-        return steps + [self.prepared(group.task(), needs) for group in python if group.name not in self.selection.omitted]
+        return steps + [self.prepared(group.task(), needs) for group in python]
 
     def swift_step(self, groups: list[SwiftGroup], needs: tuple[str, ...]) -> Task:
         programs = {program for group in groups for program in group.programs}
@@ -100,7 +101,7 @@ class Plan:
         state = ROOT / ".build/test-state" / re.sub(r"\W+", "_", task.name)[-200:]
         task.environment = {"MILLRACE_BIN": str(EXECUTABLES), "MILLRACE_BUILD": str(self.directory),
                             "MILLRACE_STATE_DIR": str(state)}
-        if task.tier in ("slow", "large"):
+        if task.tier == "slow":
             task.environment["SLOW_TESTS"] = "1"
         task.needs, task.expected = needs, self.costs.get(task.name, Cost())
         return task

@@ -3,6 +3,7 @@ import time
 from dataclasses import dataclass, field
 from xml.etree import ElementTree
 
+from .ledger import Entry, Ledger
 from .tasks import ROOT, Cost, Task
 
 
@@ -21,6 +22,7 @@ def case_name(task: Task, case: ElementTree.Element) -> str:
 @dataclass
 class Results:
     skips_fail: bool
+    ledger: Ledger | None = None
     start: float = field(default_factory=time.monotonic)
     passed: int = 0
     failures: list[str] = field(default_factory=list)
@@ -57,6 +59,8 @@ class Results:
         passed = len(self.failures) == before
         if passed and task.is_test:
             self.costs[task.name] = cost
+        if self.ledger and (task.is_test or not passed):
+            self.ledger.add(task.name, Entry(task.tier or "step", passed), task.log)
         minutes, seconds = divmod(int(time.monotonic() - self.start), 60)
         print(f"{minutes:3}:{seconds:02}  {'ok' if passed else 'FAILED':6} {task.name} ({cost.wall:.0f} s, CPU {cost.cpu:.0f} s)",
               flush=True)

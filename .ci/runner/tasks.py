@@ -9,8 +9,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 LOGS = ROOT / ".build/test-logs"
 TIMES = ROOT / "Tests/times.tsv"
-# The most CPU seconds that the tests of `make test` may have in TIMES.
-CPU_BUDGET = 1800
+# The most CPU seconds that the tests of a tier may have in TIMES.
+CPU_BUDGETS = {"core": 1800, "slow": 5000}
 
 
 class Lane(Enum):
@@ -37,7 +37,7 @@ class Task:
     lane: Lane
     needs: tuple[str, ...] = ()
     environment: dict[str, str] = field(default_factory=dict)
-    # For a test: "core", "area", "slow", "large" or "soak".
+    # For a test: "core", "area", "slow" or "soak".
     tier: str = ""
     # Standard error goes to the runner's output instead of the log.
     shows_progress: bool = False
@@ -73,8 +73,8 @@ def read_costs() -> dict[str, Cost]:
     return {name: Cost(float(wall), float(cpu), tier) for wall, cpu, tier, name in rows}
 
 
-def budgeted_cpu(costs: dict[str, Cost]) -> float:
-    return sum(cost.cpu for cost in costs.values() if cost.tier == "core")
+def cpu_of(tier: str, costs: dict[str, Cost]) -> float:
+    return sum(cost.cpu for cost in costs.values() if cost.tier == tier)
 
 
 def write_costs(path: Path, costs: dict[str, Cost]) -> None:

@@ -1,4 +1,4 @@
-"""`make release-check`, in a small repository whose make targets only record their calls."""
+"""`make release-check` with the real runner, in a small project whose tests only record that they have run."""
 import shutil
 import subprocess
 
@@ -6,86 +6,83 @@ import pytest
 from source_tree import ROOT
 
 MAKEFILE = """
-test test-slow soak test-fresh:
-\t@echo $@ $(AREA) $(F) $(STEPS) >> .build/calls
-\t@[ ! -e .build/$@-$(AREA) ] || . .build/$@-$(AREA)
+check:
+\t@.ci/test --check --area $(AREA)
+test-slow:
+\t@.ci/test --slow
+soak:
+\t@.ci/test --soak $(MINUTES)
+test-fresh:
+\t@echo fresh$(STEPS)$(F) >> calls
 """
+# Replaces the steps that build the product and list its tests.
+PLAN = """
+from .tasks import Lane, Task
+
+TESTS = {"core": ["a", "b"], "area": ["c", "d"], "slow": ["e"], "soak": ["f"]}
+REPORT = "<testsuite><testcase/></testsuite>"
 
 
-class Clone:
+class Plan:
+    def __init__(self, selection, is_optimized, costs):
+        self.selection, self.is_optimized = selection, is_optimized
+
+    def first_steps(self, code_rules):
+        tasks = [Task(name, [], Lane.ALONE, tier=tier) for tier in TESTS if tier in self.selection.tiers
+                 for name in TESTS[tier] if name not in self.selection.omitted]
+        for task in tasks:
+            script = f"echo {task.name} >> calls; echo '{REPORT}' > {task.report}; [ ! -e {task.name} ] || . ./{task.name}"
+            task.supervised_command = lambda script=script: ["sh", "-c", script]
+        return tasks
+"""
+EVERYTHING = [*"abcdef", "fresh", "freshgit"]
+
+
+class Project:
     def __init__(self, root):
         self.root = root
         shutil.copytree(ROOT / ".ci", root / ".ci")
-        subprocess.run(["git", "init", "-q", root], check=True)
-
-        self.write("Tests/areas.toml", (ROOT / "Tests/areas.toml").read_text())
-        self.write(".gitignore", ".build\n__pycache__\n")
-        self.write("Makefile", MAKEFILE)
-        self.first = self.commit("CHANGELOG.md", "## 1.0.0\n")
+        for name, text in {".ci/runner/plan.py": PLAN, "Makefile": MAKEFILE, "CHANGELOG.md": "## 1.0.0\n", "Tests/times.tsv": "",
+                           "Tests/areas.toml": (ROOT / "Tests/areas.toml").read_text()}.items():
+            self.write(name, text)
 
     def write(self, name, text):
         (self.root / name).parent.mkdir(parents=True, exist_ok=True)
         (self.root / name).write_text(text)
 
-    def commit(self, name, text):
-        self.write(name, text)
-        script = "git add . && git -c user.name=test -c user.email=test@example.com commit -qm change && git rev-parse HEAD"
-        return subprocess.check_output(["sh", "-c", script], cwd=self.root, text=True)[:8]
-
     def check(self, *options):
-        self.write(".build/calls", "")
+        """Return the tests that have run."""
+        self.write("calls", "")
         command = ["sh", "-c", 'export CHECK=$$ F=narrow; exec .ci/release-check "$@"', "sh", *options]
         self.result = subprocess.run(command, cwd=self.root, capture_output=True, text=True, timeout=120)
-        return (self.root / ".build/calls").read_text().splitlines()
+        return (self.root / "calls").read_text().split()
 
 
 @pytest.fixture
-def clone(tmp_path):
-    return Clone(tmp_path)
+def project(tmp_path):
+    return Project(tmp_path)
 
 
-@pytest.mark.parametrize("fault", ["exit 1", "kill $CHECK; exec sleep 600"])
-def test_it_continues_after_a_failure_or_an_interruption(clone, fault):
-    clone.write(".build/test-conformance", fault)
-    assert clone.check() == ["test broker", "test conformance"]
-    assert clone.result.returncode == 1
-    assert "conformance       not passed" in clone.result.stdout
+def test_it_continues_after_a_failure_and_repeats_only_that_and_the_core(project):
+    project.write("c", "echo the cause; exit 1")
+    assert project.check() == EVERYTHING
+    assert project.result.returncode == 1
+    assert "\nFAILED c\nFAILED make check AREA=all\nThe logs" in project.result.stdout
+    assert (project.root / ".build/release-check/1.0.0/c.txt").read_text() == "the cause\n"
 
-    clone.write(".build/test-conformance", "")
-    calls = clone.check()
-    assert calls[0] == "test conformance"
-    assert calls[-4:] == ["test-slow stores", "soak", "test-fresh", "test-fresh git"]
-    assert clone.result.returncode == 0
-
-
-def test_committed_results_outlast_the_build_directory(clone):
-    assert clone.check("--only", "broker,slow-sql") == ["test broker", "test-slow sql"]
-    assert "Commit Tests/release-check.json" in clone.result.stdout
-
-    clone.commit("notes.txt", "")
-    subprocess.run(["git", "clean", "-qfdx"], cwd=clone.root, check=True)
-
-    assert clone.check("--only", "broker,slow-sql") == []
-    assert "Commit " not in clone.result.stdout
-    assert clone.check("--only", "broker,soak") == ["soak"]
+    project.write("c", "")
+    assert (project.check(), project.result.returncode) == ([], 1)
+    assert (project.check("--failed"), project.result.returncode) == ([*"abc"], 0)
+    assert project.check("--restart") == EVERYTHING
 
 
-def test_a_fix_repeats_its_areas_and_a_new_version_everything(clone):
-    everything = clone.check()
-    fix = clone.commit("Sources/Registry/fix.txt", "")
+def test_it_continues_after_an_interruption_and_starts_over_for_a_new_version(project):
+    project.write("c", "kill $CHECK; exec sleep 600")
+    assert (project.check(), project.result.returncode) == ([*"abc"], 1)
 
-    assert clone.check("--again", "soak") == ["test registry", "soak"]
-    assert f"\nregistry          passed on {fix}\nschemas           passed on {clone.first}\n" in clone.result.stdout
+    project.write("c", "")
+    assert project.check() == EVERYTHING[2:]
+    assert project.result.stdout.endswith("1.0.0 has passed.\n")
 
-    clone.commit("CHANGELOG.md", "## 1.1.0\n## 1.0.0\n")
-    assert clone.check() == everything
-
-
-def test_no_part_passes_with_uncommitted_changes(clone):
-    clone.write(".build/test-broker", "touch edited")
-    assert clone.check() == ["test broker"]
-    assert clone.check() == []
-    assert "edited" in clone.result.stderr
-
-    (clone.root / "edited").unlink()
-    assert clone.check() == ["test broker"]
+    project.write("CHANGELOG.md", "## 1.1.0\n## 1.0.0\n")
+    assert project.check() == EVERYTHING

@@ -56,9 +56,10 @@ def test_a_soak_gives_each_computing_loop_a_core(clusters, seconds):
     assert all(map(scheduler.may_start, others))
 
 
-def test_recorded_cpu_time_is_within_the_budget():
-    total = tasks.budgeted_cpu(tasks.read_costs())
-    assert 0 < total <= tasks.CPU_BUDGET, "make the tests cheaper, or move cases to their area; then record them again"
+@pytest.mark.parametrize("tier", tasks.CPU_BUDGETS)
+def test_recorded_cpu_time_is_within_the_budget(tier):
+    total = tasks.cpu_of(tier, tasks.read_costs())
+    assert 0 < total <= tasks.CPU_BUDGETS[tier], "make the tests cheaper, and record them again"
 
 
 def test_a_build_keeps_its_errors_and_status_without_a_terminal(tmp_path):

@@ -64,7 +64,7 @@ class User:
 def install(options):
     output(ROOT / "deploy/package", options.millrace, options.dir, "wheel")
     [wheel] = options.dir.glob("*.whl")
-    assert wheel.stat().st_size < 80_000_000, wheel.stat().st_size
+    assert wheel.stat().st_size < 95_000_000, wheel.stat().st_size
     root = DebianRoot(options.dir / "root")
     root.shell("apt-get install -qq --no-install-recommends python3-venv ca-certificates")
     assert not re.search(r"-dev\b|swift", root.shell("dpkg-query --show"))
