@@ -131,11 +131,12 @@ final class KafkaFilesTests {
         #expect(message.contains("${env:PW}") && !message.contains("hunter"), "\(message)")
     }
 
-    @Test func literalPlaceholdersOfEarlierReleasesKeepWorking() throws {
+    @Test func aDirectoryNamedByAPlaceholderIsNotOrphaned() throws {
         try write("", to: "${env:D}/meta.properties")
-        let text = "config.providers=env\nlog.dirs=\(folder)/${env:D}\nbroker.rack=${env:R}"
-        let settings = try load(text, ["D": "other"])
-        #expect(settings.logDirectories == ["\(folder)/${env:D}"] && settings.rack == "${env:R}")
+        let text = "config.providers=env\nlog.dirs=\(folder)/${env:D}"
+        #expect(refusal(text, ["D": "other"]).contains("rename it to the path"))
+        #expect(refusal("config.providers=env\nbroker.rack=${env:R}", [:]).contains("${env:R}"))
+
         let undeclared = try load("ssl.key.password=${env:PW}", ["PW": "a"])
         #expect(undeclared.config.text("ssl.key.password") == "${env:PW}")
         #expect(undeclared.warnings.contains { $0.contains("config.providers is not set") })

@@ -54,11 +54,14 @@ final class SettingsLoaderTests {
         #expect(refusal("node.id=1\nlog.dirs=~/kafka").hasPrefix("log.dirs: the path ~/kafka"))
     }
 
-    @Test func aDirectoryCreatedFromAMisreadLatin1PathKeepsOpening() throws {
+    @Test func aDirectoryCreatedFromAMisreadLatin1PathMustBeRenamed() throws {
         try write(Data(), to: "donn\u{FFFD}es/meta.properties")
-        let settings = try load("node.id=1\nlog.dirs=\(folder)/données", .isoLatin1)
-        #expect(settings.logDirectories == ["\(folder)/donn\u{FFFD}es"])
-        #expect(settings.warnings.count == 1)
+        let text = "node.id=1\nlog.dirs=\(folder)/données"
+        #expect(refusal(text).hasSuffix("rename that directory to \(folder)/données"))
+
+        try FileManager.default.moveItem(
+            atPath: "\(folder)/donn\u{FFFD}es", toPath: "\(folder)/données")
+        #expect(try load(text, .isoLatin1).logDirectories == ["\(folder)/données"])
     }
 
     @Test func aSeparateMetadataDirectoryIsIgnoredUnlessItHoldsTheOnlyLog() throws {
@@ -72,7 +75,7 @@ final class SettingsLoaderTests {
         #expect(try load(text).metadataDirectory == "\(folder)/data")
     }
 
-    @Test func bootstrapServersAreIgnoredOnTheDataOfASingleNode() throws {
+    @Test func bootstrapServersAreRefusedOnTheDataOfASingleNode() throws {
         let text = "node.id=1\nlog.dirs=\(folder)\ncontroller.quorum.bootstrap.servers=kafka:9093"
         #expect(refusal(text).contains("controller.listener.names must contain"))
         let state = """
@@ -80,8 +83,7 @@ final class SettingsLoaderTests {
             "currentVoters":[{"voterId":1}],"data_version":0}
             """
         try write(Data(state.utf8), to: "__cluster_metadata-0/quorum-state")
-        let settings = try load(text)
-        #expect(settings.isSole && settings.warnings.count == 1)
+        #expect(refusal(text).hasSuffix("belongs to a single-node cluster: remove the setting"))
     }
 
     @Test func aMissingSettingPointsToKafkaVariables() {

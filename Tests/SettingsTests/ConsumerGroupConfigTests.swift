@@ -3,11 +3,10 @@ import Testing
 
 /// The `group.consumer.*` settings of a broker.
 @Suite struct ConsumerGroupConfigTests {
-    @Test func kafkaClassNamesSelectAssignorsAndOthersAreReported() throws {
+    @Test func kafkaClassNamesSelectAssignors() throws {
         let range = "org.apache.kafka.coordinator.group.assignor.RangeAssignor"
-        let config = try ServerConfig(overrides: ["group.consumer.assignors=a.Custom,\(range)"])
+        let config = try ServerConfig(overrides: ["group.consumer.assignors=\(range)"])
         #expect(ConsumerGroupConfig(BrokerConfigView(fixed: config)).assignors == ["range"])
-        #expect(config.warnings.count { $0.contains("a.Custom is ignored") } == 1)
     }
 
     @Test func theHeartbeatIntervalStaysBelowTheSessionTimeout() throws {

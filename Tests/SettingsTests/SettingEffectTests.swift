@@ -96,15 +96,8 @@ struct SettingEffectTests {
         ("", "broker.rack=a # first floor"),
         (tls, "ssl.keystore.location=/c/other.pem"),
         (tls + "inter.broker.listener.name=SSL\n", "security.inter.broker.protocol=PLAINTEXT"),
-        // The single-node release accepted the following values.
         ("", "metadata.log.dir=/m"),
-        ("", "max.connections.per.ip.overrides=a.example:5"),
-        ("", "log.roll.ms=0"), ("", "log.roll.jitter.ms=-1"), ("", "log.retention.ms=0"),
-        ("", "log.retention.minutes=0"), ("", "log.retention.hours=0"),
-        ("", "broker.session.timeout.ms=2000"), ("", "broker.heartbeat.interval.ms=0"),
-        ("", "replica.lag.time.max.ms=400"), ("", "process.roles=broker,controller,broker"),
-        ("", "controller.quorum.voters=1@localhost"),
-        ("", "controller.quorum.election.timeout.ms=0"),
+        ("", "broker.session.timeout.ms=2000"), ("", "replica.lag.time.max.ms=400"),
     ]
 
     @Test(arguments: ineffective)
@@ -115,22 +108,27 @@ struct SettingEffectTests {
         #expect(warnings.count == 1 && warnings.allSatisfy { $0.contains(key) }, "\(warnings)")
     }
 
-    @Test func ignoredValuesAreReplacedBySafeOnes() throws {
+    @Test(arguments: [
+        "max.connections.per.ip.overrides=[::1]:5,a.example:6", "log.roll.ms=0",
+        "log.roll.jitter.ms=-1", "log.retention.ms=0", "log.retention.minutes=0",
+        "log.retention.hours=0", "broker.heartbeat.interval.ms=0",
+        "broker.heartbeat.interval.ms=2000\nbroker.session.timeout.ms=2000",
+        "replica.fetch.wait.max.ms=500\nreplica.lag.time.max.ms=400",
+        "process.roles=broker,controller,broker", "controller.quorum.voters=1@localhost",
+        "controller.quorum.election.timeout.ms=0", "group.consumer.assignors=a.Custom,range",
+    ])
+    func anInvalidValueStopsTheStart(line: String) {
+        let error = #expect(throws: ConfigError.self) { try settings(line) }
+        #expect(error?.description.contains(line.prefix { $0 != "=" }) == true)
+    }
+
+    @Test func defaultIntervalsFollowShorterTimeouts() throws {
         let node = try settings(
             """
-            log.retention.ms=0
-            log.retention.hours=2
-            log.roll.ms=0
-            max.connections.per.ip.overrides=[::1]:5,a.example:6
             broker.session.timeout.ms=2000
             replica.lag.time.max.ms=400
             metadata.log.dir=/m
             """)
-        let view = BrokerConfigView(fixed: node.config)
-        #expect(view.topicValue("retention.ms", overrides: [:]) == .integer(7_200_000))
-        #expect(view.topicValue("segment.ms", overrides: [:]) == .integer(604_800_000))
-        #expect(node.network.limits.overrides == ["[::1]": 5])
-        #expect(try DynamicNetwork(view, node.listeners).problem == nil)
         #expect(node.quorum.heartbeatInterval == .milliseconds(500))
         #expect(node.replication.fetchWaitMax == .milliseconds(200))
         #expect(node.metadataDirectory == "/d")

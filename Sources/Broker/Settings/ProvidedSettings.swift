@@ -17,8 +17,6 @@ package struct ProvidedSettings {
     package private(set) var entries: [Entry] = []
     /// Invalid settings of the providers themselves.
     package private(set) var problems: [String] = []
-    /// Whether any `config.providers.NAME.…` key is set. Earlier releases refused these keys.
-    let hasProviderKeys: Bool
 
     package init(_ given: [GivenSetting], environment: [String: String], warnings: inout [String]) {
         let last = Dictionary(given.enumerated().map { ($1.key, $0) }, uniquingKeysWith: { $1 })
@@ -29,7 +27,6 @@ package struct ProvidedSettings {
         }
         problems = providers.problems.map(located)
         warnings += providers.warnings.map(located)
-        hasProviderKeys = last.keys.contains { $0.hasPrefix(ConfigProviders.listKey + ".") }
         for (index, setting) in given.enumerated() {
             var entry = Entry(setting: setting)
             if ConfigProviders.isProviderKey(setting.key) {

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceConfig
 
 // Reads the given settings one by one, and collects their problems.
@@ -15,14 +14,14 @@ extension ServerConfig {
         let provided = ProvidedSettings(given, environment: environment, warnings: &warnings)
         problems += provided.problems
         var summary = Summary()
-        for var entry in provided.entries where problems.count <= ProblemList.limit {
+        for entry in provided.entries where problems.count <= ProblemList.limit {
             let key = ListenerKey(entry.setting.key)
             guard let row = ConfigTable.broker[key.name] else {
                 readUnknown(entry.setting, &summary)
                 continue
             }
-            if !provided.hasProviderKeys { keepLiteralOfEarlierRelease(&entry, row) }
             do throws(ConfigError) {
+                try entry.setting.refuseLiteralDirectory()
                 if let problem = entry.problem { throw ConfigError(problem) }
                 store(try entry.setting.parsed(as: row, warnings: &warnings), for: key)
             } catch {
@@ -65,25 +64,5 @@ extension ServerConfig {
             let meant = ConfigTable.broker.nearestName(to: ListenerKey(setting.key).name)
             if let meant { rejectedKeys.insert(meant) }
         }
-    }
-
-    /// Earlier releases accepted `config.providers` and used placeholders literally. They stay so
-    /// where resolving would orphan a data directory, or where a failure is harmless.
-    private mutating func keepLiteralOfEarlierRelease(
-        _ entry: inout ProvidedSettings.Entry, _ row: ConfigKey
-    ) {
-        let written = entry.setting.written ?? entry.setting.value
-        guard !Placeholder.all(in: written).isEmpty else { return }
-        // `PathSyntax` warns about such a directory.
-        let hasData =
-            ["log.dirs", "log.dir"].contains(row.name)
-            && ConfigKey.elements(of: written).allSatisfy { access($0, F_OK) == 0 }
-        if !hasData {
-            guard let problem = entry.problem, (try? row.parse(written)) != nil,
-                row.documentation == nil || row.name == "broker.rack"
-            else { return }
-            warnings.append("\(problem); the placeholder is used literally")
-        }
-        (entry.setting.value, entry.setting.replacements, entry.failure) = (written, [], nil)
     }
 }

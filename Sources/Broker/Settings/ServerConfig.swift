@@ -53,7 +53,7 @@ package struct ServerConfig: Sendable {
             problems.append(error.description)
         }
         if let kafkaVariablesWarning { warnings.append(kafkaVariablesWarning) }
-        resolveIgnoredValues()
+        checkValues()
     }
 
     /// Every key that was given, with its listener prefix and its value, sorted by key.

@@ -1,6 +1,5 @@
 internal import Broker
 internal import MillraceBase
-internal import Raft
 package import Settings
 internal import Storage
 
@@ -14,7 +13,8 @@ extension SettingsLoader {
     /// Derives a node's settings and checks its paths.
     /// - Throws: all problems of the settings.
     package static func settings(from config: ServerConfig) throws(ConfigError) -> NodeSettings {
-        let derived = formerSingleNode(config) ?? (try? NodeSettings(config))
+        try refuseQuorumForSingleNodeData(config)
+        let derived = try? NodeSettings(config)
         guard var settings = derived, config.problems.isEmpty else {
             var warnings: [String] = []
             let paths = pathProblems(config, derived, warnings: &warnings)
@@ -23,7 +23,7 @@ extension SettingsLoader {
             // A node that was configured only through KAFKA_ variables fails here.
             throw config.kafkaVariablesWarning.map { ConfigError("\(error); \($0)") } ?? error
         }
-        useFormerSpelling(&settings)
+        try refuseMisreadDirectory(settings)
         var warnings = settings.warnings
         let problems = pathProblems(config, settings, warnings: &warnings)
         guard problems.isEmpty else {
@@ -55,40 +55,8 @@ extension SettingsLoader {
         return problems
     }
 
-    private static func exists(_ path: String) -> Bool {
+    static func exists(_ path: String) -> Bool {
         (try? PosixFileSystem().attributes(path)) != nil
-    }
-
-    /// The single-node release ignored `controller.quorum.bootstrap.servers`. Its data directory
-    /// records the node as the only voter, and would never find a leader at those addresses.
-    private static func formerSingleNode(_ config: ServerConfig) -> NodeSettings? {
-        let key = "controller.quorum.bootstrap.servers"
-        guard config.explicit[key] != nil, config.explicit["millrace.cluster.id"] == nil,
-            (try? NodeSettings(config))?.isSole != true
-        else { return nil }
-        var single = config
-        single.ignore(key, because: "the data directory belongs to a single-node cluster")
-        guard let settings = try? NodeSettings(single), settings.isSole else { return nil }
-        let path = "\(settings.metadataDirectory)/\(MetadataLogStore.folderName)/quorum-state"
-        guard let bytes = try? PosixFileSystem().contents(path),
-            let state = try? QuorumState(String(decoding: bytes, as: UTF8.self)),
-            state.voters == [settings.nodeID]
-        else { return nil }
-        return settings
-    }
-
-    /// Earlier releases read each non-ASCII byte of an ISO 8859-1 file as U+FFFD, and created the
-    /// data directory under that name.
-    private static func useFormerSpelling(_ settings: inout NodeSettings) {
-        guard settings.logDirectories.count == 1, let path = settings.logDirectories.first else {
-            return
-        }
-        let former = String(decoding: path.utf16.map { UInt8(clamping: $0) }, as: UTF8.self)
-        guard !exists(path), exists("\(former)/\(LogDirectory.metaFile)") else { return }
-        (settings.logDirectories, settings.metadataDirectory) = ([former], former)
-        settings.warnings.append(
-            "the data directory \(path) does not exist; using \(former), which an earlier release "
-                + "created: stop the node and rename it")
     }
 
     /// To ignore a real metadata log would start an empty cluster and orphan every partition.
