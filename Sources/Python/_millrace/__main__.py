@@ -3,7 +3,7 @@ import gc
 import importlib
 import sys
 
-from _millrace import released, tracebacks
+from _millrace import tracebacks
 
 # The module whose `main` takes each role's arguments.
 ROLES = {
@@ -28,7 +28,6 @@ def main() -> None:
     role, *arguments = sys.argv[1:]
     del sys.argv[1:]
     tracebacks.install_hook()
-    sys.meta_path.append(released.Finder())
     # The imports create many objects and no garbage, so collections would only slow the start and the exit.
     gc.disable()
     module = importlib.import_module(ROLES[role])

@@ -5,8 +5,8 @@ import io
 import pickle
 from typing import Any
 
-from _millrace import released
 from _millrace.functions.values import BadValue
+from _millrace.migrations import modules
 
 DATA_TYPES = {
     "array": "array _array_reconstructor",
@@ -37,9 +37,9 @@ class AccumulatorUnpickler(pickle.Unpickler):
         package, owner = module.partition(".")[0], type(self.function)
         listed = getattr(self.function, "state_packages", ())
         packages = [listed] if isinstance(listed, str) else listed
-        moved = [successor for entry in packages for successor in released.successors(entry)]
+        moved = [successor for entry in packages for successor in modules.successors(entry)]
         if module == owner.__module__ or package in packages or module in moved:
-            found = super().find_class(module, name)
+            found = super().find_class(module if module == owner.__module__ else modules.renamed(module, name), name)
             # A module also has the names that it imports.
             origin = str(getattr(found, "__module__", ""))
             is_listed = origin.partition(".")[0] in packages or origin in moved

@@ -16,8 +16,6 @@ from _millrace.tables.names import FILE_FORMATS, LAKE_FORMATS, SESSION_CATALOG, 
 from _millrace.tables.warehouse import Table, Warehouse, absolute
 
 CATALOG_PREFIX = "spark.sql.catalog."
-# Views of 0.4.0 store a clause AS OF as a last part of the table's name: this prefix, and the JSON of read options.
-OPTIONS_PREFIX = "@options"
 # The bounds of table_changes, as in "startingVersion=1,endingVersion=3".
 CHANGES = "millrace.changes"
 
@@ -185,8 +183,6 @@ def named(name: Name, rows: proto.Relation) -> proto.Relation:
 
 def read_table(request: Any, message: Any) -> Any:
     text, options = message.named_table.unparsed_identifier, dict(message.named_table.options)
-    text, _, clause = text.partition(f".{OPTIONS_PREFIX}")
-    options.update(json.loads(clause or "{}"))
     if not (table := locate(request, text)):
         return None
     return named(table.name, request.relation(read(request, table, options, message.is_streaming)))

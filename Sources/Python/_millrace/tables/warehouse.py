@@ -24,6 +24,7 @@ from typing import Any
 
 from _millrace.disk import sync
 from _millrace.jobs.output import check_output
+from _millrace.migrations import views
 from _millrace.stores.errors import StoreError
 from _millrace.tables import names
 from _millrace.tables.names import SESSION_CATALOG, VALID, Name
@@ -177,10 +178,22 @@ class Warehouse:
         if not (entry := self.read(name.database, name.table)):
             return None
         table = Table(name, **entry)
+        if table.query and (query := views.migrated(table.query)) != table.query:
+            table.query = query
+            self.store_migrated(table, entry)
+
         # No entry can direct DROP TABLE to another directory.
         if table.kind == "managed":
             table.location = self.managed_location(name)
         return table
+
+    def store_migrated(self, table: Table, entry: dict[str, Any]) -> None:
+        """A reader does not wait for a lock, and the warehouse may be read-only. A later read then stores the entry."""
+        database, name = table.name.database, table.name.table
+        with (contextlib.suppress(StoreError, OSError), self.flock(database, fcntl.LOCK_SH | fcntl.LOCK_NB),
+              self.flock(f"{database}.{name}", fcntl.LOCK_EX | fcntl.LOCK_NB)):
+            if self.read(database, name) == entry:
+                self.save(table)
 
     def tables(self, database: str) -> list[Table]:
         found = [self.table(Name(SESSION_CATALOG, (database,), name)) for name in self.listed(database)]

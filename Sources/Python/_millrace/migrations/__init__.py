@@ -1,0 +1,1 @@
+"""Read what earlier releases have stored. No other module asks which release wrote something."""
