@@ -36,7 +36,7 @@ extension SinkState {
 /// Finds a sink's state in the current snapshot of a table, and the later commits of others.
 ///
 /// A commit stores the state in its snapshot's summary, which follows a rollback, and in a table
-/// property, which outlives the snapshot. Version 0.3.0 stored only the position, in a property.
+/// property, which outlives the snapshot.
 struct SinkHistory {
     private let keys: (position: String, state: String)
     /// The sequence number of the first snapshot with a state, and the position before it.
@@ -47,7 +47,7 @@ struct SinkHistory {
     private(set) var latest: SinkState?
     /// Whether the table was rolled back to a snapshot whose position is unknown.
     private(set) var isLost = false
-    /// Whether version 0.3.0 made the last commit.
+    /// Whether the last commit has stored only the position.
     private(set) var isLegacy = false
     /// The snapshots of other writers after the sink's last one.
     private(set) var later: [JSONTree] = []
@@ -67,7 +67,8 @@ struct SinkHistory {
             var stored = latest ?? SinkState()
             stored.position = position
             (latest, isLegacy) = (stored, true)
-            searchLegacy(table)
+            (isLost, later) = table.historyOfPositionOnlySink
+            state = isLost ? nil : latest
         } else {
             origin = mark?["origin"]
             state = state(in: table.snapshot)
@@ -105,18 +106,6 @@ struct SinkHistory {
         state = latest
         // pyiceberg removes the ID of an expired parent.
         hasGap = oldest.parentID.map { $0 != mark.id } ?? (oldest.sequence > last + 1)
-    }
-
-    private mutating func searchLegacy(_ table: TableMetadata) {
-        let ancestors = table.ancestors(of: table.snapshotID)
-        let logged = Set(table.json[list: "snapshot-log"].map(\.id))
-        let newest = table.snapshots.filter {
-            logged.contains($0.id) && $0.hasLegacyForm && $0.changesRows
-        }.max { $0.sequence < $1.sequence }
-        if let newest, newest.sequence > ancestors.last?.sequence ?? 0 {
-            isLost = !ancestors.contains { $0.id == newest.id }
-        }
-        (state, later) = (isLost ? nil : latest, ancestors.filter { !$0.hasLegacyForm })
     }
 
     /// The summary's members for the table's next snapshot.
@@ -157,11 +146,4 @@ extension JSONTree {
     }
 
     var changesRows: Bool { self["summary"]?["operation"]?.text != "replace" && changesFiles }
-
-    /// Whether it looks like a snapshot of 0.3.0, which named no engine. pyiceberg numbers its
-    /// manifest lists from 0, and Java always counts the changed partitions.
-    fileprivate var hasLegacyForm: Bool {
-        self["manifest-list"]?.text?.contains("/snap-\(id ?? 0)-1-") == true
-            && self["summary"]?["changed-partition-count"] == nil
-    }
 }
