@@ -99,7 +99,7 @@ struct RollCheckTests {
         #expect(first.description(since: first) == "version 0.4.0.1, unchanged")
         #expect(first.description(since: earlier) == "version 0.4.0.1")
         #expect(NodeVersion.reported("0.4.0.2").description(since: first) == "version 0.4.0.2")
-        #expect(earlier.description(since: earlier) == "version 0.3.0 or earlier")
+        #expect(earlier.description(since: earlier) == "version unknown")
         #expect(NodeVersion(nil).description(since: .unknown) == "version unknown")
     }
 

@@ -142,17 +142,12 @@ struct ExecutorTests {
     }
 
     @Test(arguments: 0..<8) func unfitWorkersAreSkippedAndNamed(number: Int) throws {
-        let workers = [
-            worker(1), worker(2), worker(3, key: "0000bbbb"), worker(4, key: nil), "w5@1.1",
-        ]
+        let workers = [worker(1), worker(2), worker(3, key: "0000bbbb"), worker(4, key: nil)]
         let pool = Pool("job-\(number)", processes: 4, workers: workers)
-        #expect(pool.counts == [2, 2, 0, 0, 0] && pool.placement?.problem == nil)
+        #expect(pool.counts == [2, 2, 0, 0])
         let warnings = try #require(pool.placement?.warnings)
-        try #require(warnings.count == 3)
+        try #require(warnings.count == 2)
         #expect(warnings[0].hasPrefix("worker w3") && warnings[0].contains("(0000bbbb) differs"))
         #expect(warnings[1].hasPrefix("worker w4") && warnings[1].contains("no pool key"))
-        #expect(warnings[2].hasSuffix("upgrade worker w5"))
-        let old = ProgramPlacement(pool.record, workers: ["w5@1.1", "w6@1"])
-        #expect(old?.problem?.hasSuffix("upgrade the workers w5, w6") == true)
     }
 }

@@ -173,22 +173,6 @@ struct ReadinessTests {
         #expect(pool.counts([old, new]) == [0, 1])
     }
 
-    @Test(arguments: 0..<3, 1...5)
-    func olderWorkerKeepsItsShare(position: Int, processes: Int) {
-        var (record, workers) = (Pool(processes: processes).record, ranked())
-        let old = Placement.name(of: workers[position]) + "@1.1"
-        let failing = workers[(position + 1) % 3]
-        (workers[position], record.failsOn) = (old, [failing])
-        func share(_ worker: String) -> Int {
-            Placement.share(of: worker, in: record, workers: workers)
-        }
-        let own = Placement.share(of: old, job: "j", processes: processes, workers: workers)
-        #expect(share(old) == own && share(failing) == 0)
-        #expect(workers.map(share).reduce(0, +) == processes)
-        record.hasDependencies = true
-        #expect(share(old) == 0 && share(workers[(position + 2) % 3]) == processes)
-    }
-
     @Test func olderVersionCannotReadARecordWithDependencies() throws {
         struct OldRecord: Decodable { let size: Int }
         var record = Pool().record

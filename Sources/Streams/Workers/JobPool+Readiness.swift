@@ -36,7 +36,7 @@ extension JobPool {
         guard record.isBundle, record.processes > 0 else { return [] }
         let end = ContinuousClock.now + timeout
         while true {
-            let living = try await workers().filter(record.mayRun).filter(Placement.canTakeOver)
+            let living = try await workers().filter(record.mayRun)
             guard living.count > 1, let current = try await stored(record),
                 current.isFinished != true
             else { return [] }
@@ -61,7 +61,7 @@ struct StartObstacles {
         let blocked = reports.filter { $0.state.obstacle != nil }
         isStuck =
             blocked.contains { $0.state.wanted > 0 }
-            && living.filter(Placement.canTakeOver).allSatisfy(blocked.map(\.worker).contains)
+            && living.allSatisfy(blocked.map(\.worker).contains)
         for report in blocked {
             let cause = report.state.obstacle ?? ""
             if let index = causes.firstIndex(where: { $0.cause == cause }) {

@@ -88,14 +88,10 @@ extension JobPool {
         let start = ContinuousClock.now
         var failure = "no worker finished the check in time; raise --wait"
         repeat {
-            let connected = try await workers()
-            let living = connected.filter(check.mayRun)
+            let living = try await workers().filter(check.mayRun)
             if living.isEmpty, .now > start + .seconds(5) {
                 failure =
-                    Self.outdated(connected, for: check)
-                    ?? check.worker.map {
-                        "worker '\($0)' is unknown or not running; start it first"
-                    }
+                    check.worker.map { "worker '\($0)' is unknown or not running; start it first" }
                     ?? "no worker is running; start one with millrace worker"
                 break
             }

@@ -99,12 +99,8 @@ package struct JobPool: Sendable {
         return jobs.sorted { $0.key < $1.key }.map { name, bytes in
             var job = Job(name: name, record: Self.read(bytes, name), reports: reports[name] ?? [])
             guard case .success(let record) = job.record else { return job }
-            // Workers of an older version reject a job with --on, also if it is not theirs.
-            job.reports.removeAll { !record.mayRun(on: $0.worker) && $0.state.running == 0 }
             job.absentWorker = living.contains(where: record.mayRun) ? nil : record.worker
-            job.hasWorkers = living.contains {
-                !record.hasDependencies || Placement.canTakeOver($0)
-            }
+            job.hasWorkers = !living.isEmpty
             let obstacles = StartObstacles(
                 job.reports.filter { $0.submitted == record.submitted },
                 living: living.filter(record.mayRun))
@@ -113,10 +109,6 @@ package struct JobPool: Sendable {
             job.standbys = job.reports.filter(\.state.isStandby)
             job.reports.removeAll(where: \.state.isStandby)
             job.placement = ProgramPlacement(record, workers: living)
-            if job.placement?.driver != nil {
-                // They also reject a job with executors, which the other workers run.
-                job.reports.removeAll { $0.isOfUnreadableRecord && $0.state.running == 0 }
-            }
             return job
         }
     }
@@ -261,25 +253,12 @@ package struct JobPool: Sendable {
         var verdict = Verdict.waits
         var runningSince: ContinuousClock.Instant?
         repeat {
-            let connected = try await workers()
-            let living = connected.filter(record.mayRun)
-            if living.isEmpty, let problem = Self.outdated(connected, for: record) {
-                return .refused(problem)
-            }
+            let living = try await workers().filter(record.mayRun)
             let placed = record.hasExecutors ? try await stored(record) : nil
             let placement = ProgramPlacement(placed ?? record, workers: living)
-            if let problem = placement?.problem { return .refused(problem) }
             let candidates = placement?.members ?? living
             let everyReport = try await reports(of: living)[record.name, default: []]
             let all = everyReport.filter { candidates.contains($0.worker) }
-            if record.isBundle, let old = all.first(where: \.isOfUnreadableRecord) {
-                return .refused(
-                    "worker \(old.workerName) does not support "
-                        + "\(record.isProgram ? "PySpark" : "SQL") jobs; upgrade the worker first")
-            }
-            if let worker = record.worker, all.contains(where: \.isOfUnreadableRecord) {
-                return .refused("worker \(worker) does not support --on; upgrade the worker first")
-            }
             // What is told of an earlier job of that name is not about this one.
             let reports = all.filter { $0.submitted == record.submitted }
             let current = everyReport.filter { $0.submitted == record.submitted }
@@ -316,14 +295,6 @@ package struct JobPool: Sendable {
             guard (try? await Task.sleep(for: .milliseconds(250))) != nil else { break }
         } while ContinuousClock.now < end
         return verdict
-    }
-
-    /// Why workers reject a job's dependencies; nil if none of them is meant to run it.
-    static func outdated(_ workers: [String], for record: JobRecord) -> String? {
-        let names = workers.map(Placement.name(of:)).filter { (record.worker ?? $0) == $0 }
-        guard record.hasDependencies, !names.isEmpty else { return nil }
-        return "--files, --archives and --requirements require Millrace 0.4.0 or later; upgrade "
-            + names.joined(separator: ", ")
     }
 
     private static func verdict(

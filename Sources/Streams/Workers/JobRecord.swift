@@ -82,8 +82,7 @@ package struct JobRecord: Equatable, Sendable {
     /// Whether a worker may run the job.
     /// - Parameter member: `NAME@RUN`, as in the group of the workers.
     package func mayRun(on member: String) -> Bool {
-        (worker == nil || Placement.name(of: member) == worker)
-            && (!hasDependencies || Placement.canTakeOver(member))
+        worker == nil || Placement.name(of: member) == worker
     }
 
     package init(

@@ -28,9 +28,6 @@ package struct JobReport: Codable, Equatable, Sendable {
 
     /// The worker's name as its settings have it.
     package var workerName: String { String(worker.prefix { $0 != "@" }) }
-
-    /// Whether the worker could not read the job's record, as happens with an older version.
-    var isOfUnreadableRecord: Bool { state.isRefused && submitted == nil }
 }
 
 extension JobReport {

@@ -5,8 +5,6 @@
 package enum Placement {
     /// What a worker's name in the group says about its pool key.
     enum Key: Equatable {
-        /// The worker's version has no pool key, and runs no job with executors.
-        case unsupported
         case missing
         case fingerprint(Substring)
     }
@@ -31,7 +29,7 @@ package enum Placement {
 
     static func key(of member: String) -> Key {
         let text = member.drop { $0 != "@" }.prefix { $0 != "." }.drop { $0 != "-" }.dropFirst()
-        return text.isEmpty ? .unsupported : text == missingKey ? .missing : .fingerprint(text)
+        return text.isEmpty || text == missingKey ? .missing : .fingerprint(text)
     }
 
     /// How many of a job's processes a worker runs.
@@ -54,24 +52,10 @@ package enum Placement {
 
     /// How many processes of a job without executors a worker runs, given who can start it.
     package static func share(of worker: String, in record: JobRecord, workers: [String]) -> Int {
-        func share(of worker: String, _ processes: Int, among workers: [String]) -> Int {
-            Self.share(
-                of: worker, job: record.name, processes: processes, workers: workers,
-                stickySince: record.stickySince)
-        }
-        let (all, eligible) = (workers.filter(record.mayRun), eligible(workers, for: record))
-        guard eligible.count < all.count, canTakeOver(worker) else {
-            return share(of: worker, record.processes, among: all)
-        }
-        // Older workers take their usual share, whichever workers can start the job.
-        let taken = all.filter { !canTakeOver($0) }
-            .reduce(0) { $0 + share(of: $1, record.processes, among: all) }
-        return share(of: worker, record.processes - taken, among: eligible.filter(canTakeOver))
+        share(
+            of: worker, job: record.name, processes: record.processes,
+            workers: eligible(workers, for: record), stickySince: record.stickySince)
     }
-
-    /// Whether a worker's version prepares bundles, and takes over from workers that cannot start
-    /// a job. That is version 0.4.0, which also added the key to the member's name.
-    static func canTakeOver(_ member: String) -> Bool { key(of: member) != .unsupported }
 
     /// Whether a worker has started after the submission and has not prepared the bundle yet. It
     /// must not take a running job away and then install its requirements, or fail to.
@@ -81,16 +65,14 @@ package enum Placement {
     }
 
     /// The workers that share a job: those that are ready for it, or else those that have not
-    /// failed, or else those that can at least try again, or else all. Workers of older versions
-    /// are always among them.
+    /// failed, or else those that can at least try again, or else all.
     static func eligible(_ workers: [String], for record: JobRecord) -> [String] {
         let all = workers.filter(record.mayRun)
         guard record.isBundle || !record.failsOn.isEmpty else { return all }
-        let able = all.filter { canTakeOver($0) && !record.failsOn.contains($0) }
+        let able = all.filter { !record.failsOn.contains($0) }
         let ready = able.filter { !isAwaited($0, by: record) || $0 == record.driver }
         let prepared = all.filter(record.preparedOn.contains)
-        guard let chosen = [ready, able, prepared].first(where: { !$0.isEmpty }) else { return all }
-        return all.filter { !canTakeOver($0) || chosen.contains($0) }
+        return [ready, able, prepared].first { !$0.isEmpty } ?? all
     }
 
     static func share(at place: Int, among workers: Int, processes: Int) -> Int {

@@ -5,7 +5,7 @@
 /// on workers that have the pool key of the driver's worker.
 package struct ProgramPlacement: Equatable, Sendable {
     /// The workers that share the processes in turn, starting with the driver's. It is empty if no
-    /// worker supports the job.
+    /// worker may run the job.
     package let members: [String]
     /// How many processes run, including the driver.
     package let processes: Int
@@ -23,15 +23,12 @@ package struct ProgramPlacement: Equatable, Sendable {
         // How many workers could take part with this one as the driver's.
         func reach(_ member: String) -> Int {
             switch Placement.key(of: member) {
-            case .unsupported: -1
             case .missing: 0
             case .fingerprint(let text): keys.count { $0 == .fingerprint(text) }
             }
         }
-        let best = max(ranked.map(reach).max() ?? 0, 0)
-        let driver =
-            ranked.first { $0 == record.driver && reach($0) >= 0 }
-            ?? ranked.first { reach($0) == best }
+        let best = ranked.map(reach).max()
+        let driver = ranked.first { $0 == record.driver } ?? ranked.first { reach($0) == best }
         var members = driver.map { [$0] } ?? []
         if let driver, reach(driver) > 0 {
             let key = Placement.key(of: driver)
@@ -51,9 +48,6 @@ package struct ProgramPlacement: Equatable, Sendable {
         return Placement.share(at: place, among: members.count, processes: processes)
     }
 
-    /// Why the job cannot run at all, although workers are connected.
-    package var problem: String? { members.isEmpty && !excluded.isEmpty ? outdated : nil }
-
     /// Why workers run no executor of the job, and the fix.
     package var warnings: [String] {
         guard let driver else { return [] }
@@ -63,7 +57,6 @@ package struct ProgramPlacement: Equatable, Sendable {
             for worker in excluded {
                 let start = "worker \(Placement.name(of: worker)) runs no executor, because"
                 switch Placement.key(of: worker) {
-                case .unsupported: break
                 case .missing: warnings.append("\(start) it has no pool key; \(fix)")
                 case .fingerprint(let other):
                     warnings.append(
@@ -76,14 +69,6 @@ package struct ProgramPlacement: Equatable, Sendable {
                 "the job runs in one process, because worker \(Placement.name(of: driver)) has no "
                     + "pool key; \(fix)")
         }
-        return warnings + (outdated.map { [$0] } ?? [])
-    }
-
-    private var outdated: String? {
-        let names = excluded.filter { Placement.key(of: $0) == .unsupported }
-            .map(Placement.name(of:))
-        guard !names.isEmpty else { return nil }
-        return "a PySpark job with several processes requires Millrace 0.4.0 or later; upgrade "
-            + "\(names.count == 1 ? "worker" : "the workers") \(names.joined(separator: ", "))"
+        return warnings
     }
 }

@@ -4,7 +4,7 @@ internal import Glibc
 /// The program: its commands, and how one of them is run.
 enum Millrace {
     /// The release and the time of the build, which is also the version of the packages.
-    static let version = "0.5.0.\(buildTime)"
+    static let version = "0.6.0.\(buildTime)"
 
     /// Verbs of every day, and what needs no noun.
     static let topLevel: [Command] = [

@@ -6,7 +6,7 @@ import time
 import pytest
 
 EMPTY_HOST = {"systemd": "yes", "apt": "yes", "glibc": "2.34", "architecture": "x86_64", "package-architecture": "amd64",
-              "package-version": "0.4.0.20270101000000", "system-free": 50 << 20, "data-free": 50 << 20}
+              "package-version": "0.6.0.20270101000000", "system-free": 50 << 20, "data-free": 50 << 20}
 WITH_DATA = {"formatted": "yes", "metadata-log": "0.log"}
 
 
@@ -41,6 +41,7 @@ def test_each_fault_of_a_host_is_named(survey):
         ({"architecture": "aarch64"}, "package", "failure", "build one on arm64"),
         ({"package-version": ""}, "package", "failure", "damaged"),
         ({"version": "0.10.0"}, "package", "failure", "--allow-downgrade"),
+        ({**WITH_DATA, "version": "0.4.0", "running": "millrace"}, "package", "failure", "a rolling upgrade starts from 0.5.0"),
         ({"listening": 9093}, "ports", "failure", "port 9093 is in use"),
         ({"data-free": 1024}, "disk", "failure", "1 MiB free"),
         ({"data-free": 2 << 20}, "disk", "warning", "2048 MiB free"),

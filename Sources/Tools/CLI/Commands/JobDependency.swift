@@ -76,10 +76,7 @@ enum JobDependency {
 
     private static func directory(_ named: String?) throws(CLIError) -> String {
         func holdsSource(_ folder: String) -> Bool {
-            // The second directory is the layout of release 0.2.0.
-            ["Streams/Millrace", "Millrace"].contains {
-                access("\(folder)/Sources/\($0)/StreamJob.swift", R_OK) == 0
-            }
+            access("\(folder)/Sources/Streams/Millrace/StreamJob.swift", R_OK) == 0
         }
         func absolute(_ path: String) -> String? {
             guard let found = realpath(path, nil) else { return nil }

@@ -17,6 +17,8 @@ package struct HostFinding: Sendable {
 /// Judges the facts of one host, before `cluster deploy` changes anything.
 struct HostChecks {
     private static let gibibyte = 1 << 20
+    /// The oldest release that can run beside this one.
+    private static let previousRelease = "0.5"
 
     private let host: ClusterInventory.Host
     private let facts: HostFacts
@@ -104,9 +106,19 @@ struct HostChecks {
     }
 
     private mutating func checkPackage(allowsDowngrade: Bool) {
+        let oldest = Self.previousRelease
+        let isOutdated = Self.version(facts["version"] ?? "0", precedes: oldest)
+        if isOutdated, let installed = facts["version"], facts.has("running", host.unit) {
+            return fail(
+                "Millrace \(installed) is running, but a rolling upgrade starts from \(oldest).0: "
+                    + "deploy \(oldest).0 with its own millrace command first, or stop the cluster "
+                    + "with `systemctl stop millrace millrace-worker` on every host, and deploy "
+                    + "again")
+        }
+
         guard let format else {
-            if facts.has("incomplete") || Self.version(facts["version"] ?? "0", precedes: "0.4") {
-                fail("Millrace 0.4.0 or later is not installed: give --package")
+            if facts.has("incomplete") || isOutdated {
+                fail("Millrace \(oldest).0 or later is not installed: give --package")
             }
             return
         }
@@ -124,8 +136,8 @@ struct HostChecks {
         if let built = facts["package-architecture"], built != architecture {
             fail("the package is for \(built): build one on \(architecture) for this host")
         }
-        if Self.version(version, precedes: "0.4") {
-            fail("the package has version \(version): give one of 0.4.0 or later")
+        if Self.version(version, precedes: oldest) {
+            fail("the package has version \(version): give one of \(oldest).0 or later")
         } else if let installed = facts["version"], Self.version(version, precedes: installed),
             !allowsDowngrade
         {

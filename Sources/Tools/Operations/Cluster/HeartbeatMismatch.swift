@@ -21,8 +21,8 @@ struct HeartbeatMismatch {
         nodes = intervals.keys.sorted()
         what =
             "\(Self.interval)=\(longest) on \(nodeList(nodes)) is not below "
-            + "\(Self.timeout)=\(shortest.timeout) on controller \(shortest.node), so brokers are "
-            + "fenced repeatedly unless both sides run Millrace 0.4.0 or later"
+            + "\(Self.timeout)=\(shortest.timeout) on controller \(shortest.node), so brokers can "
+            + "be fenced repeatedly"
         remedy =
             "give all nodes the same values of these two settings, and restart the changed ones"
     }

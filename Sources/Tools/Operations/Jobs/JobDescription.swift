@@ -86,11 +86,8 @@ package struct JobDescription: Sendable {
 
     private var definitionProblem: String? {
         if case .failure(let error) = job.record { return error.description }
-        if let problem = job.placement?.problem, record?.isFinished != true { return problem }
         guard let worker = job.absentWorker, state == .waiting else {
-            let version = record?.hasDependencies == true ? " of version 0.4.0 or later" : ""
-            return job.lacksWorker
-                ? "no worker\(version) is connected; start one, or check its log" : nil
+            return job.lacksWorker ? "no worker is connected; start one, or check its log" : nil
         }
         return "worker \(worker) is unknown or not running, and the job runs only there (--on)"
     }

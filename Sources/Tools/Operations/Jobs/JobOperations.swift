@@ -111,10 +111,6 @@ extension ClusterOperations {
         let before = record.processes
         record.processes = processes
         let scaled = record
-        // Workers that cannot read the new record would stop the job.
-        try await Self.changeJob { () async throws(ClientError) in
-            try await pool.placement(of: scaled)?.problem.map { PoolError($0) }
-        }
         let warnings = try await request { () async throws(ClientError) in
             try await pool.warnings(about: scaled)
         }

@@ -3,13 +3,11 @@ package import MillraceProtocol
 /// The version that a running node reports to `cluster roll`.
 package enum NodeVersion: Equatable, Sendable, CustomStringConvertible {
     case reported(String)
-    /// A broker that has a status, but of a release whose status has no version.
-    case earlierRelease
-    /// A node that is down, a dedicated controller, Kafka, or a release without a status.
+    /// A node that is down, a dedicated controller, or Kafka.
     case unknown
 
     package init(_ status: NodeStatus?) {
-        self = status.map { $0.version.map(Self.reported) ?? .earlierRelease } ?? .unknown
+        self = status?.version.map(Self.reported) ?? .unknown
     }
 
     /// The exact version, if the node reported one.
@@ -20,7 +18,6 @@ package enum NodeVersion: Equatable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .reported(let version): "version \(version)"
-        case .earlierRelease: "version 0.3.0 or earlier"
         case .unknown: "version unknown"
         }
     }
