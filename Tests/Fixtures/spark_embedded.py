@@ -45,6 +45,7 @@ show("types", numbers.groupBy(F.to_json(F.struct(record.alias("r")))).count(), "
 times = numbers.selectExpr("n", "timestamp_seconds(3600 * n) AS at")
 options = {"format": "jdbc", "url": URL, "date_class": "TEXT"}
 finish("sink", times.writeStream.format("jdbc").options(url=URL, date_class="TEXT", dbtable="sink"))
-finish("function", times.writeStream.foreachBatch(lambda batch, _: batch.write.save(mode="append", dbtable="function", **options)))
+finish("function", times.writeStream.foreachBatch(
+    lambda batch, _: batch.write.save(mode="append", dbtable="function", **options)))
 for table in ("sink", "function"):
     report(table, sqlite3.connect("embedded.db").execute(f'SELECT n, substr(at, 12, 2) FROM "{table}"'))

@@ -10,7 +10,7 @@ records = spark.readStream.format("kafka").options(subscribe="pinned-numbers", s
 numbers = records.selectExpr("bigint(get_json_object(string(value), '$.n')) AS n")
 
 times = numbers.selectExpr("n", "timestamp_seconds(3600 * n) AS at")
-times.writeStream.format("jdbc").options(url="jdbc:sqlite:/var/opt/${secret:database}", date_class="TEXT", dbtable="times").start()
+times.writeStream.start(format="jdbc", url="jdbc:sqlite:/var/opt/${secret:database}", date_class="TEXT", dbtable="times")
 
 record = from_avro(F.expr("binary(substring(string(n), 1, 0))"), json.dumps({"type": "record", "name": "empty", "fields": []}))
 counts = numbers.groupBy(F.to_json(F.struct(record.alias("r"))).alias("key")).agg(F.expr("string(count(*)) AS value"))

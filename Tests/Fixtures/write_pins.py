@@ -1,4 +1,4 @@
-"""The part `pins`: a halted PySpark job with a secret, and a halted SQL job. Other settings or passes would change their results."""
+"""The part `pins`: a halted PySpark job with a secret, and a halted SQL job. Their results depend on their pins."""
 import shutil
 from pathlib import Path
 

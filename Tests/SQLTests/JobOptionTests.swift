@@ -30,8 +30,7 @@ import Testing
 
     /// The plan of a submitted script.
     private func plan(_ script: String) throws -> Plan {
-        var settings = QuerySettings()
-        settings.isSubmitted = true
+        let settings = QuerySettings()
         let session = ScriptSession(environment: RunningQuery.Environment(), settings: settings)
         let outcomes = try Parser.statements(in: Self.tables + script).map(session.execute)
         guard case .query(let query)? = outcomes.last else { throw ScriptError("no query") }

@@ -77,6 +77,8 @@ extension Analysis {
                 own.impliedANSI = mode
                 own.settings.isANSI = mode
             }
+            // A stream has the pins of its checkpoint, which are known only at its start.
+            if analyzesAgain { own.settings.pinned = context.settings.pinned }
             if analyzesAgain || own.impliedANSI != source.context.impliedANSI {
                 let analysis = Analysis(environment, own, cache: cache)
                 (analysis.boundInputs, analysis.copiesBoundFrames) = (source.inputs, true)

@@ -28,7 +28,7 @@ struct NullabilityAnalysis {
     }
 
     /// Gives each new `to_avro` without a schema the one that Spark derives, in which only the
-    /// values that can be NULL are unions. It also warns of decoded types that differ from Spark's.
+    /// values that can be NULL are unions.
     mutating func derivingAvroSchemas(
         in relation: Relation, warn: (String) -> Void
     ) throws -> Relation {
@@ -45,7 +45,6 @@ struct NullabilityAnalysis {
         var result = relation.replacingInputs(inputs)
         var isChanged = false
         let kind = try relation.kind.replacingCalls { call in
-            if let warning = Functions.typeWarning(ofDecoded: call) { warn(warning) }
             guard call.callName == "TO_AVRO", call.operands.count == 1 else { return nil }
             let schema = try avroSchema(of: call.operands[0], over: inputs, warn)
             isChanged = true
@@ -85,25 +84,11 @@ struct NullabilityAnalysis {
             : "which Spark's optimizer can make non-nullable (a constant, or a column that a "
                 + "filter or a join tests)"
 
-        let fallback = try SparkAvroSchema.text(of: operand.type, style: .fallback) {
-            Self.isUnionInFallback(operand, at: $0[...])
-        }
         warn(
             "to_avro without a schema may not write Spark's bytes because of \(subject), \(cause); "
                 + "pass the Avro schema that the consumers use as the second argument. It now "
-                + "writes \(fallback)")
-        return fallback
-    }
-
-    /// As in Millrace 0.3.0, only a literal and a struct that the argument builds are not unions.
-    private static func isUnionInFallback(_ value: BoundExpression, at path: ArraySlice<Int>)
-        -> Bool
-    {
-        guard value.callName == "ROW" else {
-            return !path.isEmpty || value.literalValue ?? .null == .null
-        }
-        guard let index = path.first else { return false }
-        return isUnionInFallback(value.operands[index], at: path.dropFirst())
+                + "writes \(schema)")
+        return schema
     }
 
     /// The result for a relation whose inputs have these columns.

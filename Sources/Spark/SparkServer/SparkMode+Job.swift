@@ -6,9 +6,6 @@ internal import SparkRuntime
 
 /// Builds and runs the bundles of PySpark jobs, for `millrace job` and the workers.
 extension SparkMode {
-    /// A setting that only bundles of 0.4.0 and later have.
-    private static let followsPackagesKey = "spark.submit.followsPackages"
-
     /// Checks a program's syntax and settings, and writes its bundle to standard output.
     package static func writeBundle(
         of program: String, flags: [(name: String, value: String)]
@@ -25,7 +22,6 @@ extension SparkMode {
         var settings = try keptSettings(
             of: dependencies.previous, without: flags.filter { $0.name == "--unset" }.map(\.value))
         for (key, value) in options.conf { settings[key] = value }
-        settings[followsPackagesKey] = "true"
 
         // The results must not depend on the time zone of the worker.
         let zone = "spark.sql.session.timeZone"
@@ -91,9 +87,9 @@ extension SparkMode {
             flags: [], program: [bundle.program] + arguments, bootstrapServers: servers,
             clientSettings: clientSettings)
         (options.name, options.python) = (flags["--name"], bundle.python)
-        var settings = bundle.settings
-        options.followsPackages = settings.removeValue(forKey: followsPackagesKey) != nil
-        (options.pythonFiles, options.conf) = (bundle.pythonFiles, settings.sorted(by: <))
+        options.bundle = bundle
+        options.pythonFiles = bundle.pythonFiles
+        options.conf = bundle.settings.sorted(by: <)
         // The first process becomes the program, and its child has the job's connections.
         let role = Launcher.isServer || JobProcesses.Role.isExecutor ? JobProcesses.Role() : nil
         options.job = SubmittedJob(

@@ -16,8 +16,8 @@ package struct ServerOptions: Sendable {
     var name: String?
     var pythonFiles: [String] = []
     var conf: [(key: String, value: String)] = []
-    /// See `SessionConfig.followsPackages`.
-    var followsPackages = true
+    /// Set if the program is in a bundle.
+    var bundle: ProgramBundle?
     /// Set if a worker runs the program.
     var job: SubmittedJob?
     /// Set unless a flag or a variable names the cluster. The program's options then apply.
@@ -57,7 +57,8 @@ package struct ServerOptions: Sendable {
     /// The settings of a new session.
     func sessionConfig() throws(ShellError) -> SessionConfig {
         var config = SessionConfig(application: name ?? "spark")
-        config.followsPackages = followsPackages
+        config.pinned = bundle?.pinnedSettings ?? [:]
+        config.ignored = bundle?.ignoredSettings ?? []
         do {
             for (key, value) in conf { try config.set(key, to: value) }
         } catch { throw .usage("invalid --conf: \(error.message)") }

@@ -21,10 +21,10 @@ package struct JobSource: Sendable {
 
     /// Reads the entries that `JobBundle` of `millrace-sql` has written.
     init?(bundle: [UInt8], isProgram: Bool) {
-        // The magic text and format version 1.
-        let header = Array("millrace sql bundle\n".utf8) + [2, 2]
+        // The magic text and the tag of an integer. The format version follows in one byte.
+        let header = Array("millrace sql bundle\n".utf8) + [2]
         guard bundle.starts(with: header) else { return nil }
-        var rest = bundle.dropFirst(header.count)
+        var rest = bundle.dropFirst(header.count + 1)
         func take(_ count: Int) -> ArraySlice<UInt8>? {
             guard count <= rest.count else { return nil }
             defer { rest = rest.dropFirst(count) }

@@ -4,7 +4,8 @@ internal import SQLRuntime
 extension JobMode {
     /// Runs one of these commands and exits. Returns if the words are not one of them.
     ///
-    ///     millrace-sql job-bundle SCRIPT [dependencies] [connection options] [-- job arguments]
+    ///     millrace-sql job-bundle SCRIPT [--job NAME] [dependencies] [connection options]
+    ///         [-- job arguments]
     ///     millrace-sql job-compare OLD_BUNDLE NEW_BUNDLE [--check-order]
     ///     millrace-sql job-run BUNDLE [the command line of a Swift job]
     static func runIfRequested(_ words: [String]) {
@@ -23,6 +24,9 @@ extension JobMode {
             var connection = rest.prefix { $0 != "--" }
             try check(arguments: Array(rest.dropFirst(connection.count + 1)))
 
+            let name = connection.first == "--job" ? connection.dropFirst().first : nil
+            if name != nil { connection.removeFirst(2) }
+
             var dependencies = JobDependencies()
             while connection.count >= 2,
                 try dependencies.take(connection.first ?? "", connection.dropFirst().first ?? "")
@@ -30,7 +34,7 @@ extension JobMode {
                 connection.removeFirst(2)
             }
             try writeBundle(
-                of: path, dependencies: dependencies,
+                of: path, name: name, dependencies: dependencies,
                 cluster: Cluster(settings: ShellOptions(Array(connection)).clientSettings))
             _exit(0)
         } catch {

@@ -59,7 +59,7 @@ def upgrade(cluster):
 def submit_again(cluster):
     """The new bundles have no predecessors, so only the checkpoints have the pins."""
     for name in JOBS:
-        job(cluster, "cancel", name, "--yes")
+        job(cluster, "cancel", name)
     job(cluster, "submit", FILES / "paired.sql")
     job(cluster, "submit", write_program(), "--python", SPARK_PYTHON, "--on", "worker-1",
         "--conf", "spark.sql.session.timeZone=Asia/Tokyo")

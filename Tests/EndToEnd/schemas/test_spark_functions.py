@@ -114,7 +114,7 @@ def test_counts_and_ranges_are_not_nullable(spark, base):
     assert spark.sql("select to_avro(id) from range(1, 2)").first()[0] == b"\x02"
 
 
-def test_uncertain_nullability_gives_the_bytes_of_0_3_0_and_their_schema(base, spark_server):
+def test_uncertain_nullability_gives_the_types_of_spark_and_prints_the_schema(base, spark_server):
     # Spark derives the schema when the query runs. Its physical plan then has no NULL in `s`, nor in the folded constant.
     for frame, expected in ((base.where("s > ''"), "0002000278"), (base.join(base.select("s"), "s"), "0002000278"),
                             (base.withColumn("s", F.lit("1").cast("int")), "00020002")):
@@ -185,7 +185,7 @@ def test_java_class_name_is_refused(spark):
     fails(spark, "descFilePath", FIELD, from_protobuf("value", "org.example.Field"))
 
 
-@pytest.mark.parametrize("options, expected", [({}, "string{}"), ({"sparkTypes": "true"}, "struct<>{}")])
+@pytest.mark.parametrize("options, expected", [({}, "struct<>{}"), ({"sparkTypes": "false"}, "string{}")])
 def test_an_avro_record_without_fields(spark, options, expected):
     decoded = from_avro("value", json.dumps({"type": "record", "name": "empty", "fields": []}), options)
     assert value(spark, b"", F.concat(F.typeof(decoded), decoded.cast("string"))) == expected
@@ -221,25 +221,22 @@ def test_protobuf_has_the_types_of_sparks_schema_converter(spark, trip):
     known = {"legs": [{}, {"seconds": 172_800, "nanos": 5_000_000}, {"seconds": -1, "nanos": -500_000_000}],
              "start": {"seconds": -2, "nanos": 250_000_000}, "code": 2**32 - 1}
     data = kind(hollow={"parts": [{}]}, **known).SerializeToString()
-    decoded = from_protobuf("value", "Trip", options={"upcast.unsigned.ints": "true", "sparkTypes": "true"}, **described)
+    decoded = from_protobuf("value", "Trip", options={"upcast.unsigned.ints": "true"}, **described)
 
     assert value(spark, data, F.typeof(decoded)) == "struct<legs:array<interval day to second>,start:timestamp,code:int>"
     assert tuple(value(spark, data, F.struct(decoded.legs, F.unix_millis(decoded.start), decoded.code))) == (legs, -1750, -1)
     assert kind.FromString(value(spark, data, to_protobuf(decoded, "Trip", **described))) == kind(**known)
 
 
-@pytest.mark.parametrize("choice, warnings", [({}, 1), ({"sparkTypes": "false"}, 0)])
-def test_protobuf_keeps_its_released_types(spark, spark_server, trip, choice, warnings):
+def test_protobuf_without_the_types_of_spark(spark, trip):
     kind, described = trip
     message = kind(hollow={"parts": [{}]}, legs=[{"seconds": 3, "nanos": 1}], start={"seconds": 4}, code=2**32 - 1)
     data = message.SerializeToString()
-    arguments = {"options": {"upcast.unsigned.ints": "true", **choice}, **described}
+    arguments = {"options": {"upcast.unsigned.ints": "true", "sparkTypes": "false"}, **described}
     decoded = from_protobuf("value", "Trip", **arguments)
-    before = spark_server.output().count("sparkTypes")
 
     parts = F.struct(decoded.hollow.parts, decoded.legs[0].nanos, decoded.start.seconds, decoded.code)
     assert tuple(value(spark, data, parts)) == (["{}"], 1, 4, 2**32 - 1)
 
     message.ClearField("hollow")
     assert kind.FromString(value(spark, data, to_protobuf(decoded.dropFields("hollow"), "Trip", **arguments))) == message
-    assert spark_server.output().count("sparkTypes") == before + warnings

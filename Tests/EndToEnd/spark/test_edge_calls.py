@@ -66,24 +66,9 @@ def test_times_that_only_spark_refuses_keep_their_results(spark, expression, exp
         assert spark.sql(f"SELECT string({expression})").first() == (expected,)
 
 
-@pytest.mark.parametrize("expression, is_ansi, expected", [
-    (f"abs(id - {'1' * 38})", True, "1" * 38),
-    (f"abs(-{'1' * 38})", True, "1" * 38),
-    (f"unix_micros(timestamp(0.{'9' * 38}))", True, "999999"),
-    ("regexp_replace('😀', 'x*', string(id))", True, "0😀0"),
-    ("split('a😀b', '(?!^)')", True, "[a, 😀, b, ]"),
-    ("""get_json_object('{"a":["😀"]}', '$.a')""", True, '["😀"]'),
-    ("""from_json('{"a":["😀"]}', 'a string').a""", True, '["😀"]'),
-    ("map(1, 'a')[id + 4294967297]", False, None),
-    ("map(1, 'a')[4294967297]", False, None),
-    ("try_divide(id + 3, '1.5')", True, "2.0"),
-    ("regr_avgx(id, id + 1.5)", True, "1.5"),
-    ("regr_avgy(id + 1.5, 1) OVER ()", True, "1.5"),
-    ("dayofweek(next_day(date_from_unix_date(int(id - 2147483648)), 'MO'))", True, "2"),
-])
-def test_a_setting_restores_exact_functions(spark, expression, is_ansi, expected):
-    with settings(spark, {**engines.settings(is_ansi=is_ansi), "spark.millrace.exactFunctions": "true"}):
-        assert spark.sql(f"SELECT string({expression}) FROM range(1)").first() == (expected,)
+def test_a_removed_setting_gives_its_upgrade_step(spark):
+    with pytest.raises(PySparkException, match="has been removed: functions always give Spark's values; remove the setting"):
+        spark.conf.set("spark.millrace.exactFunctions", "true")
 
 
 def test_a_sum_of_intervals_overflows_without_ansi_mode(spark):

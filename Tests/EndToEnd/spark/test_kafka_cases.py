@@ -62,7 +62,9 @@ def test_a_pattern_skips_the_topics_of_a_job(steps):
 
     assert steps.read({"subscribePattern": "orders"}, ["topic"]) == ["orders", "orders.eu", "reorders.status"]
     assert steps.read({"subscribePattern": "orders[.]status"}, ["topic"]) == ["orders.status", "reorders.status"]
-    assert steps.read({"subscribePattern": "orders|x{"}, ["topic"]) == ["orders"]  # Only RE2 has this syntax.
+    assert steps.read({"subscribePattern": r"\Qorders.status"}, ["topic"]) == ["orders.status", "reorders.status"]
+    with pytest.raises(Exception, match="not a valid regular expression in Java's syntax"):
+        steps.spark.read.format("kafka").load(subscribePattern="orders|x{").collect()
 
 
 def test_a_checkpoint_of_an_earlier_version_keeps_matching_whole_names(steps, spark_server):

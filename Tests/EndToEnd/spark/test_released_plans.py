@@ -10,7 +10,7 @@ from confluent_kafka import Producer
 from spark.test_checkpoints import job_of, read
 from spark.watermark_cases import CASES, inputs, write_events
 
-WARNING = "the checkpoint is from Millrace 0.4.0 or earlier"
+WARNING = "pins a plan in which filtered rows advance the watermark"
 
 
 @pytest.fixture(scope="module")
@@ -41,7 +41,7 @@ def downgrade(shared_node, tmp_path):
     def rewrite(old="", new=""):
         topic = job_of(tmp_path / "checkpoint") + ".triggers"
         claim = json.loads(read(topic).where("string(key) = 'query'").orderBy("offset").collect()[-1].value)
-        del claim["isReleased"], claim["inputs"], claim["watermarkStreams"]
+        del claim["pins"], claim["isReleased"], claim["inputs"], claim["watermarkStreams"]
 
         producer = Producer(shared_node.librdkafka())
         producer.produce(topic, json.dumps(claim).replace(old, new), "query")
@@ -115,15 +115,20 @@ def test_regression_means_continue_from_stored_moments(frames, resume, downgrade
     assert resume(query("regr_avgx"), "complete")[0] == [(Decimal("1.375"), 2.75)]
 
 
-@pytest.mark.parametrize("is_released, key", [(True, "-😀-"), (False, "-?-?-")])
-def test_a_released_query_keeps_its_exact_functions(frames, resume, downgrade, tmp_path, is_released, key):
-    query = frames["events"].where("v = 77").selectExpr("regexp_replace(k, 'x*', '-') AS k").groupBy("k").count()
-    resume(query, "complete")
-    if is_released:
-        downgrade()
+def test_a_wrong_key_keeps_its_state_and_new_rows_get_the_key_of_spark(spark_server, frames, resume, downgrade, tmp_path):
+    def query(key):
+        return frames["events"].where("v = 77").selectExpr(f"{key} AS k").groupBy("k").count()
 
+    # 0.4.0 did not divide an emoji at an empty match.
     write_events(tmp_path / "events/second", [("😀", 77, [], 600)])
-    assert resume(query, "complete")[0] == [(key, 1)]
+    resume(query("concat('-', k, '-')"), "complete")
+    downgrade("CONCAT('-', k, '-')", "REGEXP_REPLACE(k, 'x*', '-')")
+    warnings = spark_server.output().count("new rows start a group")
+
+    for count, time in enumerate((660, 720), 1):
+        write_events(tmp_path / f"events/{time}", [("😀", 77, [], time)])
+        assert resume(query("regexp_replace(k, 'x*', '-')"), "complete")[0] == [("-?-?-", count), ("-😀-", 1)]
+    assert spark_server.output().count("new rows start a group") == warnings + 1
 
 
 @pytest.mark.parametrize("keys", [[], ["k"]])

@@ -74,8 +74,7 @@ def make_older(admin, bootstrap, topic):
 
     lines = admin("consume", topic, "-e", "-f", "%k %s\\n").splitlines()
     claim = json.loads([line for line in lines if line.startswith("query ")][-1].removeprefix("query "))
-    del claim["hasDriverTimes"]
-    del claim["inputs"]
+    del claim["hasDriverTimes"], claim["inputs"], claim["pins"]
 
     producer = kafka.KafkaProducer(bootstrap_servers=bootstrap)
     producer.send(topic, key=b"query", value=json.dumps(claim).encode()).get(30)

@@ -167,16 +167,15 @@ def test_jdbc_custom_and_wide_types(spark, database):
         spark.read.load(dbtable="typed", customSchema="id", **database.options).collect()
 
 
-def test_jdbc_time_rules(spark, spark_server, database):
+def test_jdbc_time_rules(spark, database):
     """The machine's zone is UTC."""
     database.execute("CREATE TABLE times (id integer, at timestamp)")
-    for number, rule in enumerate([{"timeRule": "driver"}, {}]):
+    for number, rule in enumerate([{}, {"timeRule": "instant"}]):
         options = {"dbtable": "times", "date_class": "TEXT", **rule, **database.options}
         spark.sql(f"SELECT {number} AS id, TIMESTAMP '2026-01-01 22:13:00Z' AS at").write.save(mode="append", **options)
         assert ids(spark.read.load(**options).where("at = TIMESTAMP '2026-01-01 22:13:00Z'")) == [number]
 
     assert [str(time)[11:16] for time, in database.execute("SELECT at FROM times ORDER BY id")] == ["22:13", "23:13"]
-    assert "set the option timeRule" in spark_server.output()
 
 
 @pytest.mark.parametrize(("kind", "collation", "count"), [

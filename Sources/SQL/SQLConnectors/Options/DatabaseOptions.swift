@@ -23,9 +23,9 @@ package enum DatabaseOptions {
         "The seconds after which PostgreSQL cancels a statement. 0 is no limit.")
 
     package static let timeRule = ConnectorOption(
-        spark: ["timeRule"], .choice(["instant", "driver"]), default: "instant",
-        "The zone of stored times that have none: the session's, or with `driver` the machine's, "
-            + "as in Spark.")
+        spark: ["timeRule"], .choice(["driver", "instant"]), default: "driver",
+        "The zone of stored times that have none: the machine's, as in Spark, or with `instant` "
+            + "the session's. `spark.millrace.jdbc.timeRule` changes the default.")
 
     /// PySpark passes them on as parameters of a PostgreSQL URL.
     package static let connection = [

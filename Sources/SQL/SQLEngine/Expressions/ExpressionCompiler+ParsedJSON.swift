@@ -37,7 +37,7 @@ final class ParsedJSONFields {
             decoder
             ?? SparkJSONDecoder(
                 call.type, targets: targets, options: SparkFormatOptions(call.operands[1]),
-                zone: frame.zone, escapesSurrogates: frame.settings.narrowsAsSpark)
+                zone: frame.zone)
         self.decoder = decoder
         let texts = evaluate(rows)
         for row in rows where parsedIn[row] != batch {

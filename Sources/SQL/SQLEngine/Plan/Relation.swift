@@ -184,8 +184,6 @@ package struct QueryPlan: Sendable {
     package var warnings: [String] = []
     /// The batch queries that a Spark streaming query joins.
     package var staticInputs: [StaticInput] = []
-    /// Whether `StreamPlanning.hasReleasedCheckpoint` changes what the query does.
-    package var dependsOnRelease = false
 
     package init(_ outputs: [Output], settings: QuerySettings) {
         (self.outputs, self.settings) = (outputs, settings)

@@ -67,7 +67,7 @@ extension SelectBinder {
         guard ordering.dropsRows || !ordering.keys.isEmpty else { return }
         rows.position = ordering.position
         let fields = rows.fields.map { SQLField($0.name, $0.type) }
-        let needsNoRows = ordering.limit == 0 && !binder.catalog.settings.isSubmitted
+        let needsNoRows = ordering.limit == 0 && binder.catalog.settings.applies(.earlyLimits)
         if binder.catalog.settings.isBounded || needsNoRows, partition.isEmpty {
             return try rows.add(
                 .sort(ordering.keys, limit: ordering.limit, offset: ordering.offset), fields: fields

@@ -20,7 +20,7 @@ final class OperatorSelection {
 
     let graph: PlanGraph
     let settings: QuerySettings
-    /// See `Planner.releasedLimits`.
+    /// See `Planner.topNLimits`.
     var topNLimits: Set<Relation> = []
     /// The windows of rewritten relations. Only append-only relations with a clock have any.
     private(set) var windows: [Relation: [WindowColumns]] = [:]

@@ -1,19 +1,19 @@
 // Where a LIMIT ends a query's input.
 extension Planner {
-    /// The LIMITs without ORDER BY that remain a top-N, because a job can have the state of one
-    /// from version 0.2.0. These are the ones whose readers all accept the updates of a top-N.
-    static func releasedLimits(
+    /// The LIMITs without ORDER BY that are a top-N if the pass `earlyLimits` is pinned off. These
+    /// are the ones whose readers all accept the updates of a top-N.
+    static func topNLimits(
         in graph: PlanGraph, _ outputs: [QueryPlan.Output], _ settings: QuerySettings
     ) -> Set<Relation> {
-        guard settings.isSubmitted else { return [] }
+        guard !settings.applies(.earlyLimits) else { return [] }
         let all = Set(
             graph.relations.filter {
                 if case .rank(let rank) = $0.kind { rank.isPlainLimit } else { false }
             })
-        var released = all
+        var kept = all
         for (root, output) in zip(graph.roots, outputs) {
             let part = PlanGraph([root])
-            guard !released.isDisjoint(with: part.relations) else { continue }
+            guard !kept.isDisjoint(with: part.relations) else { continue }
             let trial = OperatorSelection(part, settings: settings)
             trial.topNLimits = all
             if let result = try? trial.rewrittenRoots().first,
@@ -21,9 +21,9 @@ extension Planner {
             {
                 continue
             }
-            released.subtract(part.relations)
+            kept.subtract(part.relations)
         }
-        return released
+        return kept
     }
 
     /// Refuses a bounded query that would read an endless table forever.

@@ -8,27 +8,23 @@ package enum Planner {
         _ outputs: [QueryPlan.Output], settings: QuerySettings,
         pushToScans: (PlanGraph) -> PlanGraph = { $0 }
     ) throws(ScriptError) -> QueryPlan {
-        // Factoring changes the keys of stored rows, and a job is planned without its checkpoint.
-        let graph = PlanGraph(outputs.map(\.relation))
-        let canFactor = !settings.isSubmitted && CommonConditions.factor(graph) != nil
-        var factored: QueryPlan?
-        if canFactor, !settings.streamPlanning.hasReleasedCheckpoint {
-            // Another kind of join can have restrictions that the written one does not.
-            factored = try? plan(outputs, settings, factors: true, pushToScans)
-        }
+        // Another kind of join can have restrictions that the written one does not.
+        let factored =
+            settings.applies(.commonConditions) && canFactor(outputs)
+            ? try? rewrite(outputs, settings, factors: true, pushToScans) : nil
+        if let factored, timedJoinCount(in: factored) == 0 { return factored }
 
-        var result: QueryPlan
-        if let factored, timedJoinCount(in: factored) == 0 {
-            result = factored
-        } else {
-            result = try plan(outputs, settings, factors: false, pushToScans)
-            // A regular join must not become one that drops late rows.
-            if let factored, timedJoinCount(in: factored) == timedJoinCount(in: result) {
-                result = factored
-            }
+        // A regular join must not become one that drops late rows.
+        let written = try rewrite(outputs, settings, factors: false, pushToScans)
+        guard let factored, timedJoinCount(in: factored) == timedJoinCount(in: written) else {
+            return written
         }
-        if canFactor, settings.outputMode != nil { result.dependsOnRelease = true }
-        return result
+        return factored
+    }
+
+    /// Whether the pass `commonConditions` changes the query.
+    package static func canFactor(_ outputs: [QueryPlan.Output]) -> Bool {
+        CommonConditions.factor(PlanGraph(outputs.map(\.relation))) != nil
     }
 
     private static func timedJoinCount(in plan: QueryPlan) -> Int {
@@ -42,39 +38,14 @@ package enum Planner {
     }
 
     /// - Parameter factors: whether to apply `CommonConditions`.
-    private static func plan(
+    private static func rewrite(
         _ outputs: [QueryPlan.Output], _ settings: QuerySettings, factors: Bool,
         _ pushToScans: (PlanGraph) -> PlanGraph
-    ) throws(ScriptError) -> QueryPlan {
-        var plan = try rewrite(
-            outputs, settings, movesFiltersAsSpark: true, factors: factors, pushToScans)
-        guard settings.outputMode != nil else { return plan }
-
-        let graph = PlanGraph(outputs.map(\.relation))
-        plan.dependsOnRelease = graph.relations.flatMap(\.rowExpressions)
-            .contains(where: \.canNarrow)
-        guard !graph.watermarked.isEmpty,
-            var released = try? rewrite(outputs, settings, movesFiltersAsSpark: false, pushToScans),
-            released.stateOutline != plan.stateOutline
-        else { return plan }
-
-        plan.dependsOnRelease = true
-        released.dependsOnRelease = true
-        released.warnings.append(
-            "the checkpoint is from Millrace 0.4.0 or earlier, so filtered rows advance the "
-                + "watermark as in that version; for Spark's rules, use a new checkpointLocation")
-        return settings.streamPlanning.hasReleasedCheckpoint ? released : plan
-    }
-
-    /// - Parameter movesFiltersAsSpark: With false, filters pass Spark's watermarks as in 0.4.0.
-    private static func rewrite(
-        _ outputs: [QueryPlan.Output], _ settings: QuerySettings, movesFiltersAsSpark: Bool,
-        factors: Bool = false, _ pushToScans: (PlanGraph) -> PlanGraph
     ) throws(ScriptError) -> QueryPlan {
         let spark = SparkOperatorSelection(mode: settings.outputMode)
         var bound = PlanGraph(try spark.prepare(outputs.map(\.relation)))
         if factors, let roots = CommonConditions.factor(bound) { bound = PlanGraph(roots) }
-        let followsSpark = movesFiltersAsSpark && settings.outputMode != nil
+        let followsSpark = settings.applies(.watermarkFilters) && settings.outputMode != nil
         if followsSpark { bound = PlanGraph(bound.rootsWithoutUnusedBarriers) }
 
         // A job's state depends on the order of its joins, so only bounded queries get another.
@@ -88,7 +59,7 @@ package enum Planner {
         }
         filtered = pushToScans(filtered)
         let selection = OperatorSelection(filtered, settings: settings)
-        selection.topNLimits = releasedLimits(in: filtered, outputs, settings)
+        selection.topNLimits = topNLimits(in: filtered, outputs, settings)
         let selected = try selection.rewrittenRoots()
         let names = bound.roots.map { $0.fields.map(\.name) }
         let pruning = ColumnPruning(PlanGraph(selected))
@@ -124,7 +95,7 @@ package enum Planner {
             })
         {
             return [
-                "the join\(place) has its equality only inside an OR, so a job pairs all rows; "
+                "the join\(place) has its equality only inside an OR, so it pairs all rows; "
                     + "write it once, as in a.id = b.id AND (x OR y)"
             ]
         }

@@ -22,7 +22,7 @@ final class PredicatePushdown {
     /// The columns that hold the result of ROW_NUMBER, RANK or DENSE_RANK.
     private var numberColumns: [Relation: Set<Int>] = [:]
 
-    /// Set if filters above a watermark follow Spark's optimizer instead of version 0.4.0.
+    /// Set for the pass `watermarkFilters`.
     var sparkSettings: QuerySettings?
     private let watermarked: Set<Relation>
     private let marks = TimeMarks()

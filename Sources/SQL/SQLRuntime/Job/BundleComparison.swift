@@ -21,7 +21,7 @@ package struct BundleComparison {
             files = hashes
         }
 
-        var isProgram: Bool { bundle.script.isEmpty }
+        var isProgram: Bool { bundle.isProgram }
 
         /// A hash of each part, by the words with which it was submitted.
         var parts: [String: Int] {
@@ -65,9 +65,7 @@ package struct BundleComparison {
         }
     }
 
-    private static let ownSettings = [
-        "spark.submit.followsPackages", "spark.millrace.watermarkReset",
-    ]
+    private static let ownSettings = ["spark.millrace.watermarkReset"]
     private static let secretWords = ["password", "secret", "token", "key", "credential", "jaas"]
 
     private let old: Version

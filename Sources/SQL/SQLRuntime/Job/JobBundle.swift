@@ -1,6 +1,7 @@
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLLanguage
+internal import SQLValues
 
 /// Everything that a worker needs to run a script or a program. This is a stored format.
 ///
@@ -14,11 +15,11 @@ struct JobBundle {
     static let storesKey = "stores"
     static let filesMax = 100_000
     private static let magic = Array("millrace sql bundle\n".utf8)
-    private static let version: Int64 = 1
+    private static let version: Int64 = 2
 
     private enum Entry: String {
         case script, declaration, signature, interpreter, listedFile, setting, file, directory, end
-        case dataFile, archive, requirements
+        case dataFile, archive, requirements, pass, pin
     }
 
     var scriptName = ""
@@ -33,6 +34,10 @@ struct JobBundle {
     var listedFiles: [String] = []
     /// The session settings of a PySpark program, or what a script has from the schema registry.
     var settings: [String: String] = [:]
+    /// A script's optimizer passes, and the defaults of a program's settings.
+    var pins = Pins()
+    /// Removed settings that the program may set without failing. They are not stored.
+    var ignoredSettings: Set<String> = []
 
     /// The names of `--files` in the working directory.
     var dataFiles: [String] = []
@@ -60,6 +65,8 @@ struct JobBundle {
         for (path, text) in signatures.sorted(by: <) { append(.signature, path, text) }
         for path in listedFiles { append(.listedFile, path) }
         for (key, value) in settings.sorted(by: <) { append(.setting, key, value) }
+        for pass in pins.passes { append(.pass, pass.rawValue) }
+        for (key, value) in pins.settings.sorted(by: <) { append(.pin, key, value) }
         for name in dataFiles { append(.dataFile, name) }
         for name in archives { append(.archive, name) }
         if hasRequirements { append(.requirements, "") }
@@ -93,13 +100,15 @@ struct JobBundle {
         var reader = ValueReader(bytes)
         guard reader.raw(Self.magic.count).elementsEqual(Self.magic), let version = reader.integer()
         else { throw damaged }
-        guard version == Self.version else {
+        guard (1...Self.version).contains(version) else {
             throw ShellError(
                 "the job's bundle has format version \(version), but this worker supports version "
                     + "\(Self.version); upgrade the worker")
         }
         func text(_ bytes: Bytes) -> String { String(decoding: bytes, as: UTF8.self) }
         var fileCount = 0
+        pins.passes = []
+        pins.settings = [:]
         while let name = reader.bytes(), let kind = Entry(rawValue: text(name)),
             let key = reader.bytes().map(text), let value = reader.bytes(),
             fileCount <= Self.filesMax
@@ -111,6 +120,14 @@ struct JobBundle {
             case .interpreter: interpreter = key
             case .listedFile: listedFiles.append(key)
             case .setting: settings[key] = text(value)
+            case .pass:
+                guard let pass = OptimizerPass(rawValue: key) else {
+                    throw ShellError(
+                        "the job's bundle needs the optimizer pass \(key), which this worker "
+                            + "lacks; upgrade the worker")
+                }
+                pins.passes.append(pass)
+            case .pin: pins.settings[key] = text(value)
             case .dataFile: dataFiles.append(key)
             case .archive: archives.append(key)
             case .requirements: hasRequirements = true
@@ -120,7 +137,10 @@ struct JobBundle {
                 if key.hasSuffix(".py") { codeHashes.append(Manifest.hash([key, text(value)])) }
                 guard let directory else { continue }
                 try BundleFiles.create(key, contents: kind == .file ? value : nil, in: directory)
-            case .end: if reader.isAtEnd { return } else { throw damaged }
+            case .end:
+                guard reader.isAtEnd else { throw damaged }
+                migrate(from: version)
+                return
             }
         }
         throw damaged
@@ -135,6 +155,8 @@ extension JobBundle {
 }
 
 extension JobBundle {
+    var isProgram: Bool { script.isEmpty }
+
     /// Whether a SQL script needs an interpreter.
     var usesPython: Bool { !signatures.isEmpty || settings[Self.storesKey] != nil }
 }

@@ -15,16 +15,19 @@ package enum JobMode {
     }
 
     /// Validates a script. Writes a line with its `pipeline.name`, and then its bundle.
+    /// - Parameter name: The job's name, if the command has one.
     package static func writeBundle(
-        of path: String, dependencies: JobDependencies, cluster: Cluster
+        of path: String, name: String?, dependencies: JobDependencies, cluster: Cluster
     ) throws(ShellError) {
         if let url = dependencies.previous?.settings[JobBundle.registryKey] {
             setenv("MILLRACE_SCHEMA_REGISTRY", url, 0)
         }
 
         let script = try Script(path: path)
-        let planner = JobScript(script, cluster: cluster)
-        let plan = try planner.validate().plan
+        let fileName = path.split(separator: "/").last.map { String($0.dropLast(".sql".count)) }
+        let (planner, plan) = try JobScript.submission(
+            of: script, job: { name ?? $0 ?? fileName }, previous: dependencies.previous?.bundle,
+            cluster: cluster)
         for warning in planner.warnings + planner.missingInputs() { Console.warn(warning) }
         let python = PythonRuntime(directory: script.directory, settings: plan.settings)
         var (bundle, files) = (planner.bundle, BundleFiles(base: script.directory))
@@ -36,9 +39,9 @@ package enum JobMode {
                     + "functions, or with a Delta, MySQL, MongoDB or Elasticsearch table")
         }
         bundle.interpreter = try workerPath(ofInterpreter: python.interpreter)
-        let name = (plan.settings.jobName ?? "").escapedForDisplay()
+        let declared = (plan.settings.jobName ?? "").escapedForDisplay()
         let needed = bundle.usesPython ? dependencies : JobDependencies()
-        try write(try needed.encode(bundle, with: files), after: name + "\n")
+        try write(try needed.encode(bundle, with: files), after: declared + "\n")
     }
 
     /// A relative path would refer to the bundle's directory on the worker.

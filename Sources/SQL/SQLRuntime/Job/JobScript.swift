@@ -2,6 +2,7 @@ internal import MillraceStreams
 internal import SQLConnectors
 internal import SQLLanguage
 internal import SQLPython
+internal import SQLValues
 
 /// Plans the script of a job. At submission it records inferred tables and Python signatures in a
 /// bundle; on a worker it takes them from the bundle, so that every process gets the same plan.
@@ -12,16 +13,38 @@ final class JobScript: ScriptEnvironment {
     private(set) var warnings: [String] = []
     /// The topics that the validated plan reads and does not write.
     private var inputs: [String] = []
+    /// The nodes of the validated plan.
+    private var nodes: Plan?
     private let script: Script
     private let base: ShellEnvironment
     private let cluster: Cluster
     private let isFrozen: Bool
 
-    /// Prepares a submission.
-    init(_ script: Script, cluster: Cluster) {
+    private init(_ script: Script, cluster: Cluster) {
         (self.script, bundle, isFrozen) = (script, JobBundle(), false)
         (bundle.scriptName, bundle.script, self.cluster) = (script.name, script.text, cluster)
         base = ShellEnvironment(cluster: cluster, directory: script.directory)
+    }
+
+    /// Validates a submission with the passes that the job has run with, if it has run.
+    /// - Parameters:
+    ///   - job: The job's name, given the script's `pipeline.name`.
+    ///   - previous: The bundle that an upgrade replaces.
+    static func submission(
+        of script: Script, job: (String?) -> String?, previous: JobBundle?, cluster: Cluster
+    ) throws(ShellError) -> (planner: JobScript, plan: QueryPlan) {
+        func validated(_ passes: [OptimizerPass]) throws(ShellError) -> (JobScript, QueryPlan) {
+            let planner = JobScript(script, cluster: cluster)
+            planner.bundle.pins.passes = passes
+            return (planner, try planner.validate().plan)
+        }
+
+        if let previous { return try validated(previous.pins.passes) }
+        let (planner, plan) = try validated(OptimizerPass.allCases)
+        guard let name = job(plan.settings.jobName),
+            let passes = planner.passes(forUnpinnedStateOf: name, in: cluster)
+        else { return (planner, plan) }
+        return try validated(passes)
     }
 
     /// Prepares a run of a bundle whose files are in `directory`.
@@ -35,6 +58,10 @@ final class JobScript: ScriptEnvironment {
         }
         base = ShellEnvironment(cluster: cluster, directory: directory)
     }
+
+    var directory: String { script.directory }
+    /// Nil before `validate`.
+    var manifest: Manifest? { nodes.map(Manifest.init) }
 
     /// Plans the script, and checks that the plan gives a valid job.
     /// - Returns: also the output topics that must be compacted.
@@ -57,6 +84,7 @@ final class JobScript: ScriptEnvironment {
             }
             if !isFrozen, tables.usesStores { bundle.settings[JobBundle.storesKey] = "true" }
             let nodes = try Plan(job)
+            self.nodes = nodes
             inputs = nodes.inputTopics.filter {
                 nodes.connectors.source(of: $0) == nil && !nodes.outputTopics.contains($0)
             }
@@ -80,7 +108,7 @@ final class JobScript: ScriptEnvironment {
             let statements = try Parser.statements(in: script.text)
             try Self.check(statements)
             var settings = QuerySettings()
-            settings.isSubmitted = true
+            settings.streamPlanning.passes = bundle.pins.passes
             let session = ScriptSession(environment: self, settings: settings)
             for statement in statements {
                 let outcome = try session.execute(statement)

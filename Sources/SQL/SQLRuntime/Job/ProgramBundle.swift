@@ -3,15 +3,20 @@ internal import LaneHost
 package import MillraceClient
 internal import MillraceRuntime
 internal import MillraceStreams
+internal import SQLValues
 
 /// The bundle of a PySpark job: the program's source, its Python files and its settings.
-package struct ProgramBundle {
+package struct ProgramBundle: Sendable {
     /// The working directory, which has the files.
     package let directory: String
     package let program: String
     package let python: String
     package let pythonFiles: [String]
     package let settings: [String: String]
+    /// The defaults of the settings that shape the job's state and output.
+    package let pinnedSettings: [String: String]
+    /// Removed settings that the program may set without failing.
+    package let ignoredSettings: Set<String>
     /// Changes with the Python files.
     package let codeDigest: String
 
@@ -35,6 +40,7 @@ package struct ProgramBundle {
         let workerPath = try JobMode.workerPath(ofInterpreter: python)
         bundle.interpreter = dependencies.archivedPath(python) ?? workerPath
         bundle.settings = settings
+        if let previous = dependencies.previous { bundle.pins = previous.bundle.pins }
         try JobMode.write(try dependencies.encode(bundle, with: files), after: "")
     }
 
@@ -48,6 +54,8 @@ package struct ProgramBundle {
         guard chdir(directory) == 0 else { throw .system("cannot enter \(directory)") }
         (self.directory, program) = (directory, "\(directory)/\(bundle.scriptName)")
         (python, settings) = (bundle.interpreter, bundle.settings)
+        pinnedSettings = bundle.pins.settings
+        ignoredSettings = bundle.ignoredSettings
         codeDigest = Manifest.hash(bundle.codeHashes)
         pythonFiles = bundle.listedFiles.map { "\(directory)/\($0)" }
     }

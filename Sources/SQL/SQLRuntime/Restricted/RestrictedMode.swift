@@ -46,7 +46,7 @@ package struct RestrictedMode {
     /// For a bundle, the statements are only checked.
     private func runStatements(isBounded: Bool) throws {
         var settings = QuerySettings()
-        (settings.isBounded, settings.isSubmitted) = (isBounded, action == .bundle)
+        settings.isBounded = isBounded
         let base = ShellEnvironment(cluster: cluster, directory: script.directory)
         let session = ScriptSession(environment: TopicsOnly(base: base), settings: settings)
         let statements = try Parser.statements(in: script.text)
@@ -92,8 +92,9 @@ package struct RestrictedMode {
     }
 
     private func sendBundle() throws(ShellError) {
-        let planner = JobScript(script, cluster: cluster)
-        _ = try planner.validate()
+        let planner = try JobScript.submission(
+            of: script, job: { $0 }, previous: nil, cluster: cluster
+        ).planner
         for warning in planner.warnings + planner.missingInputs() { Console.warn(warning) }
         let encoded = try planner.bundle.encoded(with: BundleFiles(base: script.directory))
         QueryEvents.send("bundle", HexText.of(Array(encoded.bytes)))

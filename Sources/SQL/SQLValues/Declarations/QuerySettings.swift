@@ -26,15 +26,13 @@ package struct QuerySettings: Hashable, Sendable {
     package var usesLegacyTimeParser = false
     /// `spark.sql.chunkBase64String.enabled`.
     package var chunksBase64 = true
-    /// `spark.millrace.exactFunctions`.
-    package var hasExactFunctions = false
+    /// The value of each `PinnedSetting` in lower case, by its key.
+    package var pinned = PinnedSetting.defaults
     /// Set if the query runs in triggers, with Spark's watermarks.
     package var outputMode: OutputMode?
     package var streamPlanning = StreamPlanning()
     /// Whether the query reads to the end of its input and writes only final rows.
     package var isBounded = false
-    /// Whether the script runs as a job with checkpoints.
-    package var isSubmitted = false
     /// `table.local-time-zone`.
     package var timeZone = "UTC"
     /// `table.exec.state.ttl` in milliseconds; nil keeps state forever.
@@ -83,9 +81,6 @@ package struct QuerySettings: Hashable, Sendable {
     package var resources = ResourceSettings()
 
     package init() {}
-
-    /// Whether functions round, wrap around and divide characters where Spark's do.
-    package var narrowsAsSpark: Bool { !hasExactFunctions && !streamPlanning.hasReleasedCheckpoint }
 
     /// The form in which the Spark dialect compares the names of columns and fields.
     package func folded(_ name: String) -> String { isCaseSensitive ? name : name.lowercased() }

@@ -1,7 +1,7 @@
-/// What the plan of a Spark streaming query depends on, besides the session's settings.
+/// What the plan of a streaming query depends on, besides the session's settings.
 package struct StreamPlanning: Codable, Hashable, Sendable {
-    /// Whether the query continues from a checkpoint that a version up to 0.4.0 has created.
-    package var hasReleasedCheckpoint = false
+    /// A checkpoint or a bundle can pin fewer passes.
+    package var passes = OptimizerPass.allCases
     /// Whether the inputs of operators keep the program's column names. Such a plan only describes
     /// the ordinary one, whose operators have the same columns.
     package var keepsInputNames = false

@@ -75,8 +75,8 @@ extension ConnectorOptions {
             throw .unsupported("the jdbc option \(name)", instead: advice)
         }
         let zone: ZoneRules
-        let followsDriver = values[DatabaseOptions.timeRule]?.lowercased() == "driver"
-        let zoneName = followsDriver ? HostTimeZone.name : settings.timeZone
+        let rule = self["timeRule"]?.lowercased() ?? settings[.jdbcTimeRule]
+        let zoneName = rule == "driver" ? HostTimeZone.name : settings.timeZone
         do { zone = try SparkZones.rules(named: zoneName) } catch {
             throw SparkError(.illegalArgument, "invalid jdbc options: \(error)")
         }
@@ -95,26 +95,6 @@ extension ConnectorOptions {
         }
         if name == "sqlite" { return try SQLiteDialect(url: url, self, zone: zone, cluster) }
         return try PostgresDialect(self, values, zone: zone, cluster)
-    }
-
-    /// Warns if Spark could read or write these columns in another time zone.
-    func checkTimeRule(
-        for types: [SQLType], _ dialect: any JDBCDialect, settings: QuerySettings,
-        _ cluster: SparkCluster
-    ) {
-        let usesZone = types.contains { dialect is SQLiteDialect ? $0.isTemporal : $0.isInstant }
-        guard usesZone, self["timeRule"] == nil,
-            let session = try? SparkZones.rules(named: settings.timeZone),
-            let host = try? SparkZones.rules(named: HostTimeZone.name)
-        else { return }
-
-        let now = wallMilliseconds() * 1000
-        let seasons = [now, now + 182 * 86_400_000_000]
-        guard seasons.map(session.wallMicros) != seasons.map(host.wallMicros) else { return }
-        cluster.warn(
-            "the format jdbc converts times that are stored without a zone in the session's zone "
-                + "\(session.name), but Spark uses the machine's, \(host.name); set the option "
-                + "timeRule to driver to follow Spark, or to instant to keep this")
     }
 }
 

@@ -38,8 +38,6 @@ package struct JDBCFormat: SinkFormat {
         isJob = environment.cluster.job != nil
         let dialect = try given.jdbcDialect(settings: settings, environment.cluster)
         try dialect.checkWriter(environment.cluster)
-        given.checkTimeRule(
-            for: schema.map(\.type), dialect, settings: settings, environment.cluster)
         guard given["dbtable"] != nil, given["query"] == nil else {
             throw SparkError(
                 .illegalArgument, "writing requires the jdbc option dbtable, and no query")

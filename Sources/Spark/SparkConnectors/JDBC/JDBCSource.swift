@@ -30,8 +30,6 @@ package final class JDBCSource {
         self.table = table
         let predicates = table.options.filter { isPredicate($0.key) }.map { " WHERE \($0.value)" }
         self.given = given
-        given.checkTimeRule(
-            for: table.columns.map(\.type), dialect, settings: settings, environment.cluster)
 
         let source: String
         switch (given["dbtable"]?.trimmed ?? "", given["query"]?.trimmed ?? "") {

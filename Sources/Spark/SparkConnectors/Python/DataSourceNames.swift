@@ -1,4 +1,5 @@
 package import SQLPython
+package import SQLValues
 internal import SparkRuntime
 package import SparkWire
 
@@ -20,9 +21,10 @@ extension DataSourceCall {
     ]
 
     private static let settingPrefixes = [
-        "spark.mongodb.", "spark.es.", "es.", "spark.opensearch.", "opensearch.", MySQLTimeRule.key,
+        "spark.mongodb.", "spark.es.", "es.", "spark.opensearch.", "opensearch.",
         "spark.databricks.delta.", "spark.sql.", "spark.wap.", "spark.hadoop.fs.", "fs.",
         "spark.hadoop.dfs.", "dfs.", "spark.hadoop.hadoop.security.", "hadoop.security.",
+        "spark.millrace.mysql.", "spark.millrace.elasticsearch.",
     ]
 
     /// The store of a format in lower case; nil for other formats.
@@ -46,12 +48,14 @@ extension DataSourceCall {
         self["SETTING spark.sql.session.timeZone"] = timeZone
     }
 
-    /// The call with the `MySQLTimeRule` of the query that the current thread works for. In
-    /// Elasticsearch, it keeps the dates in index names.
-    var withTimeRule: DataSourceCall {
-        guard store == .mysql || store == .elasticsearch, MySQLTimeRule.isKept else { return self }
+    /// The call with the pinned settings of a query, unless it has its own values.
+    package func pinned(by settings: QuerySettings) -> DataSourceCall {
+        let setting: PinnedSetting? =
+            store == .mysql ? .mysqlTimeRule : store == .elasticsearch ? .indexDates : nil
+        guard let setting, self["SETTING \(setting.rawValue)"] == nil else { return self }
+
         var call = self
-        call["SETTING checkpoint.timeRule"] = "instant"
+        call["SETTING \(setting.rawValue)"] = settings[setting]
         return call
     }
 

@@ -54,7 +54,6 @@ package struct PythonFormat: SinkFormat {
 
     func connector(for run: SinkContext) -> any SinkConnector {
         var connector = target
-        connector.call = target.call.withTimeRule
         connector.storesPositions = run.checkpointID != nil
         return connector
     }

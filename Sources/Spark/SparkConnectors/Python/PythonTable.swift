@@ -15,7 +15,8 @@ final class PythonTable: FilteringSource, KeyedSource {
     private var pushed: [String]?
 
     init(_ table: TableDefinition, _ context: ScanContext) {
-        call = DataSourceCall(ConnectorOptions("python", of: table).all).withTimeRule
+        call = DataSourceCall(ConnectorOptions("python", of: table).all).pinned(
+            by: context.settings)
         (types, self.context) = (table.columns.map(\.type), context)
     }
 

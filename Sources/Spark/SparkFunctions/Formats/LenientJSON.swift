@@ -25,8 +25,6 @@ final class LenientJSON {
     private var source = Bytes.empty
     /// The source, or what it was rewritten to.
     private var scanned = Bytes.empty
-    /// Whether JSON is written as Spark writes it to UTF-8, with an escape for each surrogate.
-    let escapesSurrogates: Bool
     /// Whether strings are written by `JavaText.append(raw:to:)`.
     private var joinsSurrogates = false
     /// Whether `text(of:in:)` returns values as they are spelled in the source.
@@ -34,15 +32,14 @@ final class LenientJSON {
     /// For each token of rewritten text, its start there and its place in the source.
     private var tokens: [(start: Int, source: Range<Int>)] = []
 
-    init(_ syntax: Syntax, keepsText: Bool = false, escapesSurrogates: Bool = true) {
+    init(_ syntax: Syntax, keepsText: Bool = false) {
         (self.syntax, self.keepsText) = (syntax, keepsText)
-        self.escapesSurrogates = escapesSurrogates
     }
 
     /// The scanner of `get_json_object` and `json_tuple`.
-    static func ofPaths(_ settings: QuerySettings) -> LenientJSON {
-        let scanner = LenientJSON(.query, escapesSurrogates: settings.narrowsAsSpark)
-        scanner.joinsSurrogates = settings.narrowsAsSpark
+    static func ofPaths() -> LenientJSON {
+        let scanner = LenientJSON(.query)
+        scanner.joinsSurrogates = true
         return scanner
     }
 
@@ -70,14 +67,14 @@ final class LenientJSON {
             return entry.scale == 0 ? json.bytes(value) : validText(value, in: json)
         }
         if keepsText { return spelling(of: value, in: json) }
-        append(value, of: json, to: compact.reset(), escapes: escapesSurrogates)
+        append(value, of: json, to: compact.reset(), escapes: true)
         return compact.bytes
     }
 
     /// Like `text(of:in:)`, but nil for a string that Spark's queries cannot write as UTF-8.
     func queriedText(of value: Int, in json: ScannedJSON) -> Bytes? {
         let entry = json.entries[value]
-        let isSuspect = entry.kind == .string && entry.scale != 0 && escapesSurrogates
+        let isSuspect = entry.kind == .string && entry.scale != 0
         return isSuspect && isUnpaired(value, in: json) ? nil : text(of: value, in: json)
     }
 

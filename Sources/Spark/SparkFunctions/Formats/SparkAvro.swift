@@ -4,28 +4,16 @@ package import SQLValues
 
 /// The Avro schema that Spark derives from a type.
 package struct SparkAvroSchema {
-    /// What the schema is for.
-    package enum Style: Equatable {
-        /// `to_avro`.
-        case value
-        /// `to_avro` where Spark's bytes are unknown. It has the types of Millrace 0.3.0.
-        case fallback
-        /// A file, whose record has this full name.
-        case file(recordName: String)
-    }
-
-    private let style: Style
     /// Counts the records and fixed types. Their names do not affect the bytes.
     private var nameCount = 0
 
-    private init(_ style: Style) { self.style = style }
-
-    /// - Parameter isNullable: Gets a path of indices into `SQLType.children`.
+    /// - Parameters:
+    ///   - name: The full name of the record, in a file.
+    ///   - isNullable: Gets a path of indices into `SQLType.children`.
     package static func text(
-        of type: SQLType, style: Style = .value, isNullable: ([Int]) -> Bool
+        of type: SQLType, named name: String? = nil, isNullable: ([Int]) -> Bool
     ) throws(ScriptError) -> String {
-        var schema = SparkAvroSchema(style)
-        let name: String? = if case .file(let name) = style { name } else { nil }
+        var schema = SparkAvroSchema()
         return try schema.text(of: type, at: [], named: name, isNullable)
     }
 
@@ -33,7 +21,6 @@ package struct SparkAvroSchema {
     private mutating func text(
         of type: SQLType, at path: [Int], named name: String?, _ isNullable: ([Int]) -> Bool
     ) throws(ScriptError) -> String {
-        let type = style == .fallback && (type == .null || type.isInterval) ? .string : type
         var parts: [String] = []
         for (index, child) in type.children.enumerated() {
             var inner = name
@@ -74,7 +61,6 @@ package struct SparkAvroSchema {
         case .timestampLTZ: return logical("long", "timestamp-micros")
         case .decimal(let precision, let scale):
             let digits = #""logicalType":"decimal","precision":\#(precision),"scale":\#(scale)"#
-            guard style != .fallback else { return #"{"type":"bytes",\#(digits)}"# }
 
             // The highest value needs these bits, and one for its sign.
             let size = (128 - (Decimals.power(precision) - 1).leadingZeroBitCount) / 8 + 1

@@ -20,7 +20,7 @@ extension WireSchema {
         }
     }
 
-    /// The type without the option `sparkTypes`. Released programs and their state depend on it.
+    /// The type with `sparkTypes=false`.
     static func defaultType(for type: SQLType) -> SQLType {
         switch type {
         case .timestamp: SparkFunctions.localTimestamp

@@ -34,7 +34,7 @@ final class SparkJSONDecoder {
     ///   - keepsText: whether other values in a string column keep their spelling.
     init(
         _ type: SQLType, targets: [FieldTarget], options: SparkFormatOptions, zone: ZoneRules,
-        checked: Set<Int>? = nil, keepsText: Bool = false, escapesSurrogates: Bool = true
+        checked: Set<Int>? = nil, keepsText: Bool = false
     ) {
         var (fields, targets) = ([SQLField("", type)], targets)
         var corrupt: Int?
@@ -59,7 +59,7 @@ final class SparkJSONDecoder {
             Self.hidingRepeatedNames(fields), targets: targets.filter { $0.path[0] != corrupt })
         (roots, isStruct) = (tree.roots, ScalarType(type).kind == .row)
         scanner = LenientJSON(
-            options.jsonSyntax, keepsText: keepsText, escapesSurrogates: escapesSurrogates)
+            options.jsonSyntax, keepsText: keepsText)
         readsDayNumbers = options["dateFormat"] == nil || options.usesLegacyTimeParser
         values = SparkValueParser(options, zone: zone)
         acceptsNonFinite = options.jsonSyntax.nonFiniteNumbers

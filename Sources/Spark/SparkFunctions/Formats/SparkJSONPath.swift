@@ -104,9 +104,8 @@ struct SparkJSONPath {
                 return json.parts(of: value).count { write([], of: $0, style) } > 0
             case nil:
                 separate()
-                let escapes = scanner.escapesSurrogates
-                scanner.append(value, of: json, to: out, escapes: escapes && !isCollected)
-                if escapes, isCollected, scanner.hasUnpairedSurrogate(value, in: json) {
+                scanner.append(value, of: json, to: out, escapes: !isCollected)
+                if isCollected, scanner.hasUnpairedSurrogate(value, in: json) {
                     isWritable = false
                 }
                 return true

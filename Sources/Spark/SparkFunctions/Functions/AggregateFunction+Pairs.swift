@@ -40,9 +40,9 @@ extension AggregateFunction {
         }
         return spark([name], method) { call throws(ScriptError) in
             let both = pair.call(try call.converted([.double, .double]), .array(.double))
-            guard case .decimal(let precision, let scale) = call.operands[index].type,
-                !call.settings.hasExactFunctions
-            else { return ([both], [], .double) }
+            guard case .decimal(let precision, let scale) = call.operands[index].type else {
+                return ([both], [], .double)
+            }
 
             let type = SQLType.decimal(precision: min(precision + 4, 38), scale: min(scale + 4, 38))
             return ([both], [], type)

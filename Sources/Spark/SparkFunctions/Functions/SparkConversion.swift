@@ -160,8 +160,8 @@ struct SparkConversion {
         default:
             let divisor = Decimals.power(max(source.scale - 6, 0))
             let factor = Decimals.power(max(6 - source.scale, 0))
-            return { [rounds = site.frame.settings.narrowsAsSpark] call in
-                let digits = rounds ? call.decimal(0).roundedAsInScala : call.decimal(0)
+            return { call in
+                let digits = call.decimal(0).roundedAsInScala
                 call.set(integer: Int64(truncatingIfNeeded: digits / divisor &* factor))
             }
         }

@@ -104,8 +104,8 @@ extension SparkFunctions {
         .spark("LAST_DAY", of: [.date], gives: .date) { _ in
             { try $0.set(days: lastDay($0.integer(0))) }
         },
-        .spark("NEXT_DAY", of: [.date, .string], gives: .date, failure: .byMode) { site in
-            { [wraps = site.frame.settings.narrowsAsSpark] call in
+        .spark("NEXT_DAY", of: [.date, .string], gives: .date, failure: .byMode) { _ in
+            { call in
                 let name = call.text(1).decoded.lowercased()
                 let index = SparkTimePattern.weekdays.firstIndex {
                     [2, 3, $0.count].contains(name.count) && $0.lowercased().hasPrefix(name)
@@ -117,7 +117,7 @@ extension SparkFunctions {
                 }
 
                 // Day 0 is a Thursday. Spark computes with 32 bits.
-                let width: SQLType = wraps ? .int : .bigint
+                let width = SQLType.int
                 let gap = width.wrapping(Int64(index + 4) % 7 - 1 - call.integer(0))
                 try call.set(days: width.wrapping(call.integer(0) + 1 + Civil.modulo(gap, 7)))
             }

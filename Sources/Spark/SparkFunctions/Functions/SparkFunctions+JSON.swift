@@ -66,9 +66,7 @@ extension FunctionFactory {
         let (arena, isStruct) = (Arena(), ScalarType(type).kind == .row)
         let columns = (isStruct ? type.children : [type]).map { Column($0, arena: arena) }
         let targets = columns.enumerated().map { FieldTarget(path: [$0], column: $1) }
-        let decoder = SparkJSONDecoder(
-            type, targets: targets, options: options, zone: frame.zone,
-            escapesSurrogates: frame.settings.narrowsAsSpark)
+        let decoder = SparkJSONDecoder(type, targets: targets, options: options, zone: frame.zone)
         return { [frame] call in
             arena.reset()
             guard try decoder.decode(call.text(0), into: 0) else { return }

@@ -6,7 +6,7 @@ internal import SQLValues
 // and texts go through `LenientJSON`.
 extension FunctionFactory {
     func jsonAtPath() -> RowFunction {
-        let scanner = LenientJSON.ofPaths(frame.settings)
+        let scanner = LenientJSON.ofPaths()
         let paths = PatternCache(for: operands[1]) { SparkJSONPath($0) }
         let select = { [frame] (call: RowCall, path: SparkJSONPath?, text: Bytes) throws in
             let out = frame.scratch.reset()
@@ -44,7 +44,7 @@ extension FunctionFactory {
 
     /// An array with the text of each named member.
     func jsonTuple() -> RowFunction {
-        let scanner = LenientJSON.ofPaths(frame.settings)
+        let scanner = LenientJSON.ofPaths()
         let general = lenientTuple(scanner)
         var names: [JSONPath.Step] = []
         for operand in operands.dropFirst() {

@@ -1,28 +1,15 @@
 internal import MillraceStreams
 internal import SQLValues
 
-// Where Spark narrows a value that version 0.4.0 kept. Checkpoints hold the kernels' names.
-// If Spark fails instead, the exact result stays.
-extension BoundExpression {
-    private static let narrowingNames: Set = [
-        "NEXT_DAY", "SPLIT", "STR_TO_MAP", "REGEXP_REPLACE", "REGEXP_COUNT", "REGEXP_EXTRACT_ALL",
-        "FROM_JSON", "JSON_TUPLE", "SPARK GET_JSON_OBJECT",
-    ]
-
-    /// Whether `QuerySettings.narrowsAsSpark` can change its value.
-    package var canNarrow: Bool {
-        type.isLongDecimal || kind == .call(.wholeTextOrNull) || kind == .call(.narrowedItem)
-            || Self.narrowingNames.contains(callName ?? "") || operands.contains(where: \.canNarrow)
-    }
-}
-
+// Where Spark narrows a value. Checkpoints hold the kernels' names. If Spark fails instead, the
+// exact result stays.
 extension SQLType {
     var isLongDecimal: Bool { if case .decimal(35..., _) = self { true } else { false } }
 }
 
 extension FunctionCall {
     /// An operand of `try_divide` of an integer and a text. In ANSI mode, the text is a BIGINT.
-    /// Spark's `/` fails for a fraction, which programs of earlier releases may divide.
+    /// Spark's `/` fails for a fraction, which Millrace divides.
     func wholeDouble(_ value: BoundExpression) throws(ScriptError) -> BoundExpression {
         let plain = try cast(value, to: .double)
         guard value.type == .string, try cast(value, to: .bigint).literalValue == nil else {
@@ -33,12 +20,8 @@ extension FunctionCall {
 }
 
 extension Kernel {
-    fileprivate static let wholeTextOrNull = Kernel("CAST") { site in
-        guard site.frame.settings.narrowsAsSpark else {
-            return SparkConversion(from: .string, to: .double, .orNull, site.frame).function()
-        }
-
-        return { call in
+    fileprivate static let wholeTextOrNull = Kernel("CAST") { _ in
+        { call in
             guard let whole = ValueText.parseInteger(call.text(0).trimmed) else { return }
             call.set(real: Double(whole))
         }
@@ -49,7 +32,7 @@ extension Kernel {
     static let narrowedItem = Kernel(compiled: "ITEM") { compiler, site in
         var operands = site.operands
         let settings = site.frame.settings
-        if operands[1].kind == .cast(orNull: true), settings.narrowsAsSpark, !settings.isANSI,
+        if operands[1].kind == .cast(orNull: true), !settings.isANSI,
             let key = try? Functions.cast(
                 operands[1].operands[0], to: operands[1].type, in: settings)
         {

@@ -187,7 +187,7 @@ private struct Arithmetic {
         if site.type.isInstant, site.operands[1].type.isDayTimeInterval {
             return site.shiftingByLocalDays(sign: symbol == "+" ? 1 : -1)
         }
-        if site.operands.count == 1, site.type.isLongDecimal, site.frame.settings.narrowsAsSpark {
+        if site.operands.count == 1, site.type.isLongDecimal {
             return site.negatingLongDecimal(onlyNegative: symbol == "ABS")
         }
         let compute = limitingMonths(

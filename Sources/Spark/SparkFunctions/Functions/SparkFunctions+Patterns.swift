@@ -156,11 +156,7 @@ extension JavaRegex {
 extension FunctionFactory {
     /// Compiles the regular expressions in an operand.
     fileprivate func javaPatterns(in index: Int) -> PatternCache<JavaRegex> {
-        PatternCache(for: operands[index]) { [narrows = frame.settings.narrowsAsSpark] pattern in
-            let expression = try JavaRegex(pattern)
-            expression.canDividePairs = narrows
-            return expression
-        }
+        PatternCache(for: operands[index]) { try JavaRegex($0) }
     }
 
     /// The text that a pattern matches, if it has no special characters or escapes them all.

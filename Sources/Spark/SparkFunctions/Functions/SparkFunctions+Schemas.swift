@@ -10,7 +10,7 @@ extension SparkFunctions {
             let rule = TypingRule { call, kernel throws(ScriptError) in
                 let operands = try call.schemaOperands()
                 do {
-                    let arguments = try SchemaArguments(name, operands)
+                    let arguments = try SchemaArguments(name, operands, call.settings)
                     return kernel.call(operands, isRead ? try arguments.resultType() : .bytes)
                 } catch {
                     throw ScriptError("[INVALID_PARAMETER_VALUE] \(call.sparkName): \(error)")
@@ -18,8 +18,10 @@ extension SparkFunctions {
             }
             return .function(name, dialects: [.spark], rule) { site in
                 do {
-                    let arguments = try SchemaArguments(name, site.operands)
-                    return isRead ? site.decoding(arguments) : site.encoding(arguments)
+                    let (operands, settings) = (site.operands, site.frame.settings)
+                    return isRead
+                        ? site.decoding(try SchemaArguments(name, operands, giving: site.type))
+                        : site.encoding(try SchemaArguments(name, operands, settings))
                 } catch { return { _ in throw error } }
             }
         }
@@ -74,11 +76,22 @@ private struct SchemaArguments {
     private(set) var hasRequiredFields = false
 
     var isPermissive: Bool { options["mode"]?.uppercased() == "PERMISSIVE" }
-    var choosesTypes: Bool { options["sparktypes"] != nil }
+
+    init(
+        _ name: String, _ operands: [BoundExpression], _ settings: QuerySettings
+    ) throws(SchemaError) {
+        try self.init(name, operands, sparkTypes: settings[.sparkTypes] == "true")
+    }
+
+    /// The arguments of a call that has its type already. The settings may have changed since.
+    init(_ name: String, _ operands: [BoundExpression], giving type: SQLType) throws(SchemaError) {
+        let inSpark = try SchemaArguments(name, operands, sparkTypes: true)
+        self = try inSpark.resultType() == type ? inSpark : Self(name, operands, sparkTypes: false)
+    }
 
     /// - Parameter sparkTypes: The default of that option.
-    init(
-        _ name: String, _ operands: [BoundExpression], sparkTypes: Bool = false
+    private init(
+        _ name: String, _ operands: [BoundExpression], sparkTypes: Bool
     ) throws(SchemaError) {
         let (isAvro, hasSchema) = (name.hasSuffix("AVRO"), operands.count > 1)
         let text =
@@ -149,21 +162,10 @@ private struct SchemaArguments {
 }
 
 extension Functions {
-    /// A warning if this is a `from_avro` or a `from_protobuf` that has another type in Spark.
-    package static func typeWarning(ofDecoded call: BoundExpression) -> String? {
-        guard let name = call.callName, name == "FROM_AVRO" || name == "FROM_PROTOBUF",
-            let arguments = try? SchemaArguments(name, call.operands, sparkTypes: true),
-            !arguments.choosesTypes, let type = try? arguments.resultType(), type != call.type
-        else { return nil }
-
-        return "\(name.lowercased()) gives \(call.type.sparkName), but Spark gives "
-            + "\(type.sparkName); set the option sparkTypes to true to follow Spark, or to false "
-            + "to keep this"
-    }
-
     /// Which parts of the result of `from_avro` or `from_protobuf` may be NULL; nil if not known.
     package static func parts(ofDecoded call: BoundExpression) -> [Nullability]? {
-        guard let name = call.callName, let arguments = try? SchemaArguments(name, call.operands)
+        guard let name = call.callName,
+            let arguments = try? SchemaArguments(name, call.operands, giving: call.type)
         else { return nil }
         func protobufParts(_ type: SQLType) -> [Nullability] {
             let isRow = if case .row = type { true } else { false }

@@ -16,8 +16,6 @@ final class JavaRegex {
     /// Compiled when it is first needed.
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
-    /// With false, no match is in the middle of a character.
-    var canDividePairs = true
     /// Whether the latest `forEachMatch` can have a match in the middle of a character.
     private(set) var hasDividedPair = false
     /// Whether a search can stop there by itself, which takes a negated assertion. Java skips those
@@ -85,7 +83,7 @@ final class JavaRegex {
         _ body: (Range<Int>) throws -> Bool
     ) throws {
         hasDividedPair = false
-        guard canDividePairs, searchesInsidePairs, text.hasOnlySymbolPairs else {
+        guard searchesInsidePairs, text.hasOnlySymbolPairs else {
             return try scan(text, lastGroup: lastGroup, dividesPairs: dividesPairs, body)
         }
 
@@ -111,7 +109,7 @@ final class JavaRegex {
             (start, skipsEmpty) = (match.upperBound, match.isEmpty && limits.contains(.continues))
             guard match.isEmpty, !skipsEmpty else { continue }
 
-            if canDividePairs, dividesPairs, text[start] >= 0xF0 {
+            if dividesPairs, text[start] >= 0xF0 {
                 if halves.isEmpty { halves = text.withPairsAsHalves }
                 if try matchesEmpty(at: start + 2, in: halves, lastGroup, isLinear: isLinear) {
                     hasDividedPair = true

@@ -220,6 +220,7 @@ final class Checkpoint {
             throw Self.lost("topic \(topics.triggers) has a record that no query wrote", location)
         }
         (storedLog, sinkNote) = (log, SinkNote(in: values))
+        storedLog.migratePatterns()
         journal.load(values)
         if values[ContextState.layoutKey] != nil { contextValues = values }
         for (key, value) in values where key.starts(with: Self.entryPrefix) {
@@ -402,7 +403,7 @@ final class Checkpoint {
                 + location.howToStartOver)
     }
 
-    private static func explain(
+    static func explain(
         _ error: ClientError, _ location: CheckpointLocation, _ client: TopicClient
     ) -> SparkError {
         if error.isFenced {

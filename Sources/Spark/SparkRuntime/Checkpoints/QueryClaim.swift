@@ -10,28 +10,29 @@ struct QueryClaim: StatusRecord, Equatable {
     /// The number of lanes, and of partitions of the state topic.
     var lanes: Int32
     var manifest: Manifest
-    /// The layouts of states, by name. The checkpoints of version 0.3.0 have none.
+    /// The layouts of states, by name; nil if they are not known.
     var layouts: [String: String]?
-    /// `spark.sql.ansi.enabled` in the last run. The checkpoints of version 0.3.0 lack it.
+    /// `spark.sql.ansi.enabled` in the last run. Nil means true.
     var isANSI: Bool?
     /// The id of the state topic, if the query has state and the cluster gives topics ids.
     var stateTopicID: String?
     /// The generation of the state topic; nil until the first rescale.
     var generation: Int?
-    /// This and the following properties are nil in the checkpoints of versions before 0.5.0.
+    /// Nil if they are not known.
     var inputs: StateInputs?
     /// The fingerprint of the plan before the last edit of its state, which a rollback returns to.
     var formerPlan: String?
     /// Nil unless the query belongs to a job and has no location.
     var owner: QueryOwner?
-    /// As in `StreamPlanning`. Nil means true.
-    var isReleased: Bool?
     /// As in `QueryPlan`.
     var watermarkStreams: [Int]?
-    /// Stays nil in a checkpoint that such a version has created. See `MySQLTimeRule`.
-    var hasDriverTimes: Bool?
     /// Set if the query has taken over a checkpoint of Apache Spark.
     var sparkOrigin: SparkOrigin?
+    /// Those of the last run. Nil in a claim that needs `migratedPins`.
+    var pins: Pins?
+    /// Only `Migrations/` uses these two.
+    var isReleased: Bool?
+    var hasDriverTimes: Bool?
 
     /// How a plan continues from stored state.
     struct Continuation {
@@ -50,9 +51,9 @@ struct QueryClaim: StatusRecord, Equatable {
         isANSI = query.isANSI
         inputs = StateInputs(query.query)
         owner = location.owner
-        isReleased = query.query.settings.streamPlanning.hasReleasedCheckpoint
         watermarkStreams = query.query.watermarkStreams
-        hasDriverTimes = true
+        pins = Pins(of: query.query.settings)
+        describePinsToPreviousRelease()
     }
 
     var hasState: Bool { !manifest.states.isEmpty }
@@ -66,7 +67,6 @@ struct QueryClaim: StatusRecord, Equatable {
         var next = QueryClaim(query, lanes: hasState ? lanes : wanted, at: location)
         next.stateTopicID = stateTopicID
         next.generation = generation
-        next.hasDriverTimes = hasDriverTimes
         next.sparkOrigin = sparkOrigin
         next.formerPlan = next.manifest.plan == manifest.plan ? formerPlan : manifest.plan
         let isRollback = next.manifest.plan == formerPlan
@@ -128,8 +128,8 @@ struct QueryClaim: StatusRecord, Equatable {
         }
         let upgrade =
             layouts == nil
-            ? ". Millrace 0.3.0 wrote the checkpoint, so run the unchanged query once before "
-                + "an edit that keeps the types of the state" : ""
+            ? ". The checkpoint does not describe its states yet, so run the unchanged query once "
+                + "before an edit that keeps the types of the state" : ""
         return SparkError(
             .analysis,
             "[STATE_STORE_SCHEMA_NOT_COMPATIBLE] the query has changed and cannot continue from "

@@ -33,30 +33,20 @@ struct CompiledQuery {
     }
 
     /// - Parameters:
+    ///   - kafka: The relation's Kafka sources, if they exist already.
     ///   - isPlanned: Whether the relation is a result of the planner.
     ///   - order: What the reader of a batch query needs.
     ///   - columns: Those that the sink needs; nil for all.
     init(
         _ relation: Relation, _ context: ScanContext, panel: TriggerPanel? = nil,
-        isPlanned: Bool = false, order: RowOrder.Need? = nil, columns: [Int]?
+        kafka: KafkaSources? = nil, isPlanned: Bool = false, order: RowOrder.Need? = nil,
+        columns: [Int]?
     ) throws(SparkError) {
         let (settings, environment) = (context.settings, context.environment)
         let relation = isPlanned ? relation : try relation.resolvingFileColumns()
-        var (byTable, sources) = ([TableDefinition: KafkaSource](), [KafkaSource]())
-        for table in relation.scannedTables
-        where SparkConnector(table) == .kafka && byTable[table] == nil {
-            // The static side of a streaming query runs as a batch query of its own.
-            guard table.isStream != settings.isBounded else { continue }
-            let options = try KafkaSourceOptions(table)
-            let client = try TopicClient(
-                for: options.all, settings: settings, in: environment,
-                isCancelled: context.isCancelled)
-            let source = KafkaSource(options, number: sources.count, client: client)
-            environment.review(source.options.all, known: KafkaSourceOptions.known)
-            byTable[table] = source
-            sources.append(source)
-        }
-        let scans = SparkScans(sources: byTable, rows: context.opensTables ? environment.rows : nil)
+        let kafka = if let kafka { kafka } else { try KafkaSources(of: relation, context) }
+        let scans = SparkScans(
+            sources: kafka.byTable, rows: context.opensTables ? environment.rows : nil)
         var (streams, seen) = ([StreamTable](), Set<TableDefinition>())
         for table in relation.scannedTables
         where context.opensTables && table.isStream != settings.isBounded
@@ -71,7 +61,7 @@ struct CompiledQuery {
                 scans.streamTables[table] = streams.last
             }
         }
-        (self.sources, self.streams, provenance) = (sources, streams, context.provenance)
+        (sources, self.streams, provenance) = (kafka.all, streams, context.provenance)
         var layouts: [String: String] = [:]
         var states: [Relation: String] = [:]
         let addSink = { (rows: RowStream, builder: QueryBuilder) throws(ScriptError) in

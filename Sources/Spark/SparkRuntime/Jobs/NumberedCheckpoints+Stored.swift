@@ -29,14 +29,7 @@ extension NumberedCheckpoints {
             if claim.owner == nil { ownerless[number] = location }
         }
 
-        // The status topic also has records of other types.
-        let status = ownerless.isEmpty ? [:] : try client.newestValues(of: JobTopics(job).status)
-        let queries = status.values.compactMap { (try? LaneStatus.read($0))?.query }
         self.init(
-            stored: stored,
-            ownerless: ownerless.mapValues { location in
-                let own = queries.first { $0.checkpoint == location.topics.job }
-                return own?.name == location.name ? nil : own?.name
-            })
+            stored: stored, ownerless: try Self.queryNames(of: ownerless, job: job, client: client))
     }
 }

@@ -6,9 +6,9 @@ internal import SparkWire
 /// an upgrade sees them all before any checkpoint is changed. This type does no I/O.
 struct NumberedCheckpoints: Sendable {
     /// The owners before this run, by number.
-    private let stored: [Int: QueryOwner]
-    /// The checkpoints of versions before 0.5.0, with the query names from the job's status.
-    private let ownerless: [Int: String?]
+    let stored: [Int: QueryOwner]
+    /// The checkpoints whose claims have no owner, with the names of their queries.
+    let ownerless: [Int: String?]
     /// The owners in this run.
     private(set) var taken: [Int: QueryOwner] = [:]
 
@@ -29,7 +29,7 @@ struct NumberedCheckpoints: Sendable {
 
         var found = try sameIdentity(as: query)
         if found == nil { found = try changedIdentity(query) }
-        if found == nil { found = try earlierRelease(query, isCheck: isCheck) }
+        if found == nil { found = try ownerlessNumber(for: query, isCheck: isCheck) }
         let number = found ?? unusedNumber
 
         var owner = query
@@ -115,24 +115,6 @@ struct NumberedCheckpoints: Sendable {
         return own
     }
 
-    /// Earlier releases numbered the queries by position.
-    private func earlierRelease(_ query: QueryOwner, isCheck: Bool) throws(SparkError) -> Int? {
-        let left = ownerless.filter { taken[$0.key] == nil }
-        let named = left.filter { query.name != nil && $0.value == query.name }
-        if let number = named.keys.min() { return number }
-
-        let position = taken.count + 1
-        let unnamed = left.filter { $0.value == nil }.keys.sorted()
-        guard isCheck || stored.values.contains(where: { $0.program != query.program }) else {
-            return left.keys.contains(position) ? position : unnamed.first
-        }
-
-        // The program may have been edited, so its positions prove nothing.
-        if stored.isEmpty, unnamed.count == 1, query.name == nil { return unnamed[0] }
-        guard left.isEmpty else { throw Self.ambiguity(of: query, among: left.keys.sorted()) }
-        return nil
-    }
-
     // MARK: Lookups
 
     /// Whether a program has not run yet, and could take the checkpoint of an unnamed query.
@@ -159,7 +141,7 @@ struct NumberedCheckpoints: Sendable {
         numbers(in: stored, where: test).filter { taken[$0] == nil }
     }
 
-    private static func ambiguity(of query: QueryOwner, among numbers: [Int]) -> SparkError {
+    static func ambiguity(of query: QueryOwner, among numbers: [Int]) -> SparkError {
         let subject = query.name.map { "query \($0)" } ?? "a query without a name"
         let names = numbers.map { "#\($0)" }
         return SparkError(

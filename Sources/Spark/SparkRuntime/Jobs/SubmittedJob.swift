@@ -59,10 +59,13 @@ package final class SubmittedJob: Sendable {
     // MARK: Queries
 
     /// The checkpoint of a query. One without a location gets a numbered one.
-    /// - Parameter isDefault: Whether the text comes from the session's settings. A query that has
-    ///   a numbered checkpoint then keeps it.
+    /// - Parameters:
+    ///   - isDefault: Whether the text comes from the session's settings. A query that has a
+    ///     numbered checkpoint then keeps it.
+    ///   - query: Plans the query, because its plan identifies a numbered checkpoint.
     func location(
-        _ text: String?, isDefault: Bool, recovers: Bool, query: QueryOwner, client: TopicClient
+        _ text: String?, isDefault: Bool, recovers: Bool, client: TopicClient,
+        query: () throws(SparkError) -> QueryOwner
     ) throws(SparkError) -> CheckpointLocation? {
         if state.read(\.numbered) == nil {
             do {
@@ -75,7 +78,7 @@ package final class SubmittedJob: Sendable {
         if let text, number == nil {
             let path = try CheckpointLocation.localPath(text)
             let named = CheckpointLocation(hashing: path.map(stablePath) ?? text, prefix: name)
-            guard isDefault, state.read(\.numbered)?.hasOwner(like: query) == true else {
+            guard isDefault, try state.read(\.numbered)?.hasOwner(like: query()) == true else {
                 return named
             }
             do {
@@ -84,11 +87,11 @@ package final class SubmittedJob: Sendable {
         }
         guard recovers || number != nil else { return nil }
 
+        var owner = try query()
         if number == nil, state.read(\.numbered)?.needsCheck(of: codeDigest) == true {
             try resubmissionCheck?.requireUnambiguousQueries()
         }
 
-        var owner = query
         owner.program = codeDigest
         owner.submitted = submitted
         let result: Result<CheckpointLocation?, SparkError> = state.update { [owner] state in

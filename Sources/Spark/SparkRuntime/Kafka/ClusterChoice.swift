@@ -34,7 +34,7 @@ final class ClusterChoice: Sendable {
     private static let searchTime = Duration.seconds(8)
     private static let key = KafkaEndpoint.addressKey
 
-    private let command: SparkCluster
+    let command: SparkCluster
     private let programSettings: QueryEnvironment.ProgramSettings?
     private let state = Mutex(State())
 
@@ -118,19 +118,10 @@ final class ClusterChoice: Sendable {
         if endpoint.servers == nil, state.withLock({ !$0.clusters.isEmpty }) {
             command.warn("a source or sink without \(Self.key) uses \(command.address)")
         }
-        // 0.3.0 did not record the cluster of a URL.
-        if let checkpoint, checkpoint.isOnlyName, recorded == nil, !isDefault {
-            let isOnDefault = try? holds(command, checkpoint)
-            if isOnDefault != false, (try? holds(cluster(for: endpoint), checkpoint)) != true {
-                if isOnDefault == true {
-                    return try commandRoute(endpoints, Self.reason(staying: checkpoint))
-                }
-                command.warn(
-                    "the checkpoint \(checkpoint.name) is new on "
-                        + "\(KafkaEndpoint.display(servers)); to continue one that Millrace 0.3.0 "
-                        + "has created on \(command.address), start that cluster and pass "
-                        + "-b \(command.address)")
-            }
+        if let checkpoint, !isDefault,
+            isUnrecordedOnDefault(checkpoint, unlessOn: { try cluster(for: endpoint) }, servers)
+        {
+            return try commandRoute(endpoints, Self.reason(staying: checkpoint))
         }
         if isDefault { try noteCommandAddress(endpoint.servers) }
         let hasOptions = endpoint.servers != nil || !endpoint.security.isEmpty
@@ -306,8 +297,7 @@ final class ClusterChoice: Sendable {
         if let recorded {
             let isOnDefault = KafkaEndpoint.overlap(recorded, command.address)
             if isOnDefault, try remainsOnDefault(checkpoint) { return own }
-        } else if (try? holds(command, checkpoint)) == true {
-            // 0.3.0 did not record the cluster of a URL, and the default cluster need not exist.
+        } else if defaultCluster(holdsUnrecorded: checkpoint) == true {
             return own
         }
         return try checked(first, for: checkpoint)
@@ -329,7 +319,7 @@ final class ClusterChoice: Sendable {
     }
 
     /// - Throws: if the cluster is unavailable.
-    private func holds(_ cluster: SparkCluster, _ checkpoint: CheckpointLocation) throws -> Bool {
+    func holds(_ cluster: SparkCluster, _ checkpoint: CheckpointLocation) throws -> Bool {
         let deadline = ContinuousClock.now + Self.searchTime
         let client = TopicClient(cluster, timeout: Self.searchTime) { .now > deadline }
         return try !client.describe([checkpoint.topics.triggers]).isEmpty

@@ -1,4 +1,3 @@
-internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLEngine
@@ -8,32 +7,30 @@ internal import SparkWire
 /// The option `subscribePattern`.
 struct TopicPattern: Sendable {
     let text: String
-    /// As in Spark, it can match any part of a name.
-    private var java: JavaPattern?
-    /// The rule of versions before 0.5.0: RE2's syntax, and the whole name. It applies to their
-    /// checkpoints, and to a pattern that is not valid in Java.
-    private let wholeName: LinearRegex?
+    /// As in Spark, it can match any part of a name, unless a checkpoint pins the anchored pattern.
+    var searchesNames = true
+    private let anywhere: JavaPattern
+    private let anchored: JavaPattern
 
     init(_ text: String) throws(SparkError) {
         guard !text.isEmpty else { throw SparkError(.illegalArgument, "subscribePattern is empty") }
         self.text = text
-        wholeName = LinearRegex(text)
 
-        do { java = try JavaPattern(text) } catch {
-            guard wholeName == nil else { return }
+        do {
+            anywhere = try JavaPattern(text)
+            // The text can end inside a quotation.
+            let end = text.contains(/\\Q(?!.*\\E)/) ? #"\E"# : ""
+            anchored = try JavaPattern(#"\A(?!__)(?:\#(text)\#(end))\z"#)
+        } catch {
             throw SparkError(
                 .illegalArgument,
-                "subscribePattern '\(text)' is not a valid regular expression: \(error.message)")
+                "subscribePattern '\(text)' is not a valid regular expression in Java's syntax: "
+                    + error.message)
         }
     }
 
-    var searchesNames: Bool { java != nil }
-
-    mutating func keepWholeNames() { if wholeName != nil { java = nil } }
-
     func matches(_ topic: String) throws -> Bool {
-        if let java { return try java.occurs(in: topic) }
-        return !topic.hasPrefix("__") && wholeName?.matches(topic) == true
+        try (searchesNames ? anywhere : anchored).occurs(in: topic)
     }
 
     /// The matching topics, without Millrace's own. A query that read its checkpoint would trigger
@@ -52,7 +49,7 @@ struct TopicPattern: Sendable {
                 return false
             }
             // The pattern `orders` must not read the status of the job `orders`.
-            return wholeName?.matches(topic) == true
+            return try anchored.occurs(in: topic)
                 || !jobs.contains { JobTopics($0).includes(topic) }
         }
         return Set(selected)

@@ -22,10 +22,7 @@ extension QueryRun {
             defer { if isCommit { state.take { $0.commitStart = nil } } }
 
             let event: CommitMachine.Event
-            let keepsTimes = MySQLTimeRule.isKept(byRun: identity.runID)
-            do {
-                event = try MySQLTimeRule.keeping(keepsTimes) { try perform(effect, work) }
-            } catch {
+            do { event = try perform(effect, work) } catch {
                 event = .failed(loaded?.query?.classify(error) ?? error)
             }
 
@@ -112,7 +109,6 @@ extension QueryRun {
         log = checkpoint.storedLog
         lanes = checkpoint.lanes
         if settings.returnsToSpark { sparkReturn = try planReturn(from: checkpoint) }
-        if checkpoint.claim.hasDriverTimes == nil { MySQLTimeRule.add(run: identity.runID) }
 
         try output.context?.open(checkpoint)
         guard options.recovers || log.batchID == 0 && !log.isPlanned else {

@@ -26,8 +26,6 @@ final class QueryRun {
         }
     }
 
-    /// How long Kafka requests may fail before the query does.
-    private static let timeout = Duration.seconds(180)
     /// A trigger that its sink has accepted gets this long to commit after a stop.
     static let commitGrace = Duration.seconds(10)
     private static let flushedBacklogTime = Duration.seconds(2)
@@ -62,49 +60,32 @@ final class QueryRun {
     private var lastStartTime: Int64?
     private var lastProgressTime: Int64?
 
-    /// Plans the query and finds its checkpoint.
-    /// - Parameter known: The checkpoint that an earlier plan of the query has found.
-    init(
-        _ relation: Relation, _ querySettings: QuerySettings, _ options: StreamingQuery.Options,
-        _ environment: QueryEnvironment, _ state: Monitor<StreamingQuery.State>,
-        _ onEvent: @escaping (StreamingQuery.Event) -> Void, at known: CheckpointLocation? = nil
-    ) throws(SparkError) {
-        (self.options, self.state, self.onEvent) = (options, state, onEvent)
+    /// Plans the query, and reads its persisted static sides.
+    init(_ draft: QueryDraft, _ onEvent: @escaping (StreamingQuery.Event) -> Void)
+        throws(SparkError)
+    {
+        let (relation, querySettings, options) = draft.definition
+        let state = draft.cancellation.state
+        self.options = options
+        self.state = state
+        self.onEvent = onEvent
+        environment = draft.environment
+        settings = draft.settings
+        cancellation = draft.cancellation
+        client = draft.client
+        output = draft.output
+        location = draft.location
+        embeddedLog = draft.embedded?.log
+
         let (job, resources) = (environment.cluster.job, querySettings.resources)
         lanes = Int32(job?.lanes ?? job?.processes?.laneCount(resources) ?? resources.laneCount)
-        self.environment = environment
-        settings = try StreamingSettings(options.configuration)
-        cancellation = Cancellation(state)
-        client = TopicClient(
-            environment.cluster, timeout: Self.timeout, isCancelled: cancellation.isDue)
-        output = try TriggerOutput(
-            options.sink, of: relation, settings: querySettings, in: environment, client: client)
-        var streaming = querySettings
-        (streaming.isBounded, streaming.outputMode) = (false, querySettings.outputMode ?? .append)
-        let panel = output.dashboard?.panel
-        compiled = try CompiledQuery(
-            panel?.relation ?? relation,
-            ScanContext(
-                settings: streaming, environment: environment,
-                provenance: options.origin.map { QueryProvenance(origin: $0, relation: relation) },
-                isCancelled: cancellation.isDue),
-            panel: panel, columns: output.columns)
+        identity = QueryIdentity(id: location?.id ?? Uuid.random().standardText, name: options.name)
+
+        compiled = try draft.compiled()
+        compiled.query.warnings.forEach(environment.cluster.warn)
         sources = StreamSources(
             compiled.sources, others: compiled.streams, trigger: options.trigger, client: client)
         watches = compiled.sources.map { SourceWatch($0) { state.update { $0.isAwoken = true } } }
-
-        var location = known
-        if known == nil {
-            location = try Self.findCheckpoint(of: compiled, options, output, client: client)
-        }
-        identity = QueryIdentity(id: location?.id ?? Uuid.random().standardText, name: options.name)
-        compiled.query.warnings.forEach(environment.cluster.warn)
-        do {
-            embeddedLog = try Self.chooseClusters(
-                for: compiled, output, at: &location, client: client, in: environment
-            ) { state.update { $0.stopRequestedAt = .now - QueryRun.commitGrace } }
-        } catch { throw SparkError(running: error) }
-        self.location = location
 
         let context = ScanContext(
             settings: querySettings, environment: environment, isCancelled: cancellation.isDue)
@@ -113,18 +94,7 @@ final class QueryRun {
         ) { side in
             try options.staticSide(side) { state.read { $0.stopRequestedAt != nil } }
         }
-        do { try prepareStaticSides(of: relation) } catch { throw SparkError(running: error) }
-    }
-
-    /// A persisted side is read only now, before the checkpoint is open.
-    private func prepareStaticSides(of relation: Relation) throws {
-        var keepsTimes = false
-        if let location, relation.scannedTables.contains(where: { $0[option: "STORE"] == "mysql" }),
-            let claim = try Checkpoint.storedClaim(at: location, client: client)
-        {
-            keepsTimes = claim.hasDriverTimes == nil
-        }
-        try MySQLTimeRule.keeping(keepsTimes) { try statics.prepare() }
+        do { try statics.prepare() } catch { throw SparkError(running: error) }
     }
 
     var explanation: String { compiled.shownPlan }
@@ -139,13 +109,13 @@ final class QueryRun {
         } catch { throw abandon(after: error) }
     }
 
-    /// Closes a run that has not started, and plans another one for its checkpoint.
-    func replaced(by definition: StreamingQuery.Definition) throws(SparkError) -> QueryRun {
-        closeConnectors()
-        closeCheckpoint()
+    /// Closes the checkpoint, and stops its embedded log.
+    private func closeCheckpoint() {
+        checkpoint?.close()
+        guard let embeddedLog else { return }
 
-        let (relation, settings, options) = definition
-        return try QueryRun(relation, settings, options, environment, state, onEvent, at: location)
+        client.cluster.close()
+        embeddedLog.close()
     }
 
     /// Closes a run that could not start.
@@ -192,7 +162,6 @@ final class QueryRun {
     func closeConnectors() {
         for table in sources.others { table.source.close() }
         output.external?.close()
-        MySQLTimeRule.remove(run: identity.runID)
     }
 
     /// Runs triggers until the query ends, and closes its connections.

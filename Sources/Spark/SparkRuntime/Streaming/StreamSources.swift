@@ -69,11 +69,7 @@ final class StreamSources {
     /// Gives every source its position: the stored one, or that of its starting options.
     func open(_ log: inout TriggerLog) throws {
         log.sources = try zip(all, positions(in: log)).map { member, position in
-            if let stored = position.stored, stored.searchesNames != true,
-                stored.name.hasPrefix("SubscribePattern[")
-            {
-                try keepWholeNames(of: member)
-            }
+            if position.stored?.searchesNames == false { try anchorPattern(of: member) }
 
             let (source, client) = (member.options, member.client)
             if var stored = position.stored {
@@ -107,18 +103,18 @@ final class StreamSources {
     }
 
     /// A running query must not start to read further topics, such as its own output.
-    private func keepWholeNames(of source: KafkaSource) throws {
+    private func anchorPattern(of source: KafkaSource) throws {
         guard source.options.pattern != nil else { return }
 
         let inSpark = try source.client.snapshot(of: source.options).ends.keys
-        source.options.pattern?.keepWholeNames()
+        source.options.pattern?.searchesNames = false
 
         guard let other = try inSpark.filter({ try !source.options.includes($0) }).min() else {
             return
         }
         source.client.cluster.warn(
-            "the checkpoint is from before Millrace 0.5.0, so subscribePattern must match a whole "
-                + "name, and skips topic \(other.topic); to read it, extend the pattern with .*")
+            "the checkpoint pins that subscribePattern must match a whole name, so the query "
+                + "skips topic \(other.topic); to read it, extend the pattern with .*")
     }
 
     /// Opens the sources other than Kafka. Each continues its stored position.

@@ -102,6 +102,10 @@ package final class StreamingQuery: Sendable {
     }
 
     package typealias Definition = (relation: Relation, settings: QuerySettings, options: Options)
+    /// Gets the pinned settings and the ANSI mode of the query's checkpoint, and defines the query
+    /// with them. It returns nil if they change nothing.
+    package typealias Redefinition = ([String: String], _ isANSI: Bool) throws(SparkError) ->
+        Definition?
 
     /// A listener event, as the JSON that the client parses.
     package enum Event: Sendable {
@@ -169,11 +173,10 @@ package final class StreamingQuery: Sendable {
     }
 
     /// Plans the query, opens its checkpoint, fixes its starting offsets and starts its thread.
-    /// - Parameters:
-    ///   - inMode: Set if the checkpoint decides the ANSI mode. Plans the query in another.
-    ///   - onEvent: Gets `started` before this returns, and the others on the query's thread.
+    /// - Parameter onEvent: Gets `started` before this returns, and the others on the query's
+    ///   thread.
     package static func start(
-        _ definition: Definition, inMode: ((_ isANSI: Bool) throws(SparkError) -> Definition)?,
+        _ definition: Definition, redefine: Redefinition,
         in environment: QueryEnvironment, onEvent: @escaping @Sendable (Event) -> Void
     ) throws(SparkError) -> StreamingQuery {
         let (state, submitted) = (Monitor(State()), environment.cluster.job)
@@ -184,24 +187,15 @@ package final class StreamingQuery: Sendable {
         }
         // The query's thread takes the run over, and this one does not use it afterwards.
         nonisolated(unsafe) var run: QueryRun?
-        var (relation, settings, options) = definition
-        var prepared = try QueryRun(relation, settings, options, environment, state, onEvent)
-        let job = prepared.location?.topics.job
-        if let job { try replaceActiveRun(of: job, prepared.settings, environment.cluster) }
-
-        let needsClaim = inMode != nil || prepared.compiled.query.dependsOnRelease
-        if needsClaim, let claim = try prepared.storedClaim() {
-            if let inMode, claim.isANSI ?? true != settings.isANSI {
-                do { (relation, settings, options) = try inMode(!settings.isANSI) } catch {
-                    throw prepared.abandon(after: error)
-                }
-                prepared = try prepared.replaced(by: (relation, settings, options))
-            }
-            if claim.isReleased != false, prepared.compiled.query.dependsOnRelease {
-                settings.streamPlanning.hasReleasedCheckpoint = true
-                prepared = try prepared.replaced(by: (relation, settings, options))
-            }
-        }
+        var draft = try QueryDraft(definition, environment, state)
+        let job = draft.location?.topics.job
+        let prepared: QueryRun
+        do throws(SparkError) {
+            if let job { try replaceActiveRun(of: job, draft.settings, environment.cluster) }
+            draft = try draft.pinned(by: redefine)
+            prepared = try QueryRun(draft, onEvent)
+        } catch { throw draft.abandon(after: error) }
+        let options = prepared.options
 
         if let report { submitted?.add(report, of: prepared, cluster: environment.cluster) }
         let isCheck = submitted?.isCheck == true

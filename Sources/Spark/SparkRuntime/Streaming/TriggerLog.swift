@@ -9,7 +9,7 @@ struct SourceLog: Codable, Equatable, Sendable {
     var name: String
     /// The id of the cluster that the offsets belong to; nil for that of the checkpoint.
     var cluster: String?
-    /// As in `TopicPattern`. Nil without a pattern, and in versions before 0.5.0.
+    /// Pins `TopicPattern.searchesNames`. Nil without a pattern.
     var searchesNames: Bool?
     private var committed: Stored = [:]
     private var planned: Stored?

@@ -11,10 +11,6 @@ extension QueryRun {
         of text: String, by query: CompiledQuery, _ options: StreamingQuery.Options,
         _ output: TriggerOutput
     ) throws(SparkError) {
-        guard let path = try CheckpointLocation.localPath(text),
-            access("\(path)/\(CheckpointFile.fileName)", F_OK) != 0
-        else { return }
-
         do {
             guard let found = try sparkCheckpoint(at: text, options) else { return }
             _ = try SparkTakeover(found, by: query, output: output, choices(in: options))

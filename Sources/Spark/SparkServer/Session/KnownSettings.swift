@@ -45,7 +45,7 @@ enum KnownSettings {
         "spark.connect.session.planCompression.defaultAlgorithm": "NONE",
         SessionConfig.timeParserKey: "CORRECTED", SessionConfig.base64Key: "true",
         SessionConfig.kafkaServersKey: "auto", SessionConfig.standbysKey: "0",
-        SessionConfig.exactFunctionsKey: "false", "spark.sql.adaptive.enabled": "true",
+        "spark.sql.adaptive.enabled": "true",
         "spark.sql.autoBroadcastJoinThreshold": "10485760b",
         "spark.sql.caseSensitive": "false",
         "spark.sql.catalogImplementation": "in-memory",

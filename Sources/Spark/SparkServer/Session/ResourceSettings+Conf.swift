@@ -18,8 +18,8 @@ extension ResourceSettings {
                     (Self.allCases.map(\.rawValue) + [
                         SessionConfig.standbysKey, SessionConfig.kafkaServersKey,
                         SessionConfig.statePackagesKey, SessionConfig.intervalKey,
-                        SessionConfig.timeAheadKey, SessionConfig.exactFunctionsKey,
-                    ])
+                        SessionConfig.timeAheadKey,
+                    ] + PinnedSetting.allCases.map(\.rawValue))
                     .joined(separator: ", ")
                 throw SparkError(.illegalArgument, "unknown setting \(name); use one of \(known)")
             }

@@ -169,6 +169,13 @@ final class RequestScope: Sendable {
     let isCancelled: @Sendable () -> Bool
     private let leases = Mutex<[RowLease]>([])
     private let latestOrigin = Mutex<PlanOrigin?>(nil)
+    private let pins = Mutex<[String: String]?>(nil)
+
+    /// The settings of the checkpoint that the request works for.
+    var pinned: [String: String]? {
+        get { pins.withLock { $0 } }
+        set { pins.withLock { $0 = newValue } }
+    }
 
     /// The latest analysis of the request, from which its queries come; nil unless it was recorded.
     var origin: PlanOrigin? {
@@ -191,11 +198,7 @@ final class RequestScope: Sendable {
     }
 
     func run<Value>(_ body: () throws(SparkError) -> Value) throws(SparkError) -> Value {
-        let keepsTimes = function.map { MySQLTimeRule.isKept(byRun: $0.runID) }
-        let result = MySQLTimeRule.keeping(keepsTimes ?? MySQLTimeRule.isKept) {
-            Self.$current.withValue(self) { Result(catching: body) }
-        }
-        return try result.get()
+        try Self.$current.withValue(self) { Result(catching: body) }.get()
     }
 
     /// Keeps rows until the current request ends, and returns their id.

@@ -21,15 +21,21 @@ struct SessionConfig: Sendable {
     /// Only Python reads it.
     static let statePackagesKey = "spark.millrace.statePackages"
     static let base64Key = "spark.sql.chunkBase64String.enabled"
-    static let exactFunctionsKey = "spark.millrace.exactFunctions"
+    /// The upgrade step of each removed setting.
+    private static let removed = [
+        "spark.millrace.exactFunctions":
+            "functions always give Spark's values; remove the setting, and for the type DOUBLE, "
+            + "cast the result of regr_avgx or regr_avgy"
+    ]
 
     /// The settings that were set explicitly.
     private(set) var values: [String: String]
 
-    /// Whether a package of Spark 2 or 3 selects defaults. It does not in a job that 0.3.0
-    /// has submitted.
-    var followsPackages = true
-    /// The defaults that such a package or a checkpoint has selected.
+    /// The defaults that a job's bundle or a query's checkpoint has pinned.
+    var pinned: [String: String] = [:]
+    /// See `ProgramBundle.ignoredSettings`.
+    var ignored: Set<String> = []
+    /// The defaults that a package of Spark 2 or 3, or a checkpoint instead of it, has selected.
     private var implied: [String: String] = [:]
     /// Lines for standard error.
     private var messages: [String] = []
@@ -45,29 +51,34 @@ struct SessionConfig: Sendable {
     /// What an executor needs to arrive at the same `querySettings`.
     var recorded: [String: String] {
         var all = chosen
-        all[Self.ansiKey] = values[Self.ansiKey]
+        all[Self.ansiKey] = valuesAndPins[Self.ansiKey]
         all[Self.packageKey] = implied[Self.ansiKey]
         all[Self.timeZoneKey] = self[Self.timeZoneKey]
         return all
     }
 
-    /// The settings that the program has set or implied.
-    var chosen: [String: String] { values.merging(implied) { own, _ in own } }
+    /// The settings that are set or pinned.
+    var valuesAndPins: [String: String] { values.merging(pinned) { own, _ in own } }
+
+    /// The settings that are set, pinned or implied.
+    var chosen: [String: String] { valuesAndPins.merging(implied) { own, _ in own } }
 
     subscript(key: String) -> String? {
-        values[key] ?? implied[key] ?? KnownSettings.defaultValue(of: key)
+        values[key] ?? pinned[key] ?? implied[key] ?? KnownSettings.defaultValue(of: key)
+            ?? PinnedSetting.defaults[key]
             ?? ResourceSettings.Key(rawValue: key).map(resources.text)
     }
 
     /// The ANSI mode, if it comes from a package and not from a setting.
     var impliedANSI: Bool? {
-        values[Self.ansiKey] == nil ? implied[Self.ansiKey].flatMap { Bool($0) } : nil
+        guard values[Self.ansiKey] == nil, pinned[Self.ansiKey] == nil else { return nil }
+        return implied[Self.ansiKey].flatMap { Bool($0) }
     }
 
     /// Replaces the default of a package with the mode of a checkpoint.
     mutating func keepANSI(_ isANSI: Bool) {
         implied[Self.ansiKey] = String(isANSI)
-        // Such a checkpoint can be of 0.3.0, whose plan must not change.
+        // No package had an effect on that checkpoint.
         if isANSI { implied[Self.timeParserKey] = nil }
         messages.append(
             "millrace: note: the checkpoint keeps \(Self.ansiKey)=\(isANSI); set it to change the "
@@ -96,7 +107,7 @@ struct SessionConfig: Sendable {
         settings.isCaseSensitive = self["spark.sql.caseSensitive"]?.lowercased() == "true"
         settings.usesLegacyTimeParser = self[Self.timeParserKey]?.lowercased() == "legacy"
         settings.chunksBase64 = self[Self.base64Key]?.lowercased() != "false"
-        settings.hasExactFunctions = self[Self.exactFunctionsKey]?.lowercased() == "true"
+        for key in PinnedSetting.defaults.keys { settings.pinned[key] = self[key]?.lowercased() }
         settings.usesProgramServers = self[Self.kafkaServersKey]?.lowercased() == "program"
         // `check` has accepted the value.
         settings.eventTimeAhead = self[Self.timeAheadKey].flatMap {
@@ -108,10 +119,13 @@ struct SessionConfig: Sendable {
     }
 
     mutating func set(_ key: String, to value: String) throws(SparkError) {
+        guard !ignored.contains(key) else {
+            return messages.append("millrace: warning: \(key) has been removed, and is ignored")
+        }
+
         try Self.check(key, value)
         values[key] = value
-        if followsPackages, implied.isEmpty,
-            ["spark.jars.packages", "spark.jars"].contains(key),
+        if implied.isEmpty, ["spark.jars.packages", "spark.jars"].contains(key),
             let package = Self.packageBeforeSpark4(in: value)
         {
             let isOfSpark2 = package.contains(
@@ -153,7 +167,9 @@ struct SessionConfig: Sendable {
                     + advice)
         }
         let word = value.lowercased()
-        if let required = KnownSettings.fixed[key] {
+        if let step = removed[key] {
+            throw SparkError(.illegalArgument, "\(key) has been removed: \(step)")
+        } else if let required = KnownSettings.fixed[key] {
             guard word != required.lowercased() else { return }
             throw .unsupported("\(key)=\(value)", instead: "remove it or set it to \(required)")
         } else if key == timeParserKey {
@@ -171,14 +187,11 @@ struct SessionConfig: Sendable {
             throw invalid("OUT_OF_RANGE", "use auto, or milliseconds from 0 to 60000")
         } else if key == timeAheadKey {
             _ = try milliseconds(in: value, for: key)
-        } else if [
-            StreamingSettings.renamedInputsKey, StreamingSettings.returnKey, exactFunctionsKey,
-        ]
-        .contains(key) {
+        } else if [StreamingSettings.renamedInputsKey, StreamingSettings.returnKey].contains(key) {
             guard Bool(word) != nil else { throw invalid("TYPE_MISMATCH", "use true or false") }
-        } else if key == MySQLTimeRule.key {
-            guard word != "driver", word != "instant" else { return }
-            throw invalid("OUT_OF_RANGE", "use driver or instant")
+        } else if let valid = PinnedSetting(rawValue: key)?.validValues {
+            guard !valid.contains(word) else { return }
+            throw invalid("OUT_OF_RANGE", "use \(valid.joined(separator: " or "))")
         } else if key == kafkaServersKey {
             guard word != "auto", word != "program" else { return }
             throw invalid("OUT_OF_RANGE", "use auto or program")

@@ -48,8 +48,14 @@ final class SessionData: FrameEnvironment, Sendable {
 
     /// The settings of the session that the current request uses.
     var config: SessionConfig {
-        let id = function?.copyID
-        return configs.withLock { all in id.flatMap { all.copies[$0] } ?? all.program }
+        let (function, pinned) = (function, RequestScope.current?.pinned)
+        return configs.withLock { all in
+            var config = function?.copyID.flatMap { all.copies[$0] } ?? all.program
+            // A function has the pins of its query, also where it uses the program's session.
+            let own = pinned ?? function.flatMap { all.copies[$0.runID]?.pinned }
+            if let own { config.pinned.merge(own) { $1 } }
+            return config
+        }
     }
 
     /// Changes those settings, and prints the messages about them.

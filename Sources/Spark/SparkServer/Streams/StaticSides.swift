@@ -8,6 +8,8 @@ final class StaticSides: Sendable {
     private let data: SessionData
     /// The program can drop a view that the query reads.
     private let leases: [RowLease]
+    /// The settings of the query's checkpoint.
+    private let pinned = RequestScope.current?.pinned
     /// Hold the rows of the latest result for each side.
     private let scopes = Mutex<[Relation: RequestScope]>([:])
 
@@ -20,6 +22,7 @@ final class StaticSides: Sendable {
         _ side: Relation, isCancelled: @escaping @Sendable () -> Bool
     ) throws(SparkError) -> Relation {
         let scope = RequestScope(isCancelled: isCancelled)
+        scope.pinned = pinned
         defer { scopes.withLock { $0[side] = scope } }
         return try scope.run { () throws(SparkError) in try data.executable(side) }
     }

@@ -167,14 +167,16 @@ struct StreamWriter {
     ) throws(SparkError) -> StreamingQuery {
         let table = MemoryTable()
         var writer = self
-        func inMode(isANSI: Bool) throws(SparkError) -> StreamingQuery.Definition {
-            try session.data.configure { $0.keepANSI(isANSI) }
+        func redefine(_ pinned: [String: String], isANSI: Bool) throws(SparkError)
+            -> StreamingQuery.Definition?
+        {
+            guard try session.apply(pinned, isANSI: isANSI) else { return nil }
             writer.frame = try session.frame(of: try message.child(.input))
             return try writer.definition(table: table)
         }
         let query = try StreamingQuery.start(
-            try definition(table: table), inMode: session.data.impliedANSI == nil ? nil : inMode,
-            in: session.server.queries, onEvent: onEvent)
+            try definition(table: table), redefine: redefine, in: session.server.queries,
+            onEvent: onEvent)
         // The complete mode drops no late rows.
         if mode != .complete { frame.warnings.forEach(Console.warn) }
         if format == .memory, let name {
@@ -260,7 +262,8 @@ struct StreamWriter {
             call.add("PARTITION", message.strings(.partitioningColumnNames))
             call["MODE"] = mode.rawValue
             let format = PythonFormat(
-                call, schema: frame.schema, isStream: true, in: session.server.queries)
+                call.pinned(by: settings), schema: frame.schema, isStream: true,
+                in: session.server.queries)
             return .external(format.sink)
         case .noop: return .noop
         case .console: return try console(settings: settings)

@@ -43,7 +43,7 @@ extension SessionData {
             call["SETTING \(pushdown)"] = config.values[pushdown]
         } else if let store = try DataSourceCall.store(of: format, options: options) {
             call["STORE"] = store.rawValue
-            call.add(settings: config.values, timeZone: settings.timeZone)
+            call.add(settings: config.valuesAndPins, timeZone: settings.timeZone)
         } else {
             return nil
         }

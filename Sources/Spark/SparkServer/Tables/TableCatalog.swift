@@ -65,7 +65,7 @@ final class TableCatalog: Sendable {
             "REMOTE": server.remote, "STATE": known ?? "",
             "SESSION": sessionID + (scope?.function?.copyID.map { "/" + $0 } ?? ""),
         ])
-        call.add(settings: data.config.values, timeZone: data.settings.timeZone)
+        call.add(settings: data.config.valuesAndPins, timeZone: data.settings.timeZone)
         call.add("VIEW", views)
         call["FUNCTION"] = scope?.function?.runID
         call["CHECK"] = server.options.job?.isCheck == true ? "" : nil

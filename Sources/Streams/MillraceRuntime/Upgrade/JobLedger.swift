@@ -1,8 +1,8 @@
 package import MillraceBase
-internal import MillraceClient
+package import MillraceClient
 package import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceStreamCore
+package import MillraceStreamCore
 
 /// Follows the claims and events in a job's status topic, and appends to them.
 actor JobLedger {
@@ -213,5 +213,14 @@ extension Admin {
             guard code != .none, code != .unknownTopicOrPartition else { continue }
             throw .refused(code, "cannot delete topic \(answer.name ?? "")")
         }
+    }
+}
+
+extension JobClaim {
+    /// Reads the claim that holds from a job's status topic, which must exist.
+    package static func stored(
+        of job: String, _ client: ClientSettings, _ admin: Admin
+    ) async throws(ClientError) -> JobClaim? {
+        try await JobLedger.following(job, client, admin) { await $0.history.claim }
     }
 }

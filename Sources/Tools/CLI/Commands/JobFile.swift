@@ -28,9 +28,11 @@ struct JobFile {
 
     /// - Parameters:
     ///   - arguments: The job's arguments. Those of a SQL script are checked.
+    ///   - name: The job's name, if the command has one.
     ///   - previous: The path of the bundle that supplies what the flags leave out.
     init(
-        _ path: String, _ invocation: Invocation, arguments: [String] = [], previous: String? = nil
+        _ path: String, _ invocation: Invocation, arguments: [String] = [], name: String? = nil,
+        previous: String? = nil
     ) throws(CLIError) {
         let file = path.split(separator: "/").last.map(String.init) ?? ""
         let failure = "\(path) was not submitted"
@@ -81,15 +83,16 @@ struct JobFile {
             }
             return
         }
-        let options = try dependencies + keeping([]) + invocation.prepareSQLProgram()
+        let job = name.map { ["--job", $0] } ?? []
+        let options = try job + dependencies + keeping([]) + invocation.prepareSQLProgram()
         // The first line is the script's `pipeline.name`.
         var output = try SQLProgram.output(
             of: ["job-bundle", path] + options + ["--"] + arguments, failure: failure)
-        let name = Array(output.prefix { $0 != UInt8(ascii: "\n") })
-        output.removeFirst(min(name.count + 1, output.count))
+        let declared = Array(output.prefix { $0 != UInt8(ascii: "\n") })
+        output.removeFirst(min(declared.count + 1, output.count))
         executable = Executable(bundle: output, hasDependencies: !dependencies.isEmpty)
         defaultName =
-            name.isEmpty ? String(file.dropLast(4)) : String(decoding: name, as: UTF8.self)
+            declared.isEmpty ? String(file.dropLast(4)) : String(decoding: declared, as: UTF8.self)
     }
 
     /// The job's arguments with the schema registry. Only the flag overrides one that they name.

@@ -101,7 +101,8 @@ enum JobPoolCommand {
         do throws(PoolError) { try JobRecord.refusePasswords(in: arguments) } catch {
             throw CLIError(error.description)
         }
-        let file = try JobFile(path, invocation, arguments: arguments)
+        let file = try JobFile(
+            path, invocation, arguments: arguments, name: invocation.text("name"))
         let record = file.record(
             name: invocation.text("name") ?? file.defaultName, arguments: arguments,
             processes: invocation.integer("processes") ?? 1, worker: invocation.text("on"))

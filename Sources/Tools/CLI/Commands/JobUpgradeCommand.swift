@@ -85,7 +85,8 @@ enum JobUpgradeCommand {
         let signs = keepsParts ? try change.maySign(partsOf: change.current) : true
 
         let bundle = try change.currentBundle()
-        let file = try JobFile(invocation.argument(1) ?? "", invocation, previous: bundle)
+        let file = try JobFile(
+            invocation.argument(1) ?? "", invocation, name: change.current.name, previous: bundle)
         let version = file.record(
             name: change.current.name, arguments: arguments, processes: 0, worker: worker)
         return try change.run(to: version, file.executable, signs: signs)

@@ -8,7 +8,6 @@ import { shellCommand } from "./shell.js";
 import { card, emptyState, facts } from "./widgets.js";
 
 const KINDS = { pyspark: "PySpark", sql: "SQL", swift: "Swift" };
-const INTERNAL_SETTING = "spark.submit.followsPackages";
 /** Matches comments and quoted text too, so that a SET inside them is skipped. */
 const SET_STATEMENT =
   /--.*|\/\*[^]*?\*\/|'[^']*'|`[^`]*`|\bSET\s+('[^']*'|[\w.-]+)\s*=\s*('(?:[^']|'')*'|[^;\s]+)/gi;
@@ -40,8 +39,7 @@ function submitted(job) {
   if (!job.script) return missingScript(job);
 
   const { text, settings } = job.script;
-  const given = Object.entries(settings).filter(([name]) => name !== INTERNAL_SETTING);
-  const entries = job.kind === "sql" ? scriptSettings(text) : given;
+  const entries = job.kind === "sql" ? scriptSettings(text) : Object.entries(settings);
   return entries.length > 0 ? list(coded(entries)) : emptyState("The job uses the defaults");
 }
 

@@ -85,13 +85,9 @@ class Actions:
         return array
 
     def unformatted(self, array: pyarrow.Array) -> pyarrow.Array:
-        """A query from before 0.5.0 must find its documents in the indexes that it has created."""
-        if types.is_date(array.type):
-            if "checkpoint.timeRule" not in self.context.settings:
-                return texts.plain(array)
-            warn("a date in an index name stays in Unix milliseconds, because the query's checkpoint is older than Millrace "
-                 "0.5.0; to choose the form, write {COLUMN|epoch_millis} or {COLUMN|yyyy-MM-dd}")
-
+        keeps_millis = self.context.settings.get("spark.millrace.elasticsearch.indexDates", "iso").lower() == "epoch_millis"
+        if types.is_date(array.type) and not keeps_millis:
+            return texts.plain(array)
         return texts.plain(self.prepare(array))
 
     def formatted(self, array: Any, pattern: str) -> Any:

@@ -54,12 +54,7 @@ class Address:
 
     def read_times(self, options: Options, context: Context) -> None:
         """With the rule `driver`, DATETIME and TIMESTAMP are local times in `zone`. With `instant`, only DATETIME is."""
-        chosen = context.settings.get("spark.millrace.mysql.timeRule")
-        kept = context.settings.get("checkpoint.timeRule")
-        if kept and not chosen and "timeRule" not in options:
-            warn("a query keeps the MySQL time rule of its checkpoint, which is older than Millrace 0.5.0; to apply that rule "
-                 "outside the query too, set spark.millrace.mysql.timeRule to instant")
-        default = chosen or kept or ("instant" if context.is_sql else "driver")
+        default = context.settings.get("spark.millrace.mysql.timeRule", "instant" if context.is_sql else "driver").lower()
         self.keeps_instants = options.choice("timeRule", ["driver", "instant"], default) == "instant"
 
         name = options.text("connectionTimeZone", "serverTimezone") or "LOCAL"

@@ -51,8 +51,8 @@ struct AvroLayout: Sendable {
             + record.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
         do throws(ScriptError) {
             for name in names { try SparkAvroSchema.check(name: name) }
-            let style = SparkAvroSchema.Style.file(recordName: names.joined(separator: "."))
-            return try SparkAvroSchema.text(of: type, style: style) { path in
+            let recordName = names.joined(separator: ".")
+            return try SparkAvroSchema.text(of: type, named: recordName) { path in
                 path.reduce(flags) { $0[child: $1] }.isNullable
             }
         } catch { throw SparkError(.analysis, error.message) }

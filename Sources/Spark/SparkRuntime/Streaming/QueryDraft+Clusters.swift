@@ -1,16 +1,16 @@
+internal import Glibc
 internal import MillraceBase
+internal import MillraceStreamCore
 internal import SQLEngine
 internal import SQLValues
 internal import SparkWire
 
 // Where a query keeps its checkpoint, and where its topics are.
-extension QueryRun {
-    /// - Parameter client: Has the command's cluster.
-    static func findCheckpoint(
-        of compiled: CompiledQuery, _ options: StreamingQuery.Options, _ output: TriggerOutput,
-        client: TopicClient
-    ) throws(SparkError) -> CheckpointLocation? {
-        let cluster = client.cluster
+extension QueryDraft {
+    /// A query that has no pins to read is planned first, so that a refused one creates no file and
+    /// needs no cluster.
+    func findCheckpoint() throws(SparkError) -> CheckpointLocation? {
+        let (cluster, options) = (client.cluster, definition.options)
 
         // Without a name, Spark picks a random directory, which no later run finds. Only a file
         // sink requires one. In a job, an unnamed query has a checkpoint anyway.
@@ -27,57 +27,60 @@ extension QueryRun {
         if let job = cluster.job {
             return try job.location(
                 text, isDefault: options.checkpointLocation == nil, recovers: options.recovers,
-                query: QueryOwner(compiled, options, sink: output.description), client: client)
+                client: client
+            ) { () throws(SparkError) in
+                QueryOwner(try compiled(), options, sink: output.description)
+            }
         }
-        guard let text else { return nil }
+        guard let text else {
+            _ = try compiled()
+            return nil
+        }
 
-        try checkTakeover(of: text, by: compiled, options, output)
+        if let path = try CheckpointLocation.localPath(text),
+            access("\(path)/\(CheckpointFile.fileName)", F_OK) != 0
+        {
+            try QueryRun.checkTakeover(of: text, by: try compiled(), options, output)
+        }
         return try CheckpointLocation(text, name: cluster.name)
     }
 
-    /// Gives each client of a query its cluster.
-    /// - Parameter client: That of the checkpoint.
-    /// - Returns: the embedded log, if the checkpoint has one. It starts at its first use.
-    static func chooseClusters(
-        for compiled: CompiledQuery, _ output: TriggerOutput,
-        at location: inout CheckpointLocation?,
-        client: TopicClient, in environment: QueryEnvironment,
-        onFailure: @escaping @Sendable () -> Void
-    ) throws -> EmbeddedLog? {
+    /// Gives each client of the query its cluster.
+    func chooseClusters() throws {
         let clusters = environment.clusters
-        let usesTopics = !compiled.sources.isEmpty || output.kafka != nil
+        let usesTopics = !kafka.all.isEmpty || output.kafka != nil
         if location?.isNewDirectory == true, !usesTopics, !clusters.isCommandNamed {
             location?.isEmbedded = true
         }
 
         client.route = try clusters.route(
-            compiled.sources, sink: output.sharedSink, settings: compiled.query.settings,
+            kafka.all, sink: output.sharedSink, settings: definition.settings,
             checkpoint: location?.isEmbedded == true ? nil : location)
-        guard let location else { return nil }
+        guard let location else { return }
 
         guard location.isEmbedded else {
-            client.route.purpose = usesTopics ? nil : purpose(ofClusterFor: location)
+            client.route.purpose = usesTopics ? nil : Self.purpose(ofClusterFor: location)
             try output.kafka?.join(checkpointOf: client)
-            return nil
+            return
         }
 
-        try checkSink(output, ofEmbedded: location, compiled.query.settings)
-        let log = EmbeddedLog(in: location, onFailure: onFailure)
+        try Self.checkSink(output, ofEmbedded: location, definition.settings)
+        let own = embedded ?? embeddedLog(in: location)
+        embedded = own
+        client.route = .init(cluster: own.cluster, replacedServers: client.route.replacedServers)
+    }
+
+    private func embeddedLog(
+        in location: CheckpointLocation
+    ) -> (log: EmbeddedLog, cluster: SparkCluster) {
+        let log = EmbeddedLog(in: location) { [state = cancellation.state] in
+            state.update { $0.stopRequestedAt = .now - QueryRun.commitGrace }
+        }
         let cluster = SparkCluster(
             name: environment.cluster.name, address: location.name, settings: { try log.start() },
             warn: { [command = environment.cluster] in command.warn($0) })
         cluster.hasResponded = true
-        client.route = .init(cluster: cluster, replacedServers: client.route.replacedServers)
-        return log
-    }
-
-    /// Closes the checkpoint, and stops its embedded log.
-    func closeCheckpoint() {
-        checkpoint?.close()
-        guard let embeddedLog else { return }
-
-        client.cluster.close()
-        embeddedLog.close()
+        return (log, cluster)
     }
 
     private static func purpose(ofClusterFor location: CheckpointLocation) -> String? {
