@@ -150,12 +150,13 @@ def joins(runs):
 
 def pandas_state(runs):
     def total(rows):
-        return [len(rows), [group[0].id for group in grouped(rows, lambda row: min(row.id // 40, 2)).values()]]
+        return [len(rows), [group[0].id for group in grouped(rows, lambda row: row.id // 40 if row.id < 1000 else 2).values()]]
 
     return {"pandas": updates(runs, operator.attrgetter("k"), total),
             "pandas-event-time": [[minute, len(rows)] for minute, rows in grouped(read(runs), lambda row: row.t // 60).items()
                                   if minute * 60 + 60 < watermark(runs)],
-            "pandas-processing-time": [[str(run), 40] for run in runs[:-1]]}
+            "pandas-processing-time": [[str(part), len(rows)] for part, rows
+                                       in grouped(read(runs[:-1], with_late=True), lambda row: row.id // 40).items()]}
 
 
 def features(row):

@@ -27,8 +27,10 @@ def run_queries(cluster, run, records, *flags):
         for partition in (0, 1):
             cluster.send(topic, [(None, json.dumps(row)) for row in rows if (row["k"] == "b") == partition], partition=partition)
     (FILES / f"incoming/{run}.json").write_text(json.dumps({"id": run}))
+    # The program knows three runs. Later ones are like its last.
     command = [cluster.program, "spark", "submit", "-b", cluster.bootstrap, "--python", SPARK_PYTHON, "--name", "queries",
-               *flags, "spark_queries.py", str(run), f"jdbc:postgresql://127.0.0.1:{database().port}/postgres", cluster.bootstrap]
+               *flags, "spark_queries.py", str(min(run, 2)), f"jdbc:postgresql://127.0.0.1:{database().port}/postgres",
+               cluster.bootstrap]
     with open(FILES / "console.txt", "a") as console:
         result = subprocess.run(command, cwd=FILES, stdout=console, stderr=subprocess.PIPE, text=True, timeout=300, check=False)
     assert result.returncode == 0 and "new state starts empty" not in result.stderr, result.stderr

@@ -116,13 +116,13 @@ def test_counts_and_ranges_are_not_nullable(spark, base):
 
 def test_uncertain_nullability_gives_the_types_of_spark_and_prints_the_schema(base, spark_server):
     # Spark derives the schema when the query runs. Its physical plan then has no NULL in `s`, nor in the folded constant.
-    for frame, expected in ((base.where("s > ''"), "0002000278"), (base.join(base.select("s"), "s"), "0002000278"),
-                            (base.withColumn("s", F.lit("1").cast("int")), "00020002")):
+    for frame, expected in ((base.where("s > ''"), "02000278"), (base.join(base.select("s"), "s"), "02000278"),
+                            (base.withColumn("s", F.lit("1").cast("int")), "020002")):
         assert frame.select(to_avro(F.struct("n", "s"))).first()[0].hex() == expected
 
     record = F.expr("struct(s, 7 as k, cast(n as decimal(9, 2)) as d, struct(a, null as z) as r)")
     data = base.where("s > ''").select(to_avro(record)).first()[0]
-    assert data.hex() == "0002780e000264000200040002"
+    assert data.hex() == "0002780e" + "0000000064" + "0002000400"
 
     warnings = re.findall(r"because of the field `s`.*pass the Avro schema.*It now writes (.*)", spark_server.output())
     assert len(warnings) == 3

@@ -1,5 +1,4 @@
 internal import SQLLanguage
-internal import SQLRuntime
 internal import SparkWire
 
 extension Session {
@@ -15,7 +14,9 @@ extension Session {
         let kept = after.pinned.filter { before.pinned[$0.key] != $0.value }.map { "\($0)=\($1)" }
         if !kept.isEmpty {
             let list = kept.sorted().joined(separator: ", ")
-            Console.note("millrace: note: the checkpoint keeps \(list); set a value to change it")
+            server.announce([
+                "millrace: note: a checkpoint keeps \(list); set a value to change it"
+            ])
         }
         return after != before
     }

@@ -8,7 +8,7 @@ from typing import Any
 import pyarrow
 from pyarrow import compute, types
 
-from _millrace.stores.base import Context, warn
+from _millrace.stores.base import Context
 from _millrace.stores.elasticsearch import dates
 from _millrace.stores.elasticsearch.settings import FieldFilter, Settings
 from _millrace.stores.errors import StoreError

@@ -5,7 +5,7 @@ import datetime
 import re
 import urllib.parse
 
-from _millrace.stores.base import Context, Options, warn
+from _millrace.stores.base import Context, Options
 from _millrace.stores.errors import StoreError
 from _millrace.stores.servers.network import TLS
 from _millrace.stores.servers.zones import machine_zone, time_zone
