@@ -92,12 +92,12 @@ def test_the_source_tree_runs_as_a_module(tmp_path):
     assert start("unknown") == (1, f"usage: python -m _millrace {'|'.join(ROLES)} [ARGUMENT...]\n")
 
 
-def test_a_program_gets_its_arguments_and_the_released_imports_and_sees_only_its_own_frames(tmp_path):
+def test_a_program_gets_its_arguments_and_the_classic_imports_and_sees_only_its_own_frames(tmp_path):
     (tmp_path / "app.py").write_text(
-        "import pickle, sys, findspark, millrace_classic, pyspark.mllib.tree, pyspark.streaming\n"
+        "import pickle, sys, findspark, pyspark.mllib.tree, pyspark.streaming\n"
         "from pyspark import SparkConf, SparkContext, SparkFiles\n"
         "from pyspark.broadcast import Broadcast\n"
-        "assert millrace_classic.SparkContext is SparkContext is pyspark.context.SparkContext\n"
+        "assert SparkContext is pyspark.context.SparkContext\n"
         "assert b'pyspark.broadcast' in pickle.dumps(Broadcast(1))\n"
         "print(__name__, sys.argv, SparkConf().get('my.key'), flush=True)\n"
         "pyspark.mllib.tree.RandomForest()\n")

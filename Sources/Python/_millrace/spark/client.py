@@ -9,13 +9,14 @@ import shlex
 import sys
 import types
 
-from _millrace import tracebacks
+from _millrace import libraries, tracebacks
 from _millrace.jobs.errors import WORKER_FIX, is_on_worker
 from _millrace.spark import shared
 from _millrace.spark.installation import Installation
 from _millrace.spark.link import SetupError
 
 INSTALL = f"{shlex.quote(sys.executable)} -m pip install"
+CLIENT = libraries.requirement("pyspark-client")
 
 
 def buffer_lines() -> None:
@@ -41,7 +42,7 @@ def client_error(problem: str, local_fix: str) -> SetupError:
 def find_client() -> Installation:
     if (spec := importlib.util.find_spec("pyspark")) is None or spec.origin is None:
         raise client_error("has no PySpark client",
-                           f"install it with `{INSTALL} pyspark-client`, or select another interpreter with --python")
+                           f"install it with `{INSTALL} {CLIENT}`, or select another interpreter with --python")
     return Installation(spec.origin)
 
 
@@ -53,15 +54,17 @@ def import_client() -> None:
 
 def import_client_modules() -> None:
     os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
+    version = "4.*"
     try:
         version = importlib.import_module("pyspark").__version__
-        if not version.startswith("4."):
-            raise client_error(f"has PySpark {version}, but Millrace requires version 4",
-                               f"run `{INSTALL} 'pyspark-client==4.*'` in a new virtual environment, and select it with --python")
+        newest = libraries.TESTED["pyspark-client"]
+        if not (4, 0) <= libraries.minor_version(version) <= newest:
+            raise client_error(f"has PySpark {version}, but Millrace requires version 4.0 to {newest[0]}.{newest[1]}",
+                               f"run `{INSTALL} {CLIENT}` in a new virtual environment, and select it with --python")
         importlib.import_module("pyspark.sql.connect.session")
     except ImportError as error:
         raise client_error(f"cannot load PySpark's Spark Connect client: {error}",
-                           f"install its dependencies with `{INSTALL} 'pyspark[connect]==4.*'`") from None
+                           f"install its dependencies with `{INSTALL} 'pyspark[connect]=={version}'`") from None
 
 
 def load() -> None:

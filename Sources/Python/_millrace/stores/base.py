@@ -14,7 +14,8 @@ from typing import Any, NamedTuple
 
 from pyspark.sql.datasource import CaseInsensitiveDict, DataSource
 
-from _millrace.stores.errors import StoreError, missing_library
+from _millrace import libraries
+from _millrace.stores.errors import StoreError, missing_library, require_tested
 
 # The query reads these itself.
 QUERY_OPTIONS = ("checkpointlocation", "queryname", "acceptlostbatches")
@@ -33,9 +34,15 @@ def warn(text: str) -> None:
 def require(module: str, extra: str) -> Any:
     """Import a store's library, or name the extra that installs it."""
     try:
-        return importlib.import_module(module)
+        imported = importlib.import_module(module)
     except ModuleNotFoundError as error:
         raise missing_library(error, extra) from None
+
+    if (package := module.partition(".")[0]) in libraries.TESTED:
+        # The __version__ of pymysql is that of mysqlclient, which it imitates.
+        members = vars(sys.modules[package])
+        require_tested(package, members.get("VERSION_STRING") or members["__version__"])
+    return imported
 
 
 class Options(CaseInsensitiveDict):  # type: ignore[misc]

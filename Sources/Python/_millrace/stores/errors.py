@@ -5,6 +5,7 @@ import re
 import urllib.parse
 from collections.abc import Iterable
 
+from _millrace import libraries
 from _millrace.jobs.errors import installation_advice
 
 # The packages of the extras in pyproject.toml.
@@ -29,8 +30,14 @@ class StoreError(Exception):
 
 
 def missing_library(error: ModuleNotFoundError, extra: str) -> StoreError:
-    advice = installation_advice(EXTRAS[extra])
+    advice = installation_advice(libraries.requirement(EXTRAS[extra]))
     return StoreError(f"the Python module {error.name} is missing; it is part of the extra '{extra}', so {advice}", "analysis")
+
+
+def require_tested(package: str, version: str) -> None:
+    if libraries.minor_version(version) != libraries.TESTED[package]:
+        raise StoreError(f"{package} {version} is not supported, because Millrace uses its private members; "
+                         + installation_advice(libraries.requirement(package)), "analysis")
 
 
 def failure(kind: str, message: str, secrets: Iterable[str] = ()) -> bytes:

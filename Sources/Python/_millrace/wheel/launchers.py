@@ -9,6 +9,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
+from _millrace import libraries
 from _millrace.spark.installation import Installation, engine_choice
 from _millrace.spark.link import SetupError
 from _millrace.wheel.submit_flags import SubmitFlags, executable, local_path
@@ -34,7 +35,7 @@ def hand_over(command: str, installation: Installation | None) -> NoReturn:
             execute(path, *sys.argv[1:])
     if installation is None or installation.client is None:
         raise SetupError(f"{sys.executable} has no PySpark client; install it with "
-                         f"`{shlex.quote(sys.executable)} -m pip install pyspark-client 'pandas<3'`")
+                         f"`{shlex.quote(sys.executable)} -m pip install {libraries.requirement('pyspark-client')} 'pandas<3'`")
     raise SetupError(f"cannot find Spark's own {command}; set SPARK_HOME, or set MILLRACE_SPARK=1 to use Millrace")
 
 
