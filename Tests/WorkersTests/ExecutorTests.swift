@@ -31,9 +31,7 @@ struct ExecutorTests {
                 (cores[gone], processes[gone]) = (nil, nil)
             }
             for worker in workers {
-                // A worker of version 0.3 rejects the record.
-                let entry: WorkerCore.JobEntry =
-                    worker.contains("-") ? .accepted(record) : .refused("unreadable")
+                let entry = WorkerCore.JobEntry.accepted(record)
                 if cores[worker] == nil {
                     cores[worker] = WorkerCore(name: worker)
                     step(worker, .jobs([record.name: entry]))

@@ -1,3 +1,4 @@
+internal import LaneHost
 internal import MillraceNet
 internal import MillraceRuntime
 internal import SQLEngine
@@ -93,7 +94,8 @@ package struct RestrictedMode {
 
     private func sendBundle() throws(ShellError) {
         let planner = try JobScript.submission(
-            of: script, job: { $0 }, previous: nil, cluster: cluster
+            of: script, job: { _ in environmentVariable("MILLRACE_QUERY_JOB") }, previous: nil,
+            cluster: cluster
         ).planner
         for warning in planner.warnings + planner.missingInputs() { Console.warn(warning) }
         let encoded = try planner.bundle.encoded(with: BundleFiles(base: script.directory))

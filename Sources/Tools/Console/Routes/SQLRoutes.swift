@@ -56,7 +56,8 @@ struct SQLRoutes: Sendable {
         let (name, isDry) = (try parameters.required("name"), try parameters.flag("dry_run"))
         let count = try parameters.integer("processes", in: 1...JobRecord.processesMax) ?? 1
         var (bundle, warnings) = ([UInt8](), [JSONValue]())
-        let limit = try await run("bundle", parameters.required("sql"), cluster) { event, json in
+        let script = try parameters.required("sql")
+        let limit = try await run("bundle", script, cluster, job: name) { event, json in
             let value = JSONTree(Array(json.utf8)[...], depthMax: 2)
             var message = value?["message"]?.text ?? ""
             if let line = value?["line"]?.integer, let column = value?["column"]?.integer {
@@ -79,7 +80,7 @@ struct SQLRoutes: Sendable {
     /// - Returns: a message if the process was stopped at its time or memory limit.
     private func run(
         _ action: String, _ script: String, _ cluster: ClusterOperations, isBounded: Bool = false,
-        receive: (String, String) async throws -> Void
+        job: String? = nil, receive: (String, String) async throws -> Void
     ) async throws -> String? {
         guard !script.utf8.contains(0) else {
             throw OperationError("the script contains a NUL character; remove it", .invalid)
@@ -94,6 +95,7 @@ struct SQLRoutes: Sendable {
         if settings.tls != nil { query.arguments.append("--tls") }
         if isBounded { query.arguments.append("--bounded") }
         query.environment = sql.environment.merging(["MILLRACE_QUERY": script]) { $1 }
+        query.environment["MILLRACE_QUERY_JOB"] = job?.utf8.contains(0) == true ? nil : job
         query.environment["MILLRACE_SECRETS_DIR"] = nil
         query.environment["MILLRACE_GCP_SERVICE_ACCOUNT"] = nil
         query.environment.merge(options.registryVariables(for: cluster)) { $1 }
