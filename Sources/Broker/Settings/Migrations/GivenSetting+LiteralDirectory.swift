@@ -8,7 +8,7 @@ extension GivenSetting {
             ConfigKey.elements(of: written).allSatisfy({ access($0, F_OK) == 0 })
         else { return }
         throw ConfigError(
-            "\(key): the directory \(written) exists with the placeholder in its name: rename it to "
-                + "the path that the placeholder stands for")
+            "\(key): the directory \(written) exists with the placeholder in its name: rename it "
+                + "to the path that the placeholder stands for")
     }
 }
