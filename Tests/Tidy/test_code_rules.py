@@ -90,7 +90,8 @@ def test_only_the_network_has_unchecked_sendable_types():
 
 
 def test_no_work_is_left_in_comments():
-    assert not matching_lines(r"\b(TODO|FIXME|XXX|HACK)\b")
+    # `XXX` in backticks is a time pattern.
+    assert not matching_lines(r"\b(TODO|FIXME|XXX(?!`)|HACK)\b")
 
 
 def test_state_machines_use_no_system_clock_or_generator():
