@@ -6,11 +6,12 @@ import importlib
 import json
 import pathlib
 import sys
+import tempfile
 
 from harness import ROOT
 
 from broker import upgrade_broker, upgrade_features, upgrade_journals, upgrade_processes, upgrade_programs, upgrade_spark
-from broker.upgrade_cluster import job
+from broker.upgrade_cluster import eventually, job
 
 
 def fixture_module(name):
@@ -28,6 +29,25 @@ def database(cluster):
     pathlib.Path(cluster.folder, "sales/3.csv").write_text("id,customer,cents,note\n90,customer 1,7,last\n")
     cluster.expected["database"]["sales"].append([90, "customer 1", 7, "last"])
     upgrade_features.continue_database(cluster)
+
+
+def dashboard(cluster):
+    """The flight is in the week of the last one, so it closes no window."""
+    last = json.loads(cluster.read("flights")[-1].value())
+    cluster.send("flights", [(None, json.dumps({**last, "origin": "EWR", "dest": "again"}))])
+
+    panels = cluster.expected["dashboard"]["stopped"]
+    with upgrade_features.running(cluster, "RoutesByWeek"):
+        eventually("the flights", lambda: upgrade_features.dashboard_rows(cluster)["flights"], {"": panels["flights"][""] + 1})
+    panels["flights"][""] += 1
+    panels["routes"]["EWR-again"] = 1
+
+
+def journals(cluster):
+    """The job has no input left. It must not deliver any of it again."""
+    with tempfile.TemporaryDirectory() as scratch, upgrade_features.running(cluster, *upgrade_journals.JOB, cwd=scratch) as log:
+        eventually("the start of the job", lambda: " started" in log.read_text(), True)
+        upgrade_journals.wait_for_sinks(cluster.expected["journals"]["stopped"])
 
 
 def spark(cluster):
@@ -58,5 +78,5 @@ def programs(cluster):
 
 
 # By the key in expected.json. The other parts with jobs restart them twice in `resume`.
-PARTS = {"lines": upgrade_broker.continue_job, "sql": sql, "database": database, "dashboard": upgrade_features.continue_dashboard,
-         "spark": spark, "processes": processes, "programs": programs, "journals": upgrade_journals.resume}
+PARTS = {"lines": upgrade_broker.continue_job, "sql": sql, "database": database, "dashboard": dashboard, "spark": spark,
+         "processes": processes, "programs": programs, "journals": journals}

@@ -81,7 +81,8 @@ def test_types_survive_a_round_trip(spark, postgres, load, save):
 def test_types_of_postgresql_are_converted(load):
     other = load(query="SELECT 1.5 AS n, 1234::numeric(2,-2) AS r, '{}'::jsonb AS j, timestamp '2026-07-01 02:00' AS t")
     assert [kind for _, kind in other.dtypes] == ["decimal(38,18)", "decimal(4,0)", "string", "timestamp"], other.dtypes
-    assert rows(other.selectExpr("n", "r", "j", "unix_seconds(t) % 86400")) == [(Decimal("1.5"), 1200, "{}", 0)]
+    # As in Spark, the time is in the machine's zone, UTC, and not in the session's.
+    assert rows(other.selectExpr("n", "r", "j", "unix_seconds(t) % 86400")) == [(Decimal("1.5"), 1200, "{}", 7200)]
 
 
 @pytest.mark.parametrize("value", ["'NaN'::numeric", "'infinity'::timestamp", "'0044-03-15 BC'::date", "'{{1},{2}}'::int[]"],

@@ -66,9 +66,9 @@ def test_sqlite_types_survive_a_round_trip(spark):
     save(written, '"Odd ""table"""', driver="org.sqlite.JDBC")
     assert [column[2] for column in execute("""PRAGMA table_info('Odd "table"')""")] == [
         "TEXT", "BYTE", "INTEGER", "BIGINT", "DOUBLE PRECISION", "DECIMAL(10,2)", "BLOB", "BIT(1)", "DATE", "TIMESTAMP"]
-    # The date is midnight in Oslo.
+    # As in Spark, the date is midnight in the machine's zone, UTC.
     assert execute('SELECT * FROM "Odd ""table"""') == [
-        (*values[0][:5], -1.5, b"\0\xff", 1, 23 * 3_600_000, round(instant.timestamp() * 1000)), values[1]]
+        (*values[0][:5], -1.5, b"\0\xff", 1, 24 * 3_600_000, round(instant.timestamp() * 1000)), values[1]]
     assert rows(load(dbtable='"Odd ""table"""')) == rows(written)
 
     save(written, "texts", date_class="TEXT")
@@ -84,7 +84,8 @@ def test_sqlite_reads_loosely_typed_columns(spark):
     execute("INSERT INTO loose VALUES (5000000000, '2026-07-01 02:00:00', 1), ('many', '2026-07-01T00:00:00Z', 2.5)")
     loose = load(dbtable="loose")
     assert loose.dtypes == [("id", "bigint"), ("at", "timestamp"), ("other", "double")]
-    assert rows(loose.selectExpr("unix_seconds(at) % 86400", "other")) == [(0, 1.0), (0, 2.5)]
+    assert rows(loose.selectExpr("unix_seconds(at) % 86400", "other")) == [(7200, 1.0), (0, 2.5)]
+    assert rows(load(dbtable="loose", timeRule="instant").selectExpr("unix_seconds(at) % 86400")) == [(0,), (0,)]
     refused(loose.collect, "'many'", "column id", "does not fit")
     assert rows(load(query="SELECT min(id) AS id, count(*) || 'x' AS n FROM loose -- all")) == [(5_000_000_000, "2x")]
     assert spark.read.jdbc(URL, "loose", predicates=["other = 1", "other < 3"]).count() == 3

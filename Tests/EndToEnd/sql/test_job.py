@@ -160,7 +160,8 @@ def bundle(millrace, scenario):
 @pytest.mark.parametrize("change, status, expected", [
     pytest.param(lambda data: data, 0, "copies", id="intact"),
     pytest.param(lambda data: data[:-3], 1, "is damaged", id="truncated"),
-    pytest.param(lambda data: data.replace(b"bundle\n\2\2", b"bundle\n\2\4"), 1, "format version 2", id="newer"),
+    pytest.param(lambda data: data.replace(b"bundle\n\2\4", b"bundle\n\2\6"), 1, "format version 3", id="newer"),
+    pytest.param(lambda data: data.replace(b"earlyLimits", b"laterLimits"), 1, "pass laterLimits", id="unknown-pass"),
     pytest.param(lambda data: data.replace(b"data/factor", b"../a/factor"), 1, "invalid path", id="outside-path"),
 ])
 def test_only_an_intact_bundle_runs(millrace, directory, run, bundle, change, status, expected):
