@@ -29,8 +29,9 @@ import Testing
     }
 
     /// The plan of a submitted script.
-    private func plan(_ script: String) throws -> Plan {
-        let settings = QuerySettings()
+    private func plan(_ script: String, pinsTopN: Bool = false) throws -> Plan {
+        var settings = QuerySettings()
+        if pinsTopN { settings.streamPlanning.passes.removeAll { $0 == .earlyLimits } }
         let session = ScriptSession(environment: RunningQuery.Environment(), settings: settings)
         let outcomes = try Parser.statements(in: Self.tables + script).map(session.execute)
         guard case .query(let query)? = outcomes.last else { throw ScriptError("no query") }
@@ -140,10 +141,11 @@ import Testing
         #expect(try plan(settings + Self.counts).fingerprint == plan(Self.counts).fingerprint)
     }
 
-    @Test func jobKeepsTheStateOfAReleasedLimit() throws {
-        let updating = try plan("INSERT INTO o SELECT t, 1 FROM e LIMIT 3")
-        #expect(updating.nodes.contains { $0.state == "o.rank" })
-        let appending = try plan("INSERT INTO copies SELECT t FROM e LIMIT 3")
+    @Test(arguments: [true, false])
+    func onlyAPinKeepsALimitAsATopN(isPinned: Bool) throws {
+        let updating = try plan("INSERT INTO o SELECT t, 1 FROM e LIMIT 3", pinsTopN: isPinned)
+        #expect(updating.nodes.contains { $0.state == "o.rank" } == isPinned)
+        let appending = try plan("INSERT INTO copies SELECT t FROM e LIMIT 3", pinsTopN: isPinned)
         #expect(appending.nodes.compactMap(\.state) == ["copies.limit"])
     }
 
@@ -156,7 +158,7 @@ import Testing
                 CREATE VIEW few AS SELECT t FROM e LIMIT 5;
                 EXECUTE STATEMENT SET BEGIN
                 INSERT INTO o \(first); INSERT INTO copies \(second); END
-                """
+                """, pinsTopN: true
             ).nodes.compactMap(\.state).filter { $0.hasSuffix(".limit") || $0.hasSuffix(".rank") }
         }
         #expect(try states("SELECT t, COUNT(*) FROM e GROUP BY t") == ["copies.limit"])
@@ -172,7 +174,7 @@ import Testing
             SELECT * FROM KMEANS(TABLE v, DESCRIPTOR(t), DESCRIPTOR(f), INTERVAL '1' DAY, k => 1);
             INSERT INTO o SELECT t, version
             FROM ML_PREDICT(TABLE (SELECT * FROM v LIMIT 3), TABLE m, DESCRIPTOR(f))
-            """)
+            """, pinsTopN: true)
         #expect(plan.nodes.contains { $0.state == "o.limit" })
     }
 }
