@@ -15,7 +15,8 @@ extension Session {
         if !kept.isEmpty {
             let list = kept.sorted().joined(separator: ", ")
             server.announce([
-                "millrace: note: a checkpoint keeps \(list); set a value to change it"
+                "millrace: note: a query continues with the settings that its checkpoint pins, "
+                    + "which matter only if it uses those formats: \(list). Set one to override it"
             ])
         }
         return after != before

@@ -36,10 +36,17 @@ extension SparkDialect {
             return try Functions.resolve("ITEM", [value, key], in: settings)
                 .written(as: WrittenCall("ITEM", [value, key]))
         default:
+            let isProtobufTime =
+                (value.type.isDayTimeInterval || value.type.isInstant)
+                && ["seconds", "nanos"].contains(name.text)
+            let fix =
+                isProtobufTime
+                ? "to get one from from_protobuf, set \(PinnedSetting.sparkTypes.rawValue)=false"
+                : "parse JSON text with from_json()"
             throw ScriptError(
                 "[INVALID_EXTRACT_BASE_FIELD_TYPE] Can't extract \(name.text.quotedName) from a "
                     + "value of type \(value.type.sparkName). It requires a struct, an array of "
-                    + "structs or a map; parse JSON text with from_json().", at: name.position)
+                    + "structs or a map; \(fix).", at: name.position)
         }
     }
 
