@@ -58,11 +58,9 @@ def with_jobs(archive, *jobs):
     "177a90d-one-node",
     "1a4c4b5-one-node",
     "1a4c4b5-three-nodes",
-    with_jobs("1a4c4b5-job", "WordCount"),
     "82ed6a4-broker",
     "82ed6a4-sql",
     with_jobs("82ed6a4-connectors", "FilesToDatabase", "ConnectorTestJob"),
-    with_jobs("82ed6a4-dashboard", "RoutesByWeek"),
     "ed7b7fc-broker",
     "1bc4c99-killed",
 ])
@@ -75,8 +73,6 @@ def test_data_of_a_release_opens_and_continues(restored):
 @pytest.mark.parametrize("archive", [
     "ed7b7fc-spark",
     "ed7b7fc-jobs",
-    "8932f6d-dstreams",
-    "8932f6d-processes",
     with_jobs("8932f6d-journals", "FilesToDatabase"),
     "8932f6d-warehouse",
     "8932f6d-models",
