@@ -226,7 +226,8 @@ def test_protobuf_has_the_types_of_sparks_schema_converter(spark, trip):
     assert value(spark, data, F.typeof(decoded)) == "struct<legs:array<interval day to second>,start:timestamp,code:int>"
     assert tuple(value(spark, data, F.struct(decoded.legs, F.unix_millis(decoded.start), decoded.code))) == (legs, -1750, -1)
     assert kind.FromString(value(spark, data, to_protobuf(decoded, "Trip", **described))) == kind(**known)
-    fails(spark, "set spark.millrace.sparkTypes=false", data, decoded.start.seconds)
+    with pytest.raises(PySparkException, match="set spark.millrace.sparkTypes=false"):
+        spark.createDataFrame([(data,)], "value binary").select(decoded.alias("trip")).select("trip.start.seconds").collect()
 
 
 def test_protobuf_without_the_types_of_spark(spark, trip):
