@@ -18,7 +18,8 @@ extension SparkFunctions {
             }
             return .function(name, dialects: [.spark], rule) { site in
                 do {
-                    let (operands, settings) = (site.operands, site.frame.settings)
+                    let operands = site.operands
+                    let settings = site.frame.settings
                     return isRead
                         ? site.decoding(try SchemaArguments(name, operands, giving: site.type))
                         : site.encoding(try SchemaArguments(name, operands, settings))

@@ -61,7 +61,9 @@ struct CompiledQuery {
                 scans.streamTables[table] = streams.last
             }
         }
-        (sources, self.streams, provenance) = (kafka.all, streams, context.provenance)
+        sources = kafka.all
+        self.streams = streams
+        provenance = context.provenance
         var layouts: [String: String] = [:]
         var states: [Relation: String] = [:]
         let addSink = { (rows: RowStream, builder: QueryBuilder) throws(ScriptError) in

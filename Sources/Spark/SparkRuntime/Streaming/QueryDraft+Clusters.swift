@@ -10,7 +10,8 @@ extension QueryDraft {
     /// A query that has no pins to read is planned first, so that a refused one creates no file and
     /// needs no cluster.
     func findCheckpoint() throws(SparkError) -> CheckpointLocation? {
-        let (cluster, options) = (client.cluster, definition.options)
+        let cluster = client.cluster
+        let options = definition.options
 
         // Without a name, Spark picks a random directory, which no later run finds. Only a file
         // sink requires one. In a job, an unnamed query has a checkpoint anyway.

@@ -48,7 +48,8 @@ final class SessionData: FrameEnvironment, Sendable {
 
     /// The settings of the session that the current request uses.
     var config: SessionConfig {
-        let (function, pinned) = (function, RequestScope.current?.pinned)
+        let function = function
+        let pinned = RequestScope.current?.pinned
         return configs.withLock { all in
             var config = function?.copyID.flatMap { all.copies[$0] } ?? all.program
             // A function has the pins of its query, also where it uses the program's session.
