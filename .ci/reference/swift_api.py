@@ -3,6 +3,7 @@
 It needs no build. It finds the type of a member by indentation, which `swift format` enforces.
 """
 import re
+import tomllib
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -160,5 +161,14 @@ def page() -> Iterator[str]:
                 yield from render(name, sections[name])
 
 
+def reworded(text: str) -> str:
+    path = ROOT / ".ci/reference/descriptions/swift-wording.toml"
+    for passage, replacement in tomllib.loads(path.read_text()).items():
+        if passage not in text:
+            raise SystemExit(f"{path.name}: no comment has the passage '{passage}'; remove its entry")
+        text = text.replace(passage, replacement)
+    return text
+
+
 if __name__ == "__main__":
-    print("\n".join(page()))
+    print(reworded("\n".join(page())))
