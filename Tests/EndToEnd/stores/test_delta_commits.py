@@ -12,6 +12,9 @@ import deltalake
 import pyarrow
 import pytest
 from _millrace.stores.base import Context, Options, Step
+from _millrace.stores.delta import library_commits
+from _millrace.stores.delta.location import Location
+from _millrace.stores.delta.log import Log
 from _millrace.stores.delta.source import DeltaStore
 from _millrace.stores.delta.staging_directory import PREFIX, locked
 from _millrace.stores.errors import StoreError
@@ -132,6 +135,64 @@ def test_files_are_synced_before_their_commit_appears(tmp_path, monkeypatch):
         assert synced[(tmp_path / "_delta_log").stat().st_ino] == version + 1
 
     assert all(path.stat().st_ino in synced for path in (tmp_path.parent, *tmp_path.rglob("*")))
+
+
+LIBRARY_OPERATIONS = {
+    "optimize": lambda table: table.optimize.compact(),
+    "z-order": lambda table: table.optimize.z_order(["id"]),
+    "restore": lambda table: table.restore(0),
+    "properties": lambda table: table.alter.set_table_properties({"delta.appendOnly": "true"}),
+}
+
+
+def run_in_library(path, name, meanwhile=lambda: None):
+    def operation(table):
+        meanwhile()
+        LIBRARY_OPERATIONS[name](table)
+
+    log = Log.open(Location(str(path)))
+    library_commits.run(log, operation, [file.path for file in log.files()], restores=name == "restore")
+
+
+@pytest.mark.parametrize("operation", LIBRARY_OPERATIONS)
+def test_maintenance_is_synced_before_it_appears(tmp_path, monkeypatch, operation):
+    for number in range(2):
+        write(tmp_path, {"id": [number], "p": ["a b"]}, partition_by=["p"], **{"delta.checkpointInterval": "1"})
+
+    # For each inode, the files that the log had when it was first synced.
+    visible = {}
+    log = tmp_path / "_delta_log"
+    before = {path.stat().st_ino for path in tmp_path.rglob("*")}
+    monkeypatch.setattr(os, "fsync", lambda file: visible.setdefault(os.fstat(file).st_ino, set(map(os.stat, log.glob("[!.]*")))))
+    run_in_library(tmp_path, operation)
+
+    commit = (log / f"{2:020}.json").stat().st_ino
+    new = [path for path in tmp_path.rglob("*") if path.stat().st_ino not in before]
+    assert log / f"{2:020}.checkpoint.parquet" in new
+    for path in new:
+        inode = path.stat().st_ino
+        assert (inode if path.parent == log else commit) not in {file.st_ino for file in visible[inode]}, path
+
+    assert sorted(stored(tmp_path)) == [(0, "a b"), (1, "a b")][:1 if operation == "restore" else 2]
+
+
+@pytest.mark.parametrize("operation, other, expected", [
+    ("optimize", "append", [1, 2, 3]), ("optimize", "delete", None), ("properties", "append", [1, 2, 3]),
+    ("restore", "append", None)])
+def test_maintenance_follows_only_a_compatible_commit(tmp_path, operation, other, expected):
+    def race():
+        run_in_library(tmp_path, operation, lambda: OTHER_WRITES[other](deltalake.DeltaTable(tmp_path)))
+
+    write(tmp_path, {"id": [1]})
+    write(tmp_path, {"id": [2]})
+    if expected:
+        race()
+        assert sorted(stored(tmp_path)) == [(number,) for number in expected]
+    else:
+        with pytest.raises(StoreError, match="DELTA_CONCURRENT_WRITE"):
+            race()
+
+    assert deltalake.DeltaTable(tmp_path).version() == (3 if expected else 2)
 
 
 @pytest.mark.parametrize("has_checkpoint", [False, True])

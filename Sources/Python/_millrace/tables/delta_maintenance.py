@@ -9,9 +9,8 @@ import pyarrow
 from pyspark.sql import types
 from pyspark.sql.connect import proto
 
-from _millrace.stores.delta import schemas
+from _millrace.stores.delta import library_commits, schemas
 from _millrace.stores.delta.commit_times import EPOCH, MILLISECOND
-from _millrace.stores.delta.durability import synced
 from _millrace.stores.delta.log import OPERATION, Log, parse_time, reported
 from _millrace.stores.delta.source import SETTINGS, is_set
 from _millrace.stores.errors import StoreError
@@ -85,11 +84,15 @@ def optimize(request: Any, log: Log, where: str | None, z_order: list[str]) -> A
     size = request.settings.get(SETTINGS + "optimize.maxFileSize", "")
     found: dict[str, Any] = {}
     if filters is not None:
-        log.check_removable()
+        files = log.files()
+        log.check_removable(files)
         log.check_times_for_library()
-        with reported(log.location), synced(log):
-            options = {"partition_filters": filters, "target_size": int(size) if size.isdecimal() else None}
-            found = log.table.optimize.z_order(z_order, **options) if z_order else log.table.optimize.compact(**options)
+        options = {"partition_filters": filters, "target_size": int(size) if size.isdecimal() else None}
+
+        def rewrite(table: Any) -> Any:
+            return table.optimize.z_order(z_order, **options) if z_order else table.optimize.compact(**options)
+
+        found = library_commits.run(log, rewrite, (file.path for file in files))
     names = ["numFilesAdded", "numFilesRemoved", "partitionsOptimized", "numBatches", "totalConsideredFiles", "totalFilesSkipped"]
     return single(request, path=(TEXT, log.location.path),
                   metrics=(pyarrow.struct([(name, LONG) for name in names]), {name: found.get(name, 0) for name in names}))
@@ -120,8 +123,7 @@ def restore(request: Any, log: Log, version: int | None, timestamp: str | None) 
     before, after = ({file.path: file.size for file in each.files()} for each in (log, Log.open(log.location, version)))
     if version != log.version:
         log.check_removable()
-        with reported(log.location), synced(log):
-            log.table.restore(version)
+        library_commits.run(log, lambda table: table.restore(version), [*before, *after], restores=True)
     removed, restored = ([size for path, size in one.items() if path not in other]
                          for one, other in ((before, after), (after, before)))
     return single(request, table_size_after_restore=(LONG, sum(after.values())), num_of_files_after_restore=(LONG, len(after)),

@@ -9,8 +9,7 @@ from typing import Any
 from pyspark.sql import types
 
 from _millrace.stores.base import Context, Options, Step
-from _millrace.stores.delta import schemas, staging, writer
-from _millrace.stores.delta.durability import synced
+from _millrace.stores.delta import library_commits, running_batch, schemas, staging, writer
 from _millrace.stores.delta.layout import Layout
 from _millrace.stores.delta.location import Location
 from _millrace.stores.delta.log import DataFile, Log, reported
@@ -92,11 +91,11 @@ class DeltaTarget:
                 delta_definitions.set_constraint(log, key, condition, Engine.of(self.request.settings))
                 log = self.log()
 
-        with reported(self.location), synced(log):
-            if comment := changed.pop("comment", None):
-                log.table.alter.set_table_description(comment)
-            if changed:
-                log.table.alter.set_table_properties(changed, raise_if_not_exists=False)
+        if comment := changed.pop("comment", None):
+            library_commits.run(log, lambda table: table.alter.set_table_description(comment))
+            log = self.log()
+        if changed:
+            library_commits.run(log, lambda table: table.alter.set_table_properties(changed, raise_if_not_exists=False))
 
     def add_constraint(self, name: str, condition: str) -> None:
         properties = self.properties()
@@ -120,9 +119,8 @@ class DeltaTarget:
             self.request.spark.conf.unset(SETTINGS + "write.txnVersion")
 
     def add_columns(self, added: Any) -> None:
-        log = self.writable()
-        with reported(self.location), synced(log):
-            log.table.alter.add_columns(schemas.to_delta(schemas.storable(types.StructType(list(added)))).fields)
+        schema = schemas.storable(types.StructType(list(added)))
+        library_commits.run(self.writable(), lambda table: table.alter.add_columns(schemas.to_delta(schema).fields))
 
     def alter_columns(self, edits: Sequence[ColumnChange], added: Sequence[types.StructField]) -> None:
         log = self.writable()
@@ -186,7 +184,8 @@ class DeltaTarget:
 
     def commit(self, changed: ChangedRows, operation: str) -> None:
         options = Options("delta", {"path": self.location.path, "mergeSchema": "true"})
-        output = DeltaStore(options, Context("delta", self.request.settings)).writer(changed.schema, False)
+        batch = {running_batch.SETTING: self.request.batch} if self.request.batch else {}
+        output = DeltaStore(options, Context("delta", self.request.settings | batch)).writer(changed.schema, False)
         output.choices.rewrite = {"table": self.pinned.id, "version": self.pinned.version, "operation": operation,
                                   "metrics": operation_metrics(changed, operation)}
 

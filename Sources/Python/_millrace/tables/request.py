@@ -46,6 +46,8 @@ class Request:
         self.entries = entries
         # As in `Context.settings`, with the values of secrets. Pass `entries.group("SETTING")` on to the server instead.
         self.settings = entries.resolved(entries.group("SETTING"))
+        # As in RunningBatch.
+        self.batch = entries.all.get("BATCH")
         self.views = entries.listed("VIEW")
         # Whether `job upgrade` checks the program.
         self.is_check = "CHECK" in entries.all

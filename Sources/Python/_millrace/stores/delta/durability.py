@@ -3,18 +3,14 @@ from __future__ import annotations
 
 import contextlib
 import os
-import urllib.parse
+import shutil
 import uuid
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from _millrace.disk import sync
-from _millrace.stores.delta import checkpoints
+from _millrace.stores.delta import drafts
 from _millrace.stores.delta.location import Location, commit_path
-
-if TYPE_CHECKING:
-    from _millrace.stores.delta.log import Log
 
 
 def sync_files(location: Location, paths: Iterable[str]) -> None:
@@ -24,22 +20,29 @@ def sync_files(location: Location, paths: Iterable[str]) -> None:
         sync(location.path / path)
 
 
-def sync_checkpoint(location: Location, version: int) -> None:
-    # A V2 checkpoint can have another name.
-    with contextlib.suppress(FileNotFoundError):
-        sync_files(location, [checkpoints.path(version)])
+def create_checkpoint(location: Location, version: int) -> None:
+    """Each file of a local table's checkpoint is synced before it appears."""
+    with drafts.draft(location, version) as draft:
+        draft.table.create_checkpoint()
 
-    sync_files(location, ["_delta_log/_last_checkpoint"])
+        for name in draft.new_checkpoint_files():
+            path = Path(location.path, name)
+            path.parent.mkdir(exist_ok=True)
+            with temporary_beside(path) as temporary:
+                shutil.move(draft.directory / name, temporary)
+                sync(temporary)
+                os.replace(temporary, path)
+
+            sync(path.parent)
 
 
 @contextlib.contextmanager
-def synced(log: Log) -> Iterator[None]:
-    """Sync the commits that the library makes through this snapshot's table."""
-    yield
-
-    for version in range(log.version + 1, log.table.version() + 1) if log.location.is_local else []:
-        added = [urllib.parse.unquote(action["path"]) for action in log.actions(version).get("add", [])]
-        sync_files(log.location, [*filter(Location.contains, added), commit_path(version)])
+def temporary_beside(path: Path) -> Iterator[Path]:
+    temporary = path.with_name(f".{uuid.uuid4().hex}.tmp")
+    try:
+        yield temporary
+    finally:
+        temporary.unlink(missing_ok=True)
 
 
 def create_log_directory(directory: Path) -> None:
@@ -57,15 +60,13 @@ def create_log_directory(directory: Path) -> None:
 
 def link_new_file(path: Path, content: bytes) -> bool:
     """As in the library, a hard link decides between concurrent writers."""
-    temporary = path.with_name(f".{uuid.uuid4().hex}.tmp")
-    try:
+    with temporary_beside(path) as temporary:
         temporary.write_bytes(content)
         sync(temporary)
-        os.link(temporary, path)
-    except FileExistsError:
-        return False
-    finally:
-        temporary.unlink(missing_ok=True)
+        try:
+            os.link(temporary, path)
+        except FileExistsError:
+            return False
 
     sync(path.parent)
     return True

@@ -177,8 +177,10 @@ class Log:
         with tolerated("checkpoint", self.location):
             if checkpoints.is_due(self.location, self.properties, self.version, committed):
                 latest = Log.open(self.location)
-                latest.table.create_checkpoint()
-                durability.sync_checkpoint(self.location, latest.version)
+                if self.location.is_local:
+                    durability.create_checkpoint(self.location, latest.version)
+                else:
+                    latest.table.create_checkpoint()
 
     def transaction_version(self, application: str) -> int | None:
         version: int | None = self.table.transaction_version(application)
