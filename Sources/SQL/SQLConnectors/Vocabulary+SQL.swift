@@ -7,6 +7,8 @@ extension Vocabulary {
     private static let settings = [
         ("set job.badRecords = .deadLetter", "SET 'pipeline.bad-records' = 'dead-letter'"),
         ("set job.lostRecords = .skip", "SET 'pipeline.lost-records' = 'skip'"),
+        ("set job.acceptRepeatedRows = \"", "SET 'pipeline.accept-repeated-rows' = '"),
+        ("\"; results since the backup", "'; results since the backup"),
         ("pass aheadOfRecord: to eventTime", "SET 'pipeline.max-event-time-ahead' = '1 h'"),
         ("read the topic with .json(timestamps: .seconds)", "use TO_TIMESTAMP_LTZ(value, 0)"),
         ("read the topic with .json(timestamps: .microseconds)", "use TO_TIMESTAMP_LTZ(value, 6)"),

@@ -5,7 +5,7 @@ extension QuerySettings {
         "python.files", "state.backend.type", "table.exec.source.idle-timeout",
         "table.exec.state.ttl", "table.local-time-zone", "pipeline.lost-records",
         "table.exec.match.max-partial-matches", "table.exec.match.max-rows",
-        "pipeline.max-event-time-ahead", "pipeline.kafka-servers",
+        "pipeline.max-event-time-ahead", "pipeline.kafka-servers", "pipeline.accept-repeated-rows",
     ]
     /// Keys that resemble Flink's tuning settings, so only their last part is checked for typos.
     private static let tuningKeys = [
@@ -150,6 +150,7 @@ extension QuerySettings {
         case "table.exec.window.late-fire.enabled": lateFire.isEnabled = try flag()
         case "table.exec.source.advance-when-idle": advancesWhenIdle = try flag()
         case "execution.runtime-mode": isBounded = try choice("streaming", "batch") == "batch"
+        case "pipeline.accept-repeated-rows": acceptRepeatedRows = option.value
         case "pipeline.bad-records": keepsBadRecords = try choice("stop", "dead-letter") != "stop"
         case "pipeline.kafka-servers":
             usesProgramServers = try choice("auto", "program") == "program"

@@ -45,6 +45,7 @@ extension QueryPlan {
         job.idleTimeout = settings.isBounded ? nil : settings.idleTimeout.map { .milliseconds($0) }
         job.badRecords = settings.keepsBadRecords ? .deadLetter : .stop
         job.lostRecords = settings.skipsLostRecords ? .skip : .stop
+        job.acceptRepeatedRows = settings.acceptRepeatedRows
         (job.vocabulary, job.namesSourcesImplicitly) = (.sql, true)
         job.advanceWhenIdle = settings.advancesWhenIdle && !settings.isBounded
         job.connectorBacklogBytes = settings.connectorBacklog ?? job.connectorBacklogBytes

@@ -57,6 +57,8 @@ package struct QuerySettings: Hashable, Sendable {
     package var keepsBadRecords = false
     /// `pipeline.lost-records` is `skip`.
     package var skipsLostRecords = false
+    /// `pipeline.accept-repeated-rows`.
+    package var acceptRepeatedRows: String?
     /// `pipeline.max-event-time-ahead` in milliseconds; nil only warns about such times.
     package var eventTimeAhead: Int64?
     /// `state.backend.type` is `rocksdb`.

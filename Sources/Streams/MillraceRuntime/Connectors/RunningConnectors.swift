@@ -163,8 +163,7 @@ struct RunningConnectors {
                 machine = SinkMachine(
                     sink, of: plan, partition: id.index,
                     partitions: layout.connectors.outboxPartitions[id.topic] ?? 1, topicID: topicID,
-                    settings: settings,
-                    seed: seed)
+                    copy: context.runner.copy, settings: settings, seed: seed)
                 connector = .sink(sink.connector)
             } else {
                 throw .settings("topic \(id.topic) belongs to no connector")

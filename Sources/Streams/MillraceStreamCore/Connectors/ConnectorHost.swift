@@ -38,7 +38,7 @@ package final class ConnectorHost {
             case (.openWriter(let partition), .sink(let sink)):
                 close()
                 writer = try sink.open(context)
-                guard sink.guarantee == .transactional else { return .opened(position: nil) }
+                guard sink.guarantee != .atLeastOnce else { return .opened(position: nil) }
                 return .opened(position: try writer?.position(of: partition))
             case (.write(let batch), .sink):
                 guard let writer else { throw ConnectorError("the sink is not open") }

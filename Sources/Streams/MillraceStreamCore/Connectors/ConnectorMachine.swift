@@ -58,7 +58,7 @@ package enum ConnectorCall: Sendable {
 
 /// The result of a `ConnectorCall`.
 package enum ConnectorReply: Sendable {
-    /// `position` is what a transactional sink has stored.
+    /// As in `SinkWriter.position`.
     case opened(position: Int64?)
     case polled(SourceBatch, SourceStatus)
     case written

@@ -8,18 +8,6 @@ package import MillraceStreams
 /// records at the same offsets. There is one way to recover: the writer is reopened and the outbox
 /// is read again from the position, which a transactional sink stores itself.
 package final class SinkMachine: ConnectorMachine {
-    /// The checkpoint of an outbox partition.
-    private struct Progress: StatusRecord, Equatable {
-        var outboxID: String
-        /// Everything below it is written.
-        var position: Int64 = 0
-        /// The end of the batch that an idempotent sink may have started to write, and its layout.
-        var pendingEnd: Int64?
-        var layout: String?
-        /// The offsets from `position` on that are already in the errors topic.
-        var rejected: [Int64] = []
-    }
-
     private enum Writer: Equatable {
         case closed, opening, idle
         case writing(Range<Int64>)
@@ -43,9 +31,13 @@ package final class SinkMachine: ConnectorMachine {
     private var isReplyStale = false
     private var reader: OutboxReader?
     private var readerCount: UInt64 = 0
-    private var progress: Progress
+    private var progress: OutboxProgress
+    /// The `from` of the next batch.
+    private var storedPosition: Int64 = 0
+    /// Nil unless a resync can move the destination's position.
+    private let resyncStart: Int64?
     /// What the last transaction was given.
-    private var submitted: Progress
+    private var submitted: OutboxProgress
     private var letters: [ProducerRecord] = []
     /// When the destination last showed that it has the position.
     private var confirmedAt = Instant.zero
@@ -58,9 +50,10 @@ package final class SinkMachine: ConnectorMachine {
     /// - Parameters:
     ///   - partitions: the outbox's partition count. The writers share the sink's batch size.
     ///   - topicID: the outbox topic's ID.
+    ///   - copy: as in the connector's context.
     package init(
         _ sink: PlannedSink, of plan: Plan, partition: Int32, partitions: Int32, topicID: Uuid,
-        settings: ConnectorSettings, seed: UInt64
+        copy: SinkCopy? = nil, settings: ConnectorSettings, seed: UInt64
     ) {
         (self.plan, self.topicID, self.settings) = (plan, topicID, settings)
         self.partition = NamedPartition(sink.topic, partition)
@@ -71,7 +64,10 @@ package final class SinkMachine: ConnectorMachine {
         options.batchBytes = max(share, min(options.batchBytes, 8 << 20), 1)
         (guarantee, self.options) = (sink.connector.guarantee, options)
         (hasRows, requiresJSONRows) = (sink.schema != nil, sink.requiresJSONRows)
-        (progress, submitted) = (Progress(outboxID: id), Progress(outboxID: id))
+        progress = OutboxProgress(outboxID: id)
+        submitted = progress
+        let starts = copy?.resync?.starts.dropFirst(Int(partition))
+        resyncStart = copy != nil && sink.connector is any CopyingSink ? starts?.first ?? 0 : nil
         random = SeededGenerator(seed: seed)
         log = CheckpointLog(
             plan.connectors, owner: "out.\(sink.name).\(partition)", settings: settings.lane,
@@ -155,7 +151,7 @@ package final class SinkMachine: ConnectorMachine {
         do throws(ConnectorError) {
             switch event {
             case .revoked: releaseAt = releaseAt ?? now + settings.releaseTimeout
-            case .replied(let reply): try receive(reply, at: now, into: &out)
+            case .replied(let reply): try receive(reply, at: now, time, into: &out)
             case .backlog(let records): health.status.backlog = records
             case .finish(let offset): finishAt = offset.rawValue
             default: try reader?.step(event, at: now, into: &out)
@@ -188,13 +184,13 @@ package final class SinkMachine: ConnectorMachine {
 
     /// Reads the committed progress. Call it only while no change is uncommitted.
     private func restoreProgress(into out: inout [ConnectorEffect]) throws(ConnectorError) {
-        var stored = Progress(outboxID: outbox.topicID)
-        do { stored = try log.entries[Self.entry].map(Progress.read) ?? stored } catch {
+        var stored = OutboxProgress(outboxID: outbox.topicID)
+        do { stored = try log.entries[Self.entry].map(OutboxProgress.read) ?? stored } catch {
             throw ConnectorError("the sink's checkpoint is damaged: \(error)", needsAction: true)
         }
         if stored.outboxID != outbox.topicID {
             out.append(.warning("\(partition.topic) was recreated; its unwritten records are lost"))
-            stored = Progress(outboxID: outbox.topicID)
+            stored = OutboxProgress(outboxID: outbox.topicID)
         }
         (progress, submitted) = (stored, stored)
         guard let layout = stored.layout, layout != options.layout else { return }
@@ -224,14 +220,15 @@ package final class SinkMachine: ConnectorMachine {
     }
 
     private func receive(
-        _ reply: ConnectorReply, at now: Instant, into out: inout [ConnectorEffect]
+        _ reply: ConnectorReply, at now: Instant, _ time: Timestamp,
+        into out: inout [ConnectorEffect]
     ) throws(ConnectorError) {
         guard !isReplyStale else { return (isReplyStale, writer) = (false, .closed) }
         let call = writer
         (writer, confirmedAt) = (.idle, now)
         switch (reply, call) {
         case (.opened(let position), _):
-            if guarantee == .transactional { resume(at: max(position ?? 0, 0), into: &out) }
+            try resume(at: max(position ?? 0, 0), time, into: &out)
             readerCount += 1
             reader = OutboxReader(
                 partition, from: progress.position, lossAdvice: lossAdvice, life: readerCount,
@@ -240,7 +237,8 @@ package final class SinkMachine: ConnectorMachine {
         case (.written, .writing(let offsets)):
             let before = (reader?.buffer.recordCount ?? 0) - progress.rejected.count
             reader?.buffer.remove(before: offsets.upperBound)
-            move(to: offsets.upperBound)
+            storedPosition = offsets.upperBound + progress.shift
+            progress.move(to: offsets.upperBound)
             let after = (reader?.buffer.recordCount ?? 0) - progress.rejected.count
             health.status.records += before - after
             paceAfterWrite(at: now)
@@ -251,29 +249,57 @@ package final class SinkMachine: ConnectorMachine {
         }
     }
 
-    /// Continues at the position that a transactional sink has stored.
-    private func resume(at position: Int64, into out: inout [ConnectorEffect]) {
-        if position < progress.position {
+    /// Continues at the position that the writer has reported.
+    private func resume(at stored: Int64, _ time: Timestamp, into out: inout [ConnectorEffect])
+        throws(ConnectorError)
+    {
+        progress.migratePlan(stored: guarantee == .transactional ? stored : 0)
+        if stored > resyncStart ?? 0, !progress.admits(stored: stored, at: time) {
+            try acceptLead(at: time, into: &out)
+        }
+        guard guarantee == .transactional else {
+            storedPosition = progress.position + progress.shift
+            return
+        }
+
+        let offset = progress.offset(ofStored: stored)
+        if offset < progress.position {
             out.append(
                 .warning(
                     "the destination has lost its position \(progress.position) in \(partition), "
-                        + "as after a restore; records from offset \(position) are written again"))
+                        + "as after a restore; records from offset \(offset) are written again"))
         }
-        move(to: position)
+        storedPosition = stored
+        progress.move(to: offset)
     }
 
-    private func move(to position: Int64) {
-        (progress.position, progress.pendingEnd, progress.layout) = (position, nil, nil)
-        progress.rejected.removeAll { $0 < position }
+    private func acceptLead(at time: Timestamp, into out: inout [ConnectorEffect])
+        throws(ConnectorError)
+    {
+        let fact = "the destination is ahead of \(partition), as after a restore from a backup"
+        guard resyncStart == nil else {
+            let advice = ConnectorContext.resyncAdvice(for: plan.job)
+            throw ConnectorError("\(fact); \(advice)", needsAction: true)
+        }
+
+        let effect = "results since the backup are written again if the job still has their input"
+        guard progress.acceptLead(until: plan.acceptRepeatedRows, at: time) else {
+            throw ConnectorError(
+                "\(fact); restore a newer backup, or to continue with the job's state, "
+                    + "set job.acceptRepeatedRows = \"\(time.rawValue)\"; \(effect)",
+                needsAction: true)
+        }
+        out.append(.warning("\(fact); \(effect)"))
     }
 
     /// Turns the writer's bad records into dead letters, which are committed before the retry.
     private func reject(_ causes: [Int64: String], in offsets: Range<Int64>) throws(ConnectorError)
     {
         var found: [(offset: Int64, record: BadRecord)] = []
+        let shift = progress.shift
         do {
             try batch(offsets)?.forEach { record in
-                guard let cause = causes[record.offset] else { return }
+                guard let cause = causes[record.offset + shift] else { return }
                 let place = BadRecord.Place(partition: partition, offset: Offset(record.offset))
                 var bad = BadRecord(place: place, node: "sink \(health.status.name)", cause: cause)
                 (bad.key, bad.value) = (record.key.map(Array.init), record.value.map(Array.init))
@@ -310,14 +336,20 @@ package final class SinkMachine: ConnectorMachine {
         guard let reader else { return }
         if releaseAt == nil, now >= nextBatchAt {
             pause.start = now
-            let end = reader.buffer.end(afterBytes: options.batchBytes)
-            if guarantee == .idempotent {
-                (progress.pendingEnd, progress.layout) = (end, options.layout)
-            } else {
+            let full = reader.buffer.end(afterBytes: options.batchBytes)
+            let end = min(full, progress.nextJump ?? full)
+            if guarantee == .atLeastOnce {
                 write(through: end, into: &out)
+            } else {
+                progress.plan(through: end)
+                if guarantee == .idempotent { progress.layout = options.layout }
             }
         } else if writer == .idle, let end = progress.pendingEnd {
-            if isCommitted, reader.buffer.next >= end { write(through: end, into: &out) }
+            if isCommitted, reader.buffer.next >= end {
+                // The commit of the range does not keep the destination busy.
+                if guarantee == .transactional { pause.start = now }
+                write(through: end, into: &out)
+            }
         } else if writer == .idle, reader.buffer.isEmpty, reader.buffer.next >= reader.end ?? .max {
             health.connectorDidWork()
         }
@@ -328,7 +360,7 @@ package final class SinkMachine: ConnectorMachine {
     private func write(through end: Int64, into out: inout [ConnectorEffect]) {
         guard let batch = batch(progress.position..<end) else { return }
         writer = .writing(progress.position..<end)
-        out.append(.call(.write(batch)))
+        out.append(.call(.write(batch.shifted(by: progress.shift, from: storedPosition))))
     }
 
     private func finishIfDone(at now: Instant, into out: inout [ConnectorEffect]) {

@@ -67,7 +67,9 @@ public struct SinkOptions: Hashable, Sendable {
 /// An open sink. All calls come from one thread.
 public protocol SinkWriter: AnyObject {
     /// For a transactional sink: the `to` of the last batch stored for the partition, or nil if
-    /// there is none. It is called once after `open`. The default returns nil.
+    /// there is none. An idempotent sink can return the highest stored `from` plus one, so that a
+    /// job whose topics went back replaces no batch. It is called once after `open`. The default
+    /// returns nil.
     func position(of partition: OutboxPartition) throws -> Int64?
     /// Writes a batch durably.
     /// - Throws: `RejectedRecords` to report bad records; any other error causes a retry.

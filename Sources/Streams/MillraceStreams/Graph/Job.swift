@@ -9,6 +9,8 @@ public final class Job {
     public var badRecords = BadRecords.stop
     /// What happens when records are gone that the job has not read: by retention, or deleted.
     public var lostRecords = LostRecords.stop
+    /// Continues the sinks that are ahead of the job's topics, with the value in their error.
+    public var acceptRepeatedRows: String?
     /// How long a partition may have no records before watermarks stop waiting for it. With nil
     /// they always wait, so an empty partition keeps all windows open.
     public var idleTimeout: Duration? = .seconds(30)

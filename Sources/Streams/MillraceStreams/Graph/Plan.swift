@@ -14,6 +14,7 @@ public struct Plan: Sendable {
     package let connectors: PlannedConnectors
     package let panels: [PlannedPanel]
     package let connectorBacklogBytes: Int
+    package let acceptRepeatedRows: String?
     package let idleTimeout: Duration?
     package let advanceWhenIdle: Bool
     package var state: StateStorage
@@ -43,6 +44,7 @@ public struct Plan: Sendable {
         (nodes, connectors, panels) = (job.nodes, job.connectors, job.panels)
         (connectorBacklogBytes, registry) = (job.connectorBacklogBytes, job.registry)
         (badRecords, lostRecords) = (job.badRecords, job.lostRecords)
+        acceptRepeatedRows = job.acceptRepeatedRows
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)

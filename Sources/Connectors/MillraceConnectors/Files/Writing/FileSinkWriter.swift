@@ -66,9 +66,35 @@ package final class FileSinkWriter: SinkWriter {
         }
     }
 
+    private static func name(of partition: OutboxPartition) -> String {
+        "\(partition.topicID)-\(partition.index)"
+    }
+
+    @usableFromInline
+    package func position(of partition: OutboxPartition) throws -> Int64? {
+        guard try store.exists("_millrace-\(Self.name(of: partition))") else { return nil }
+
+        let prefix = "part-\(Self.name(of: partition))-"
+        var last: Int64?
+        func note(_ file: FileEntry) {
+            guard let name = file.path.split(separator: "/").last, name.hasPrefix(prefix),
+                let start = Int64(name.dropFirst(prefix.count).prefix { $0 != "." }), start < .max
+            else { return }
+            last = max(last ?? 0, start)
+        }
+        if let store = store as? any ManagedFileStore {
+            // A partition's directory can have a hidden name, and another one can be unreadable.
+            try store.list(
+                where: { path, isDirectory in !isDirectory || path.contains("=") }, visit: note)
+        } else {
+            try store.list(note)
+        }
+        return last.map { $0 + 1 }
+    }
+
     @usableFromInline
     package func write(_ batch: SinkBatch) throws {
-        let partition = "\(batch.partition.topicID)-\(batch.partition.index)"
+        let partition = Self.name(of: batch.partition)
         try checkID("_millrace-\(partition)", isFirstBatch: batch.from == 0)
         let name = "part-\(partition)-\(batch.from).\(sink.fileExtension)"
         let tombstones =
