@@ -102,7 +102,7 @@ package struct IcebergFormat: SinkFormat {
             let writer = try IcebergWriter(table, context: context) { [access = format.access] in
                 try access.store(at: FileAddress($0), warn: context.warn)
             }
-            return QueryWriter(writer, of: format, nextBatchID: run.nextBatchID)
+            return QueryWriter(writer, of: format, nextBatchID: run.numbering.next)
         }
     }
 

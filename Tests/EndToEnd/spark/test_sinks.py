@@ -125,21 +125,6 @@ def test_sqlite_truncate_runs_triggers_and_restarts_the_key(spark):
     assert execute("SELECT * FROM removed") == [(0,), (1,)] * 2
 
 
-def test_sqlite_skips_a_batch_that_it_has_committed(batches):
-    appended = batches.select("value").writeStream.format("jdbc").options(url=URL, dbtable="streamed")
-    run_batch(appended, "streamed")
-
-    # This is the state after a crash between the commits of the database and of the checkpoint.
-    execute("INSERT INTO streamed VALUES (2), (3)")
-    execute("UPDATE millrace_offsets SET next_offset = 2")
-    for _ in range(2):
-        run_batch(appended, "streamed")
-    found = execute("SELECT value FROM streamed")
-    assert found == [(value,) for value in range(6)]
-    execute("UPDATE millrace_offsets SET next_offset = 9")
-    refused(lambda: run_batch(appended, "streamed"), "has batch 8", "DELETE FROM millrace_offsets")
-
-
 def test_sqlite_replaces_a_complete_result(batches):
     for _ in range(2):
         total = batches.groupBy().count().writeStream.format("jdbc").outputMode("complete")

@@ -12,7 +12,7 @@ from pyspark.errors import AnalysisException
 from pyspark.sql.types import StructType
 
 from _millrace.jobs.output import check_output
-from _millrace.stores.base import warn
+from _millrace.stores.base import QUERY_OPTIONS, warn
 from _millrace.stores.call import SECRET, SENSITIVE
 from _millrace.stores.errors import StoreError
 from _millrace.tables import lookup, names, targets, writes
@@ -21,7 +21,7 @@ from _millrace.tables.names import FILE_FORMATS, LAKE_FORMATS, SESSION_CATALOG
 from _millrace.tables.warehouse import Table, Warehouse, absolute, is_remote, remove_directory
 
 # The options of one write, which are not those of its table.
-TRANSIENT = ("path", "checkpointlocation", "queryname", "partitionoverwritemode", "overwriteschema", "truncate")
+TRANSIENT = ("path", *QUERY_OPTIONS, "acceptrepeatedbatches", "partitionoverwritemode", "overwriteschema", "truncate")
 
 
 @dataclasses.dataclass

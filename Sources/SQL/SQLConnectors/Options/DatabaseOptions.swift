@@ -68,6 +68,10 @@ package enum DatabaseOptions {
             spark: ["acceptLostBatches"], .text,
             "Continues a stream without the batches that its error names, such as `4-7`."),
         ConnectorOption(
+            spark: ["acceptRepeatedBatches"], .text,
+            "Continues a stream whose sink is ahead of its checkpoint, with the value in its error."
+        ),
+        ConnectorOption(
             spark: ["truncate"], .flag, default: "false",
             "Makes the mode `overwrite` empty the table instead of dropping it."),
         ConnectorOption(

@@ -17,7 +17,7 @@ package final class FileStreamSink: BatchSink {
     private struct Run {
         /// Identifies the checkpoint in the names of files.
         let id: String
-        let firstBatchID: Int64
+        var firstBatchID: Int64
         let isStopping: @Sendable () -> Bool
         /// The batch that waits for its commit.
         var staged: StagedBatch?
@@ -29,10 +29,15 @@ package final class FileStreamSink: BatchSink {
         var lastBatchOfSpark: Int64?
         /// The last batch in Spark's `SinkLog` at the start; nil unless the run continues that log.
         var lastLoggedID: Int64?
+        /// The visible files of the first batch, if that is a repeat.
+        var repeatedPaths: [String] = []
 
         /// A hidden name continues with the batch, the attempt and the file's number. It has no
         /// extension, so a pattern such as `*.parquet` does not match it.
         var hiddenPrefix: String { ".millrace-staged-\(id)-" }
+
+        /// Starts the visible names of a batch.
+        func stem(of batchID: Int64) -> String { "part-\(FileWrite.padded(batchID, 5))-\(id)" }
     }
 
     private static let sweepInterval = Duration.seconds(60)
@@ -51,7 +56,7 @@ package final class FileStreamSink: BatchSink {
     package var interval: Duration? { SinkInterval.files }
     package var description: String { "FileSink[\(target.address)]" }
 
-    package func open(_ context: SinkContext) throws {
+    package func open(_ context: SinkContext) throws -> Int64 {
         guard context.hasCheckpoint else {
             throw SparkError(
                 .analysis,
@@ -60,7 +65,7 @@ package final class FileStreamSink: BatchSink {
         }
         let store = try store(at: target.address)
         var run = Run(
-            id: context.checkpointID ?? context.queryID, firstBatchID: context.nextBatchID,
+            id: context.checkpointID ?? context.queryID, firstBatchID: context.numbering.next,
             isStopping: context.isCancelled)
         run.committed = try context.commitNote.map { try StagedBatch.read($0) }
         if target.session.isJob {
@@ -77,9 +82,33 @@ package final class FileStreamSink: BatchSink {
             try log.check(nextBatchID: run.firstBatchID)
             run.lastLoggedID = log.lastID
         }
+        let ahead = try paths(of: run, in: store)
+        // Readers of a directory with Spark's log see only the files in that log.
+        let last = run.lastLoggedID ?? ahead.keys.max() ?? -1
+        run.firstBatchID = try context.numbering.resume(
+            after: last + 1, in: "the directory \(target.address)")
+        run.repeatedPaths = ahead[run.firstBatchID] ?? []
+
         _ = try confirmHistory(of: run, in: store, addsFiles: false)
         if run.firstBatchID > 0 { sweep(before: run.firstBatchID, of: run, in: store) }
         self.run.withLock { [run] in $0 = run }
+        return run.firstBatchID
+    }
+
+    /// The checkpoint's visible files from the run's first batch on, by batch.
+    private func paths(of run: Run, in store: any RenamingFileStore) throws -> [Int64: [String]] {
+        func batchID(of path: String) -> Int64? {
+            let name = path.pathNames.last ?? ""
+            guard name.hasPrefix("part-"),
+                let id = Int64(name.dropFirst(5).prefix(while: \.isNumber)),
+                id >= run.firstBatchID, name.hasPrefix(run.stem(of: id))
+            else { return nil }
+            return id
+        }
+        let found = try target.paths(in: store) { path, isDirectory in
+            isDirectory ? path.pathNames.last?.contains("=") == true : batchID(of: path) != nil
+        }
+        return Dictionary(grouping: found) { batchID(of: $0) ?? -1 }
     }
 
     package func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws {
@@ -90,7 +119,7 @@ package final class FileStreamSink: BatchSink {
         guard batchID > run.lastLoggedID ?? -1 else { return }
 
         let (store, contents) = (try store(at: target.address), try target.contents())
-        let stem = "part-\(FileWrite.padded(batchID, 5))-\(run.id)"
+        let stem = run.stem(of: batchID)
         let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
         var batch = StagedBatch(
             directory: target.address.description,
@@ -106,10 +135,7 @@ package final class FileStreamSink: BatchSink {
         batch.historyID = try confirmHistory(of: run, in: store, addsFiles: !parts.isEmpty)
         if isFirst {
             let replaced = Set(batch.paths.map { Array($0.utf8) })
-            batch.obsolete = try target.paths(in: store) { path, isDirectory in
-                let name = path.pathNames.last ?? ""
-                return isDirectory ? name.contains("=") : name.hasPrefix(stem)
-            }.filter { !replaced.contains(Array($0.utf8)) }
+            batch.obsolete = run.repeatedPaths.filter { !replaced.contains(Array($0.utf8)) }
         }
         let files = zip(batch.files, parts).map { (path: $0.name, part: $1) }
         do {

@@ -80,14 +80,10 @@ struct SinkLogWriter {
 
     var lastID: Int64 { logs.last?.id ?? -1 }
 
-    /// Requires that the log ends where the checkpoint does. Spark may have logged the batch that
-    /// it has not finished.
+    /// Requires that the log has all batches that the checkpoint has committed.
     func check(nextBatchID next: Int64) throws(SparkError) {
         try requireWriteAccess()
-
-        guard lastID != next - 1, lastID != next || next != lastBatchOfSpark else {
-            return
-        }
+        guard lastID < next - 1 else { return }
 
         throw SparkError(
             .runtime,

@@ -28,8 +28,6 @@ protocol SinkFormat: Sendable {
     func makeEncoder() -> RecordOfRow
     /// The error that the program gets for an error of the connector.
     func failure(_ error: any Error, in context: ConnectorContext) -> SparkError
-    /// How to continue if the destination has later batches than the checkpoint.
-    func rewindAdvice(checkpointID: String) -> String
 }
 
 extension SinkFormat {
@@ -42,18 +40,15 @@ extension SinkFormat {
     func failure(_ error: any Error, in context: ConnectorContext) -> SparkError {
         SparkError(.runtime, context.redacted("\(description): \(error)"))
     }
-
-    func rewindAdvice(checkpointID: String) -> String {
-        "use a new checkpointLocation to write the rows again"
-    }
 }
 
 /// Runs a sink connector in a PySpark query.
 ///
 /// The checkpoint takes the place of the outbox topic, with one partition in which batch n is the
-/// range n..<n+1. A transactional writer therefore stores the id of the next batch, and a repeated
-/// batch is skipped. The checkpoint notes the last batch with rows, which reveals a destination
-/// that has lost commits. Those batches cannot be repeated, because the state has moved on.
+/// range n..<n+1. A transactional writer therefore stores the id of the next batch, and skips a
+/// batch that `BatchNumbering` counts as a repeat. The checkpoint notes the last batch with rows,
+/// which reveals a destination that has lost commits. Those batches cannot be repeated, because the
+/// state has moved on.
 package final class ConnectorSink: BatchSink {
     private let format: any SinkFormat
     /// Needs no lock: `open` returns before the query's thread starts, and only that thread calls
@@ -65,22 +60,17 @@ package final class ConnectorSink: BatchSink {
     package var description: String { format.description }
     package var interval: Duration? { format.interval }
 
-    package func open(_ context: SinkContext) throws {
+    package func open(_ context: SinkContext) throws -> Int64 {
         let run = SinkRun(format, context)
-        try run.reporting {
-            try run.open()
-            guard run.position - 1 > context.nextBatchID else { return }
-            throw ConnectorError(
-                "the table has batch \(run.position - 1), but the checkpoint continues with batch "
-                    + "\(context.nextBatchID); "
-                    + format.rewindAdvice(checkpointID: run.partition.topicID))
-        }
+        try run.reporting { try run.open() }
+        let first = try context.numbering.resume(after: run.position, in: run.tableName)
         if let id = context.checkpointID {
             let note = try context.commitNote.map { try StagedBatch.read($0) }
             try run.resume(after: note, checkpointID: id)
         }
         run.releaseConnection()
         self.run = run
+        return first
     }
 
     package func commitNote() throws -> [UInt8]? { try run?.note?.json }
@@ -104,7 +94,8 @@ extension SinkFormat {
 
 /// The writer of one run of a query.
 private final class SinkRun {
-    let partition: OutboxPartition
+    private let partition: OutboxPartition
+    private let numbering: BatchNumbering
     /// The id after that of the last batch which the destination is known to have.
     private(set) var position: Int64 = 0
     private let format: any SinkFormat
@@ -123,12 +114,17 @@ private final class SinkRun {
         connector = format.connector(for: run)
         context = format.context(for: run)
         warn = run.warn
+        numbering = run.numbering
         partition = OutboxPartition(
             topicID: run.checkpointID ?? "\(UInt64.random(in: 0 ... .max))", index: 0)
         canRetry = connector.guarantee == .transactional && run.checkpointID != nil
     }
 
     deinit { close() }
+
+    var tableName: String {
+        format.destination.map { "the table \($0.name)" } ?? format.description
+    }
 
     @discardableResult
     func open() throws -> any SinkWriter {
@@ -202,6 +198,7 @@ private final class SinkRun {
     private func writeOnce(_ rows: StoredRows, batchID: Int64) throws {
         let writer = try open()
         try checkForLostBatches()
+        _ = try numbering.writing(batchID).resume(after: position, in: tableName)
         guard position <= batchID else { return }
         if connector.guarantee == .atLeastOnce { return try writeInParts(rows, to: writer) }
         // Empty batches are not written, so the stored position can be lower than the id.

@@ -177,9 +177,4 @@ package struct JDBCFormat: SinkFormat {
                 .runtime, hasAction ? cause : "cannot write the table \(name): \(cause)")
         }
     }
-
-    func rewindAdvice(checkpointID: String) -> String {
-        "to write the batches again, run DELETE FROM millrace_offsets WHERE topic_id = "
-            + "'\(checkpointID)' in the table's schema"
-    }
 }

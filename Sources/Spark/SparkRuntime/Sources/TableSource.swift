@@ -112,7 +112,8 @@ package protocol BatchSink: AnyObject, Sendable {
     var repeatsBatchOfSpark: Bool { get }
     /// How long a query without a trigger collects rows between two writes; nil if it does not.
     var interval: Duration? { get }
-    func open(_ context: SinkContext) throws
+    /// - Returns: the id of the run's first batch, from `BatchNumbering.resume`.
+    func open(_ context: SinkContext) throws -> Int64
     /// Is called for every trigger, also an empty one.
     func write(_ rows: StoredRows, batchID: Int64, isCancelled: () -> Bool) throws
     /// What the commit of the written batch must store, so that a later run can do the work of
@@ -138,8 +139,7 @@ package struct SinkContext: Sendable {
     /// Stays the same in all runs from one checkpoint.
     package var queryID: String
     package var hasCheckpoint: Bool
-    /// The id of the first batch of this run.
-    package var nextBatchID: Int64
+    package var numbering: BatchNumbering
     /// Identifies the sequence of batch ids; nil without a checkpoint. `queryID` does not: it can
     /// be the hash of a location that another job, or a deleted checkpoint, also has.
     package var checkpointID: String?
@@ -155,7 +155,9 @@ package struct SinkContext: Sendable {
 extension SinkContext {
     /// For the only write of a batch query.
     package static func batch(isCancelled: @escaping @Sendable () -> Bool) -> SinkContext {
-        SinkContext(queryID: "", hasCheckpoint: false, nextBatchID: 0, isCancelled: isCancelled)
+        SinkContext(
+            queryID: "", hasCheckpoint: false, numbering: BatchNumbering(), isCancelled: isCancelled
+        )
     }
 }
 

@@ -54,7 +54,7 @@ extension QueryRun {
         case .compute:
             let (work, query) = try running(work)
             try compute(work, in: query)
-        case .callSink: try output.deliver(batchID: log.batchID)
+        case .callSink: try output.deliver(numbering)
         case .commit:
             let (work, query) = try running(work)
             do { work.copyOffsets = try commit(query, loaded?.states, work.progress) } catch {
@@ -131,14 +131,29 @@ extension QueryRun {
         try sources.openOthers(&log, checkpoint: checkpoint) { [state] in
             state.update { $0.isAwoken = true }
         }
-        try output.external?.open(
-            SinkContext(
-                queryID: identity.id, hasCheckpoint: checkpoint != nil, nextBatchID: log.batchID,
-                checkpointID: location.map { client.topicID(of: $0.topics.triggers) ?? $0.id },
-                commitNote: checkpoint?.sinkNote.bytes,
-                lastBatchOfSpark: checkpoint?.claim.sparkOrigin?.lastPlanned,
-                isCancelled: client.isCancelled,
-                warn: { [cluster = client.cluster] in cluster.warn($0) }))
+        try openSink()
+    }
+
+    private var numbering: BatchNumbering {
+        BatchNumbering(log, checkpointID: checkpointID, accepted: options.acceptedBatches)
+    }
+
+    /// The claim that follows stores the id with which the sink continues.
+    private func openSink() throws {
+        checkpointID = location.map { client.topicID(of: $0.topics.triggers) ?? $0.id }
+        let stored = numbering
+        let context = SinkContext(
+            queryID: identity.id, hasCheckpoint: checkpoint != nil, numbering: stored,
+            checkpointID: checkpointID, commitNote: checkpoint?.sinkNote.bytes,
+            lastBatchOfSpark: checkpoint?.claim.sparkOrigin?.lastPlanned,
+            isCancelled: client.isCancelled,
+            warn: { [cluster = client.cluster] in cluster.warn($0) })
+
+        // The tables of a function are unknown until it writes them.
+        let first = try output.external?.open(context) ?? stored.acceptedEnd ?? stored.next
+        guard first > stored.next else { return }
+        client.cluster.warn(stored.warning(continuingWith: first))
+        log.skip(to: first)
     }
 
     // MARK: A trigger

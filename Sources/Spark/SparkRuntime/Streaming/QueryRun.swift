@@ -46,6 +46,8 @@ final class QueryRun {
     let watches: [SourceWatch]
     let environment: QueryEnvironment
     var checkpoint: Checkpoint?
+    /// As in `SinkContext`.
+    var checkpointID: String?
     /// Set only during `open`.
     var takeover: SparkTakeover?
     var sparkReturn: SparkReturn?

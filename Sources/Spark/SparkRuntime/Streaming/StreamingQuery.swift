@@ -55,7 +55,7 @@ package final class StreamingQuery: Sendable {
         /// the query. If its effects last, the next run repeats the call with the same id and rows.
         case callback(
             description: String, isLasting: Bool = true,
-            @Sendable (_ batchID: Int64, _ rows: StoredRows) throws -> Void)
+            @Sendable (_ batch: BatchNumbering, _ rows: StoredRows) throws -> Void)
         /// Runs a trigger at every multiple of the context's interval, also without data.
         case context(ContextOptions, any ContextHandler)
     }
@@ -78,6 +78,8 @@ package final class StreamingQuery: Sendable {
         package var sparkCheckpoint: String?
         /// As in `StateImport.Choices`.
         package var callOrders: String?
+        /// The value of `BatchNumbering.acceptingOption`.
+        package var acceptedBatches: String?
         /// Opens a path or a URL. It returns nil for a local directory that does not exist.
         package var openDirectory: @Sendable (String) throws -> (any ManagedFileStore)? = { _ in nil
         }

@@ -124,6 +124,9 @@ struct TriggerLog: Codable, Equatable, Sendable {
     /// The `current_timestamp` of the planned trigger, or of the last one.
     private(set) var timestamp: Int64 = 0
     private(set) var isPlanned = false
+    /// Tells the planned trigger from another plan with its id, after the checkpoint went back. Nil
+    /// if no sink can have stored it, as for a plan of Spark.
+    private(set) var planStamp: Int64?
     /// The watermark of the planned or next trigger, which evicts state.
     private(set) var watermark: Int64 = 0
     /// The watermark of the last committed trigger. Rows behind it are late in the next one.
@@ -181,6 +184,7 @@ struct TriggerLog: Codable, Equatable, Sendable {
         }
         for (index, end) in zip(positions.indices, positionEnds) { positions[index].planned = end }
         (sources, timestamp, isPlanned) = (planned, max(timestamp, now), true)
+        planStamp = timestamp
         return true
     }
 
@@ -201,11 +205,15 @@ struct TriggerLog: Codable, Equatable, Sendable {
         (lateWatermark, watermark) = (watermark, max(watermark, nextWatermark))
         (batchID, isPlanned, self.needsTrigger) = (batchID + 1, false, needsTrigger)
         resetsWatermark = nil
+        planStamp = nil
     }
+
+    /// Gives the planned or next trigger a later id.
+    mutating func skip(to id: Int64) { batchID = max(batchID, id) }
 
     /// Gives the triggers after a savepoint new ids, so that sinks do not take them for retries.
     mutating func continueNumbering(after replaced: TriggerLog) {
-        batchID = max(batchID, replaced.batchID + (replaced.isPlanned ? 1 : 0))
+        skip(to: replaced.batchID + (replaced.isPlanned ? 1 : 0))
         watermarkReset = replaced.watermarkReset
     }
 

@@ -16,7 +16,8 @@ final class TriggerOutput {
     private var panel: QueryTask.Sink?
     /// As in `BatchSink`.
     private var needsRepeatedBatches = true
-    private var callback: (rows: StoredRows.Builder, call: (Int64, StoredRows) throws -> Void)?
+    private var callback:
+        (rows: StoredRows.Builder, call: (BatchNumbering, StoredRows) throws -> Void)?
 
     init(
         _ sink: StreamingQuery.Sink, of relation: Relation, settings: QuerySettings,
@@ -41,7 +42,7 @@ final class TriggerOutput {
             needsRepeatedBatches = sink.needsRepeatedBatches
             callback = (
                 StoredRows.Builder(types: fields.map(\.type)),
-                { try sink.write($1, batchID: $0, isCancelled: client.isCancelled) }
+                { try sink.write($1, batchID: $0.next, isCancelled: client.isCancelled) }
             )
         case .context(let options, let handler):
             let run = ContextRun(options, handler, budget: settings.resources.memoryBytes)
@@ -95,8 +96,8 @@ final class TriggerOutput {
     }
 
     /// Passes the trigger's rows to a callback sink.
-    func deliver(batchID: Int64) throws {
-        if let callback { try callback.call(batchID, try callback.rows.take()) }
+    func deliver(_ batch: BatchNumbering) throws {
+        if let callback { try callback.call(batch, try callback.rows.take()) }
         if rowCount > 0 { hasDeliveredRows = true }
     }
 }

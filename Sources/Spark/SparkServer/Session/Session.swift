@@ -134,7 +134,8 @@ final class Session: Sendable {
     }
 
     /// Copies the settings, views and registered functions for the function of a new query.
-    func addCopy(forFunction id: String) {
+    func add(_ function: FunctionSink, runID id: String) {
+        data.functionSinks.withLock { $0[id] = function }
         let (config, source) = (data.config, data.function?.copyID)
         data.configs.withLock { $0.copies[id] = config }
         data.tables.withLock { tables in
@@ -148,6 +149,7 @@ final class Session: Sendable {
     /// program can keep a DataFrame of the copy.
     func dropViews(ofFunction id: String) {
         planner.removeCopy(ofFunction: id)
+        data.functionSinks.withLock { $0[id] = nil }
         data.tables.withLock { $0.functionViewRows[id] = nil }
         data.persisted.removeUnreachable()
     }

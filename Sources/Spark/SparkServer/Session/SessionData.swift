@@ -27,6 +27,8 @@ final class SessionData: FrameEnvironment, Sendable {
     /// The settings of the program, and those of each function's copy of the session by run id.
     let configs: Mutex<(program: SessionConfig, copies: [String: SessionConfig])>
     let tables = Mutex(Tables())
+    /// Those of the running queries, by run id.
+    let functionSinks = Mutex<[String: FunctionSink]>([:])
     let artifacts = Artifacts()
     let models = ModelLibrary()
     let persisted: PersistedFrames
@@ -128,6 +130,10 @@ final class SessionData: FrameEnvironment, Sendable {
         server.options.job?.processes == nil ? nil : config.recorded
     }
     var function: FunctionRequest? { RequestScope.current?.function }
+    /// As in `FunctionSink`, if the request comes from the function of a query.
+    var runningBatch: String? {
+        function.flatMap { request in functionSinks.withLock { $0[request.runID] } }?.runningBatch
+    }
     var python: any PythonInterpreter { pool }
     var learning: (any LearningLibrary)? { models }
     var pythonPaths: [String] { server.options.pythonFiles + artifacts.pythonPaths }

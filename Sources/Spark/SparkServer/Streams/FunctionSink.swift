@@ -14,6 +14,8 @@ final class FunctionSink: Sendable {
     private struct State {
         /// The batch that Python has not acknowledged.
         var batch: (id: Int64, input: String)?
+        /// That of the last batch of `foreachBatch` or `foreach`.
+        var numbering: BatchNumbering?
         var failure: String?
         var isClosed = false
         weak var query: StreamingQuery?
@@ -31,7 +33,17 @@ final class FunctionSink: Sendable {
         process?.begin(runID: query.runID)
     }
 
+    /// Describes the batch that is in the function, for its writes to Delta tables.
+    var runningBatch: String? {
+        state.read { $0.batch == nil ? nil : $0.numbering }?.descriptionForFunction
+    }
+
     // MARK: The query's thread
+
+    func write(_ batch: BatchNumbering, input: String) throws(SparkError) {
+        state.update { $0.numbering = batch }
+        try write(batch: batch.next, input: input)
+    }
 
     /// Offers a batch, and waits until the function has returned.
     /// - Parameter input: The id of its relation, or what a `ContextSink` says about it.

@@ -186,7 +186,7 @@ final class SessionStreams: Sendable {
     }
 
     private func register(_ run: Run, in session: Session) throws(SparkError) {
-        if run.function != nil { session.addCopy(forFunction: run.query.runID) }
+        if let function = run.function { session.add(function, runID: run.query.runID) }
         let isAdded = state.update { state in
             if state.runs.count(where: { !$0.query.isActive }) >= Self.terminatedMax,
                 let oldest = state.runs.firstIndex(where: { !$0.query.isActive })

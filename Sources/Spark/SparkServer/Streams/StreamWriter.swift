@@ -41,6 +41,7 @@ struct StreamWriter {
     private let options: [String: String]
     private let sparkCheckpoint: String?
     private let callOrders: String?
+    private let acceptedBatches: String?
 
     init(
         _ message: ProtoMessage<Proto.WriteStreamOperationStart>, session: Session
@@ -50,6 +51,7 @@ struct StreamWriter {
         sparkCheckpoint = all.removeValue(
             forKey: StreamingQuery.Options.sparkCheckpointKey.lowercased())
         callOrders = all.removeValue(forKey: StreamingQuery.Options.callOrdersKey.lowercased())
+        acceptedBatches = all.removeValue(forKey: BatchNumbering.acceptingOption.lowercased())
         options = all
         name = [message.string(.queryName), options["queryname"]].compactMap { $0 }.first {
             !$0.isEmpty
@@ -195,6 +197,7 @@ struct StreamWriter {
         choices.checkpointLocation = options["checkpointlocation"]
         choices.sparkCheckpoint = sparkCheckpoint
         choices.callOrders = callOrders
+        choices.acceptedBatches = acceptedBatches
         choices.openDirectory = { [files = session.data.fileSession] in try files.directory(at: $0)
         }
         choices.checkpointRoot = session.setting("spark.sql.streaming.checkpointLocation")
@@ -280,11 +283,11 @@ struct StreamWriter {
             let form = format == .foreach ? nil : try session.planner.storedForm(of: frame)
             let schema = (form?.rows ?? frame).schema
             let suffix = form?.suffix ?? ""
-            return .callback(description: description) { [weak session, function] id, rows in
+            return .callback(description: description) { [weak session, function] batch, rows in
                 guard let session, let function else { throw Session.closed }
                 let relation = session.holdRemote(rows, schema: schema, suffix: suffix)
                 defer { session.releaseRemote(relation) }
-                try function.write(batch: id, input: relation)
+                try function.write(batch, input: relation)
             }
         }
     }
@@ -302,7 +305,8 @@ struct StreamWriter {
         }
         let (schema, rule) = (frame.schema, String(repeating: "-", count: 43))
         let description = "ConsoleSink[numRows=\(limit), truncate=\(truncates)]"
-        return .callback(description: description) { id, rows in
+        return .callback(description: description) { batch, rows in
+            let id = batch.next
             let table = ShowTable(
                 schema: schema, rows: Array(rows.prefix(limit + 1)), limit: limit,
                 truncate: truncates ? 20 : 0, settings: settings)

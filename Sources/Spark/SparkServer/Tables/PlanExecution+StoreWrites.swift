@@ -18,6 +18,7 @@ extension PlanExecution {
         call.add("PARTITION", request.strings(.partitioningColumns))
         call["MODE"] = request.saveMode == .errorIfExists ? "error" : "\(request.saveMode)"
         call["SETTING \(SessionConfig.ansiKey)"] = "\(session.querySettings.isANSI)"
+        if call.store == .delta { call["SETTING millrace.batch"] = session.data.runningBatch }
 
         for attempt in 1...Self.attemptsMax {
             let pin =

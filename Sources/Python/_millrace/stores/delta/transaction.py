@@ -71,6 +71,8 @@ class Transaction:
     replaces_latest: bool = False
     # An application's id and version.
     identifier: tuple[str, int] | None = None
+    # As in RunningBatch.
+    stamps: dict[str, int] = dataclasses.field(default_factory=dict)
     # Streams have expiry.py instead.
     cleans_log: bool = True
     # Whether a compaction of whole partitions continues after another one has merged some of its files.
@@ -160,8 +162,8 @@ class Transaction:
         actions += removals.actions(self.base, self.removed, self.changes_data) if self.base else []
         actions += [{"add": {**action, "dataChange": self.changes_data}} for action in self.added + self.restored]
         actions += [{"cdc": action} for action in self.changes]
-        if self.identifier:
-            actions.append({"txn": {"appId": self.identifier[0], "version": self.identifier[1]}})
+        versions = [self.identifier, *self.stamps.items()] if self.identifier else []
+        actions += [{"txn": {"appId": name, "version": version}} for name, version in versions]
 
         return "".join(json.dumps(action, separators=(",", ":")) + "\n" for action in actions).encode()
 

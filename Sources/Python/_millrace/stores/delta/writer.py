@@ -19,6 +19,7 @@ from _millrace.stores.delta.log import OPERATION, DataFile, Log, reported
 from _millrace.stores.delta.maintenance import STREAM_WRITES, Maintenance
 from _millrace.stores.delta.reader import CHANGE_FEED, CHANGE_TYPE
 from _millrace.stores.delta.rules import Rules, require
+from _millrace.stores.delta.running_batch import RunningBatch
 from _millrace.stores.delta.selections import ConditionSelection, KeyedMerge
 from _millrace.stores.delta.transaction import Transaction, conflict, partition_of
 from _millrace.stores.engine import Engine, Expression
@@ -85,6 +86,7 @@ class DeltaWriter(StoreWriter):
         self.context = context
         self.choices = choices
         self.step = Step(None, 0, 0)
+        self.batch = RunningBatch.of(context.settings)
         self.maintenance = Maintenance.of(location)
         self.is_maintained = choices.is_stream or bool(choices.compacts) or self.maintenance.writes >= STREAM_WRITES
 
@@ -140,7 +142,12 @@ class DeltaWriter(StoreWriter):
             warn(f"the Delta table {self.location} lacks the previous txnVersion of {identifier[0]!r}; unless the program "
                  "skips versions, the table has lost those batches, as after a restore, and they must be written again")
 
-        return stored is not None and stored >= identifier[1]
+        if not log or stored is None or stored < identifier[1]:
+            return False
+
+        if self.batch and self.batch.id == identifier[1]:
+            self.batch.require_repeat(str(self.location), identifier[0], log.transaction_version)
+        return True
 
     def identifier(self) -> tuple[str, int] | None:
         return (self.step.stream, self.step.end) if self.step.stream else self.choices.transaction
@@ -178,6 +185,9 @@ class DeltaWriter(StoreWriter):
             if not self.is_stored(head or log):
                 commit = Transaction(log, self.layout(log), changes_data=choices.changes_data or not log,
                                      identifier=self.identifier(), cleans_log=not self.is_maintained)
+                if self.batch and choices.transaction:
+                    commit.stamps = self.batch.stamps(choices.transaction[0])
+
                 try:
                     prepare(commit)
                 except Exception:
