@@ -52,11 +52,12 @@ assert copy(path="other") is None
 check(COUNT + 1, hidden=0)
 assert os.listdir("other") == []
 
-# 0.3.0 wrote visible files before the commit. They are replaced or removed.
+# 0.3.0 wrote visible files between the plan of a batch and its commit. They are replaced or removed.
+add("third", [COUNT + 1])
+assert "use shorter names" in copy("k" * 300)
 [first] = Path("out/k=a").iterdir()
 for number in ["c000", "c001"]:
     first.with_name(first.name.replace("part-00000", "part-00002").replace(".c000", f".{number}")).write_text('{"n":-1}\n')
-add("third", [COUNT + 1])
 assert copy("a") is None
 check(COUNT + 2, hidden=0)
 print("ok")
