@@ -135,6 +135,12 @@ struct HealthFindingsTests {
         #expect(kinds(findings { $0.settings = nil }) == ["incomplete_check"])
     }
 
+    @Test func namesThePartitionsThatMayHaveLostRecords() {
+        let found = findings { $0.status?.recentLosses = ["a-0", "b-3"] }
+        #expect(kinds(found) == ["records_may_be_lost"])
+        #expect(found.warnings.first?.what.hasSuffix(": a-0, b-3") == true)
+    }
+
     @Test func reportsHangingTransactionsAndJobsWithoutAWorker() {
         var found = findings()
         found.add(hanging: [(NamedPartition("a", 3), 4711)])

@@ -270,6 +270,20 @@ extension Term {
         #expect(term.partition("a")?.isr == [nodes[2]])
         #expect(term.controller.uncleanElections == 1)
         #expect(term.unclean == ["a-0"])
+        #expect(term.partition("a")?.uncleanElectionMs == term.now.timestamp.rawValue)
+    }
+
+    @Test(arguments: [false, true])
+    func partialLossCostsEligibilityOnlyInItsTopics(isListed: Bool) throws {
+        var term = try cluster()
+        let old = term.epoch(of: nodes[0])
+        let topic = isListed ? try #require(term.image.topicIDs["a"]).uuid : Uuid(high: 5, low: 5)
+        for node in nodes.reversed() { try term.die(node) }
+        try term.register(nodes[0]) {
+            $0.partialEpoch = old
+            $0.lostTopics = [topic]
+        }
+        #expect(term.partition("a")?.eligibleLeaders.contains(nodes[0]) == !isListed)
     }
 
     @Test func whereATopicAllowsItAnUncleanLeaderIsElectedUnasked() throws {

@@ -102,7 +102,7 @@ struct Term {
     @discardableResult
     mutating func register(
         _ node: NodeID, previous: Int64 = -1, disk: UInt64 = 9, rack: String? = nil,
-        on connection: UInt64? = nil
+        on connection: UInt64? = nil, _ body: (inout BrokerRegistrationRequest) -> Void = { _ in }
     ) throws -> Int16 {
         var request = BrokerRegistrationRequest()
         (request.brokerId, request.clusterId) = (node.rawValue, Cluster.id)
@@ -112,6 +112,7 @@ struct Term {
         var listener = BrokerRegistrationRequest.Listener()
         (listener.name, listener.host, listener.port) = ("PLAINTEXT", "host", 9092)
         request.listeners = [listener]
+        body(&request)
         let connection = connection ?? 1000 + tickets
         let reply = try ask(.registerBroker(request), connection: connection)
         guard case .registerBroker(let response) = reply else { return -1 }

@@ -34,6 +34,38 @@ struct CommitTrackerTests {
         #expect(tracker.highWatermark == Offset(11))
     }
 
+    @Test(arguments: [false, true])
+    func markWaitsBrieflyForTheSyncOfAFollowerThatCanThenJoin(syncs: Bool) {
+        var tracker = tracker(end: 10, mark: 10, isr: [b])
+        var effects: [CommitTracker.Effect] = []
+        tracker.step(.fetched(by: c, brokerEpoch: 12, end: Offset(8)), at: now, into: &effects)
+        tracker.step(.written(by: c, end: Offset(10)), at: now, into: &effects)
+        tracker.step(.appended(end: Offset(11)), at: now, into: &effects)
+        tracker.step(.fetched(by: b, brokerEpoch: 11, end: Offset(11)), at: now, into: &effects)
+        #expect(effects.isEmpty)
+
+        guard syncs else {
+            tracker.step(.tick, at: now + .seconds(1), into: &effects)
+            return #expect(effects == [.advanceHighWatermark(to: Offset(11))])
+        }
+        tracker.step(.fetched(by: c, brokerEpoch: 12, end: Offset(10)), at: now, into: &effects)
+        let members = zip([a, b, c], Int64(10)...).map { ISRMember(node: $0, brokerEpoch: $1) }
+        #expect(effects == [.proposeISR(ISRProposal(members: members, partitionEpoch: 5))])
+    }
+
+    @Test func followerWhoseSyncsAlwaysTrailStaysInSync() {
+        var tracker = tracker(end: 10, mark: 10, isr: [b])
+        var effects: [CommitTracker.Effect] = []
+        for second in Int64(1)...100 {
+            let time = now + .seconds(second)
+            tracker.step(.appended(end: Offset(10 + second)), at: time, into: &effects)
+            tracker.step(
+                .fetched(by: b, brokerEpoch: 11, end: Offset(7 + second)), at: time, into: &effects)
+            tracker.step(.tick, at: time, into: &effects)
+        }
+        #expect(!effects.contains { if case .proposeISR = $0 { true } else { false } })
+    }
+
     @Test(arguments: [([3], false), ([2, 3], true), ([1, 3], true), ([], true)])
     func fullFollowerJoinsOnlyIfItIsNeeded(full: [Int], joins: Bool) {
         var tracker = tracker(end: 10, mark: 10, isr: [b])

@@ -41,15 +41,19 @@ final class LogFixture {
     var log: PartitionLog
     let cache: OpenFileCache
     let contexts = CodecContexts()
+    /// The size of a journal file; nil for a directory without a journal.
+    let journalBytes: Int64?
     var now = moment()
 
     init(
         _ name: String = "t-0", config: LogConfig = LogConfig(),
-        files: MemoryFileSystem = MemoryFileSystem(), descriptors: Int = 100
+        files: MemoryFileSystem = MemoryFileSystem(), descriptors: Int = 100,
+        journalBytes: Int64? = nil, mutation: JournalMutation? = nil
     ) throws {
         self.files = files
         self.name = name
         self.config = config
+        self.journalBytes = journalBytes
         cache = OpenFileCache(capacity: descriptors)
         if try LogDirectory.identity(path, fileSystem: files) == nil {
             try LogDirectory.format(
@@ -58,7 +62,13 @@ final class LogFixture {
                     clusterID: clusterID, nodeID: NodeID(1), directoryID: Uuid(high: 7, low: 7)),
                 files: [])
         }
-        directory = try LogDirectory.open(path, fileSystem: files, nodeID: NodeID(1))
+        directory = try LogDirectory.open(
+            path, fileSystem: files, nodeID: NodeID(1), begins: journalBytes == nil)
+        if let journalBytes {
+            let random = SeededGenerator(seed: UInt64(files.count(.open)))
+            try directory.start(
+                with: Journal.Options(fileBytes: journalBytes, random: random, mutation: mutation))
+        }
         log = try PartitionLog.open(
             name: name, topicID: TopicID(Uuid(high: 1, low: 2)), in: directory, config: config,
             files: cache, contexts: contexts, now: now)
@@ -153,7 +163,8 @@ final class LogFixture {
     /// The same files under a new process.
     func reopened(config: LogConfig? = nil) throws -> LogFixture {
         files.killProcess()
-        return try LogFixture(name, config: config ?? self.config, files: files)
+        return try LogFixture(
+            name, config: config ?? self.config, files: files, journalBytes: journalBytes)
     }
 
     func contents(_ file: String) throws -> [UInt8]? {

@@ -22,16 +22,19 @@ package struct ISRProposal: Hashable, Sendable {
 }
 
 /// Decides how far a partition is committed, and who is in sync. One per leader term; owned by one
-/// shard. Offsets are exclusive log ends. Followers copy all that the leader has written, while the
-/// leader's own copy counts only up to `storedEnd`, so that all replicas sync in parallel.
+/// shard. Offsets are exclusive log ends. Followers copy all that the leader has written, while
+/// each copy counts only as far as it is synced, so that all replicas sync in parallel.
 ///
 /// Rules: KIP-101 and KIP-207 (a new leader exposes only what it has proved), KIP-497 (who joins
 /// holds the mark), KIP-841 and KIP-903 (who may join, in which life), KIP-966 (the minimum).
 package struct CommitTracker {
     package enum Event {
         case appended(end: Offset)
-        /// A fetch of this leader epoch whose log does not part from ours.
+        /// A fetch of this leader epoch whose log does not part from ours. `end` is the end of the
+        /// follower's records that wait for no sync.
         case fetched(by: NodeID, brokerEpoch: Int64, end: Offset)
+        /// The follower of that fetch has written more than it has synced.
+        case written(by: NodeID, end: Offset)
         /// By the metadata log, which alone settles a question. No answer does: silence and "not
         /// current" leave open whether it was granted before, and after a refusal another copy of
         /// it may be granted.
@@ -74,7 +77,7 @@ package struct CommitTracker {
         /// Unknown until its first fetch in this term.
         var end: Offset = .none
         var fetchedAt: Instant
-        /// Our end when it last fetched.
+        /// Our end at `fetchedAt`. Both stay until it has reached that end.
         var logEndThen: Offset = .none
         /// When it last had all that we had.
         var caughtUpAt: Instant
@@ -83,7 +86,13 @@ package struct CommitTracker {
         var isProposed = false
         /// The life that may join, as the metadata has it.
         var eligibleEpoch: Int64?
+        /// Until then the high watermark waits for its sync, after which it can join.
+        var holdsUntil: Instant?
+        /// After a hold has expired, there is no other until then.
+        var nextHoldAt = Instant.zero
     }
+
+    private static let holdTime = Duration.seconds(1)
 
     /// One at a time. It may have been granted without our knowing.
     private struct Question {
@@ -102,7 +111,7 @@ package struct CommitTracker {
     private var inSyncMin: Int
     private var followers: [Follower]
     private var question: Question?
-    /// Brokers whose disk is full. They join the ISR only while its other members are too few.
+    /// Brokers whose disk is full or slow. They join the ISR only while its members are too few.
     package var fullBrokers: Set<NodeID> = []
 
     /// - Parameters:
@@ -165,6 +174,7 @@ package struct CommitTracker {
             return
         case .fetched(let node, let brokerEpoch, let end):
             fetched(by: node, brokerEpoch: brokerEpoch, end: end, at: now, into: &effects)
+        case .written(let node, let end): awaitSync(of: node, upTo: end, at: now)
         case .isrChanged(let isr, let epoch):
             guard epoch > partitionEpoch else { return }  // old news, or the same twice
             partitionEpoch = epoch
@@ -178,6 +188,7 @@ package struct CommitTracker {
         case .minimumChanged(let count): inSyncMin = count
         case .tick:
             noteLevel(at: now)
+            endHolds(at: now)
             askAgain(at: now, into: &effects)
             removeLate(at: now, into: &effects)
             admitLevel(at: now, into: &effects)
@@ -200,6 +211,24 @@ package struct CommitTracker {
         return advanced()
     }
 
+    /// Under steady load, the syncs of a follower outside the ISR may never reach the high
+    /// watermark, unless that waits for one of them.
+    private mutating func awaitSync(of node: NodeID, upTo end: Offset, at now: Instant) {
+        guard let index = followers.firstIndex(where: { $0.node == node }),
+            followers[index].holdsUntil == nil, now >= followers[index].nextHoldAt
+        else { return }
+        var synced = followers[index]
+        synced.end = end
+        if canJoin(synced) { followers[index].holdsUntil = now + Self.holdTime }
+    }
+
+    private mutating func endHolds(at now: Instant) {
+        for index in followers.indices where followers[index].holdsUntil ?? .distantFuture <= now {
+            followers[index].holdsUntil = nil
+            followers[index].nextHoldAt = now + limits.lagMax
+        }
+    }
+
     /// Which life of a broker may join from now on: nothing follows from it at once.
     package mutating func note(_ node: NodeID, brokerEpoch: Int64?) {
         guard let index = followers.firstIndex(where: { $0.node == node }) else { return }
@@ -220,6 +249,7 @@ package struct CommitTracker {
         question = nil
         for index in followers.indices {
             followers[index].isProposed = false
+            followers[index].holdsUntil = nil
             followers[index].isInSync = isInSync(followers[index].node)
         }
     }
@@ -249,9 +279,10 @@ package struct CommitTracker {
         }
         // A fetch that says the same was sent before the answer to the last one was written.
         let isNew = end != follower.end || brokerEpoch != follower.brokerEpoch
-        if isNew || end == logEnd {
-            (follower.end, follower.fetchedAt, follower.logEndThen) = (end, now, logEnd)
+        if end == logEnd || isNew && end >= follower.logEndThen {
+            (follower.fetchedAt, follower.logEndThen) = (now, logEnd)
         }
+        follower.end = end
         follower.brokerEpoch = brokerEpoch
         followers[index] = follower
         if canJoin(follower) {
@@ -349,6 +380,7 @@ package struct CommitTracker {
             return question == nil || follower.isProposed
                 || !limits.mutations.contains(.leaversDoNotHold)
         }
-        return follower.isProposed && !limits.mutations.contains(.joinersDoNotHold)
+        return (follower.isProposed || follower.holdsUntil != nil)
+            && !limits.mutations.contains(.joinersDoNotHold)
     }
 }

@@ -46,6 +46,10 @@ package enum Mutation: UInt8, CaseIterable, Sendable {
     case keepRemoved
     /// Records are acknowledged and replicated before the sync that `flush.messages` requires.
     case acknowledgeUnsynced
+    /// A follower fetches ahead of its disk, and does not report its synced offset.
+    case reportUnsynced
+    /// The high watermark does not wait for the leader's own sync.
+    case exposeUnsynced
     /// A log that became shorter is trusted because the boot id is unchanged.
     case trustBootID
     /// A hole in a compacted log is kept instead of being refilled from the leader.

@@ -17,12 +17,15 @@ extension Partition {
     /// - Parameters:
     ///   - brokerEpoch: of the follower's life that asks, as the request has it (KIP-903).
     ///   - offset: the follower's log end.
+    ///   - synced: the end of its synced records, if that is before `offset`. Only they count.
     package func fetched(
-        by node: NodeID, brokerEpoch: Int64, offset: Offset, now: Moment,
+        by node: NodeID, brokerEpoch: Int64, offset: Offset, synced: Offset? = nil, now: Moment,
         into effects: inout [PartitionEffect]
     ) {
         guard offset >= .zero else { return }
-        track(.fetched(by: node, brokerEpoch: brokerEpoch, end: offset), now, into: &effects)
+        let stored = min(offset, synced ?? offset)
+        track(.fetched(by: node, brokerEpoch: brokerEpoch, end: stored), now, into: &effects)
+        if stored < offset { track(.written(by: node, end: offset), now, into: &effects) }
     }
 
     /// A follower's log begins there.

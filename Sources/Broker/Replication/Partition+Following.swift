@@ -5,10 +5,9 @@ package import Storage
 // What a follower makes of its leader's answers.
 extension Partition {
     /// What to ask the leader for; nil unless this replica follows one and all that it was given is
-    /// written, and synced if required: the leader takes the offset for what this log holds.
+    /// written.
     package var fetchPosition: FetchPosition? {
-        guard case .follower = role, !log.hasAppendsInFlight, acknowledgeableEnd == log.endOffset
-        else { return nil }
+        guard case .follower = role, !log.hasAppendsInFlight else { return nil }
         guard log.holeAtOpening == nil else {
             let (epoch, end) = wholeEnd
             return FetchPosition(offset: end, lastEpoch: epoch, leaderEpoch: leaderEpoch)
@@ -16,6 +15,24 @@ extension Partition {
         return FetchPosition(
             offset: log.endOffset, lastEpoch: log.latestEpoch ?? .none, leaderEpoch: leaderEpoch)
     }
+
+    /// The end of the records that the leader may count, and the epoch of the last.
+    package var syncedPosition: FetchPosition {
+        let end = min(acknowledgeableEnd, wholeEnd.end)
+        let epoch = end > .zero ? log.epoch(of: end + -1) : nil
+        return FetchPosition(offset: end, lastEpoch: epoch ?? .none, leaderEpoch: leaderEpoch)
+    }
+
+    /// Whether more records may be fetched now.
+    /// - Parameter reportsSyncs: whether the leader counts synced offsets. Any other leader takes
+    ///   the fetch offset for the end of what this log has stored.
+    package func mayFetch(reportsSyncs: Bool) -> Bool {
+        acknowledgeableEnd == log.endOffset
+            || reportsSyncs && log.unsyncedBytes < Self.unsyncedBytesMax
+    }
+
+    /// How far a follower's writes may be ahead of its disk.
+    private static let unsyncedBytesMax = 8 << 20
 
     /// The high watermark that the leader last reported. The local log may end before it.
     package var leaderHighWatermark: Offset { leaderMark }

@@ -32,6 +32,8 @@ package final class Partition {
     package internal(set) var savedStartOffset: Offset
     /// When the pending `flush.ms` timer fires.
     var flushTimer: Instant?
+    /// Whether it is among `DiskWaits.slots`.
+    var awaitsJournal = false
 
     /// Records from `previous` on were written in the last two seconds, so they are cached.
     var recentEnds: (previous: Offset, latest: Offset)
@@ -86,7 +88,16 @@ package final class Partition {
     /// The end of the records that count as stored on this replica: written, and synced if
     /// `flush.messages` requires it.
     var acknowledgeableEnd: Offset {
-        limits.mutations.contains(.acknowledgeUnsynced) ? log.endOffset : log.acknowledgeableEnd
+        let ignoresSyncs =
+            limits.mutations.contains(.acknowledgeUnsynced)
+            || limits.mutations.contains(isLeader ? .exposeUnsynced : .reportUnsynced)
+        return ignoresSyncs ? log.endOffset : log.acknowledgeableEnd
+    }
+
+    /// The high watermark for a checkpoint. A follower can know of a commit before it has synced
+    /// the records, and a log that ends before its checkpoint counts as damaged.
+    var savedHighWatermark: Offset {
+        log.syncsEachRecord ? min(highWatermark, log.acknowledgeableEnd) : highWatermark
     }
 
     /// The last stable offset: everything below is committed, and its transactions are decided.
@@ -362,7 +373,7 @@ package final class Partition {
         }
     }
 
-    /// Acknowledges and commits the records that a flush, or a change of `flush.messages`, has
+    /// Acknowledges and commits the records that a sync, or a change of `flush.messages`, has
     /// released.
     func releaseSynced(into effects: inout [PartitionEffect]) {
         guard isLeader else { return }

@@ -104,6 +104,12 @@ package struct FetchPosition: Hashable, Sendable {
     /// The latest epoch of the log, for the leader to compare; `.none` if there is none.
     package var lastEpoch: LeaderEpoch
     package var leaderEpoch: LeaderEpoch
+
+    package init(offset: Offset, lastEpoch: LeaderEpoch, leaderEpoch: LeaderEpoch) {
+        self.offset = offset
+        self.lastEpoch = lastEpoch
+        self.leaderEpoch = leaderEpoch
+    }
 }
 
 /// What a follower made of its leader's records.

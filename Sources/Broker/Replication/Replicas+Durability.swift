@@ -3,8 +3,9 @@ package import Storage
 
 // Syncs of logs and of their start offsets, which acknowledgements wait for.
 extension Replicas {
-    /// Starts a flush if the topic's settings require one now, or requests a timer for `flush.ms`.
+    /// Starts the syncs that the topic's settings require now, or requests a timer for `flush.ms`.
     func flushIfDue(_ partition: Partition, _ slot: PartitionSlot, now: Instant) {
+        awaitJournal(partition, slot)
         if partition.log.needsFlush(now: now) {
             do throws(StorageError) {
                 let log = partition.log

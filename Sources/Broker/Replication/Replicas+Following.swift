@@ -4,11 +4,14 @@ package import Storage
 // What leaders and followers say to each other about the partitions of a shard.
 extension Replicas {
     /// A follower has all before `offset`, and asks for more.
+    /// - Parameter synced: the end of its synced records, if it has written more.
     package func fetched(
-        _ slot: PartitionSlot, by node: NodeID, brokerEpoch: Int64, offset: Offset, now: Moment
+        _ slot: PartitionSlot, by node: NodeID, brokerEpoch: Int64, offset: Offset,
+        synced: Offset? = nil, now: Moment
     ) {
         self[slot]?.fetched(
-            by: node, brokerEpoch: brokerEpoch, offset: offset, now: now, into: &told)
+            by: node, brokerEpoch: brokerEpoch, offset: offset, synced: synced, now: now,
+            into: &told)
         tell(slot)
     }
 

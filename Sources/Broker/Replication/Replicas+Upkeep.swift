@@ -40,13 +40,16 @@ extension Replicas {
         for index in slots {
             guard let partition = partitions[index] else { continue }
             collectRemovals(PartitionSlot(index: index), now)
+            checkWait(of: partition, now: now)
             partition.recentEnds = (partition.recentEnds.latest, partition.endOffset)
         }
     }
 
     /// Reports an offline directory and writes postponed checkpoints. Call it once a second.
-    package func tendDirectory() {
+    package func tendDirectory(now: Instant) {
         if let cause = directory.offlineCause { return directoryFailed(cause) }
+        checkDiskSpeed(now: now)
+        commitQueuedEntries()
         saveStartOffsets()
         let isPostponed = removalCheckpoints > 1
         if isPostponed { writeCheckpoints() }
@@ -68,7 +71,7 @@ extension Replicas {
             if partition.log.startOffset > .zero {
                 checkpoints.startOffsets[partition.name] = partition.log.startOffset
             }
-            checkpoints.highWatermarks[partition.name] = partition.highWatermark
+            checkpoints.highWatermarks[partition.name] = partition.savedHighWatermark
             if partition.log.cleanedOffset > .zero {
                 checkpoints.cleanedOffsets[partition.name] = partition.log.storedCleanedOffset
             }

@@ -44,6 +44,7 @@ package final class Replicas {
     var passedOver: Set<String> = []
     /// What a partition said during a call; empty between calls.
     var told: [PartitionEffect] = []
+    var diskWaits = DiskWaits()
     /// Partitions whose log start offset waits for the next checkpoint.
     var unsavedStarts: Set<PartitionSlot> = []
     /// The log start offsets in the checkpoint that is being written.
@@ -94,8 +95,7 @@ package final class Replicas {
             if let existing {
                 slot = existing
             } else {
-                slot = try open(
-                    id, of: topic, config, now, isAlone: assignment.replicas.count == 1)
+                slot = try open(id, of: topic, config, now, assignment)
                 if let partition = self[slot] { checkEpoch(of: partition, assignment) }
             }
             defer { tell(slot) }
@@ -111,10 +111,20 @@ package final class Replicas {
     }
 
     private func open(
-        _ id: TopicPartition, of topic: String, _ config: LogConfig, _ now: Moment, isAlone: Bool
+        _ id: TopicPartition, of topic: String, _ config: LogConfig, _ now: Moment,
+        _ assignment: ReplicaAssignment
     ) throws(StorageError) -> PartitionSlot {
         let name = "\(topic)-\(id.index)"
+        let isAlone = assignment.replicas.count == 1
         var log = try open(name, id, config, now)
+        if strayNames != nil, log.endOffset == .zero, assignment.adding.contains(nodeID),
+            !assignment.isr.contains(nodeID)
+        {
+            // The checkpoint and the journal may still describe a replica that was removed.
+            strayNames?.insert(name)
+            removeTree(try log.markForDeletion(Uuid.random(using: &folderIDs)))
+            log = try open(name, id, config, now)
+        }
         if log.mayBeForeign, !isAlone {
             // Its epochs and offsets would pass for this topic's. Others have what was committed.
             try log.close(syncs: false)
@@ -277,6 +287,7 @@ package final class Replicas {
     ///   - hasRemoved: some were removed since the last call.
     package func forgetRemoved(isFirst: Bool, hasRemoved: Bool) {
         if isFirst { strayNames = nil }
+        if isFirst || hasRemoved { commitQueuedEntries() }
         if isFirst || hasReopened || removedNames.count > max(Self.removedNamesMax, slotCount) {
             writeCheckpoints(isUrgent: true)
             (hasReopened, removedNames) = (false, [])

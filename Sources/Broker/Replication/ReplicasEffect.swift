@@ -21,6 +21,8 @@ package enum ReplicasEffect: Sendable {
     case tell(PartitionSlot, PartitionEffect)
     /// Make durable on a disk thread, then tell `Replicas.flushed`.
     indirect case flush(PartitionSlot, FlushJob)
+    /// Make the journal durable up to this frame, then call `Replicas.journalCommitted`.
+    case commitJournal(frame: UInt64)
     /// Call `Replicas.flushTimerFired` at this time.
     case scheduleFlush(PartitionSlot, at: Instant)
     /// Write checkpoints on a disk thread, then call `Replicas.startOffsetsSaved`.

@@ -101,10 +101,10 @@ enum LogKeys {
           Maximum size of a segment's offset index or time index.
         log.index.interval.bytes|int|4096|cluster-wide|[0,...]|medium
           Bytes of log data between index entries.
-        log.flush.interval.messages|long|9223372036854775807|cluster-wide|[1,...]|high
-          Number of records after which a partition is synced to disk. With 1, an acknowledgement
-          means that the record is synced on the leader and, with `acks=all`, on all in-sync
-          replicas.
+        log.flush.interval.messages|long|1|cluster-wide|[1,...]|high
+          Number of records after which a partition is synced to disk. With 1, a record is
+          acknowledged and visible only when it is synced. With a larger value, a power cut can
+          lose acknowledged records. Kafka's default is 9223372036854775807.
         log.segment.delete.delay.ms|long|60000|cluster-wide|[0,...]|high
           Time between renaming a segment to `.deleted` and removing it.
         log.flush.scheduler.interval.ms|long|9223372036854775807|read-only|-|high

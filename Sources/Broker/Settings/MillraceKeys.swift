@@ -90,8 +90,12 @@ enum MillraceKeys {
           Free disk space below which a broker takes no new replicas. Below a tenth of it, the
           broker rejects Produce requests, hands over leadership and leaves the ISR. -1 selects the
           smaller of 1 GiB and 5% of the disk, and 0 disables both limits.
+        millrace.journal.file.bytes|int|33554432|read-only|[1024,...]|low
+          Size of one file of the journal, which usually has two. It is at most a 32nd of
+          `millrace.disk.min.free.bytes`. A quarter of it, up to 256 KiB, is the size from which an
+          append syncs its own segment instead.
         millrace.disk.threads|int|4|read-only|[1,...,64]|medium
-          Number of threads for small syncs and for loading fetched records that are not in the
+          Number of threads for segment syncs and for loading fetched records that are not in the
           page cache. As many threads sync full segments, and as many again handle segment rolls
           and appends to a slow disk.
         millrace.reassignment.rate|long|67108864|cluster-wide|[1,...]|medium

@@ -77,6 +77,8 @@ package struct NodeSettings: Sendable {
     /// Event loops; 0 leaves it to the number of processors.
     package var shards: Int
     package var diskThreads: Int
+    /// `millrace.journal.file.bytes`
+    package var journalFileBytes: Int64
     /// nil: no HTTP.
     package var http: (host: String, port: UInt16)?
     package var logLevel: LogLevel
@@ -138,6 +140,7 @@ package struct NodeSettings: Sendable {
             || config.containerClusterID != nil && config.explicit["millrace.storage.format"] == nil
         clusterID = config.text("millrace.cluster.id")
         shards = config.int("millrace.shards")
+        journalFileBytes = Int64(config.int("millrace.journal.file.bytes"))
         diskThreads = config.int("millrace.disk.threads")
         http = try Self.http(config)
         logLevel = config.text("millrace.log.level").flatMap(LogLevel.init) ?? .info

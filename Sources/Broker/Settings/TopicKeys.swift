@@ -11,11 +11,10 @@ enum TopicKeys {
           Maximum random time subtracted from `segment.ms`.
         segment.index.bytes|int|10485760|cluster-wide|[4,...]|medium|log.index.size.max.bytes
           Maximum size of a segment's offset index or time index.
-        flush.messages|long|9223372036854775807|cluster-wide|[1,...]|medium|log.flush.interval.\#
-        messages
-          Number of records after which a partition is synced to disk. With 1, an acknowledgement
-          means that the record is synced on the leader and, with `acks=all`, on all in-sync
-          replicas.
+        flush.messages|long|1|cluster-wide|[1,...]|medium|log.flush.interval.messages
+          Number of records after which a partition is synced to disk. With 1, a record is
+          acknowledged and visible only when it is synced. With a larger value, a power cut can
+          lose acknowledged records. Kafka's default is 9223372036854775807.
         flush.ms|long|9223372036854775807|cluster-wide|[0,...]|medium|log.flush.interval.ms,log.\#
         flush.scheduler.interval.ms
           Time after which unsynced records are synced to disk.
@@ -97,6 +96,9 @@ enum TopicKeys {
         millrace.retention.from.write|boolean|false|cluster-wide|-|medium|
           Whether `retention.ms` counts from a segment's last write instead of its newest
           timestamp. Jobs set it on new output topics, which keeps the results of a backfill.
+        millrace.transient|boolean|false|cluster-wide|-|low|
+          Whether losing the topic's records is harmless. They are then not synced, and their loss
+          is not reported. Jobs set it on `JOB.exchange`.
         internal.segment.bytes|int|null|cluster-wide|-|internal|
           Segment size without a lower limit, for tests.
         """#

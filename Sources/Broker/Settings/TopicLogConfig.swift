@@ -33,7 +33,7 @@ extension LogConfig {
         {
             minCleanableRatio = ratio
         }
-        flushMessages = integer("flush.messages") ?? flushMessages
+        flushMessages = isSet("millrace.transient") ? .max : integer("flush.messages") ?? 1
         flushMs = integer("flush.ms") ?? flushMs
         batchBytesMax = integer("max.message.bytes").map { Int($0) } ?? batchBytesMax
         timestampBeforeMaxMs = integer("message.timestamp.before.max.ms") ?? timestampBeforeMaxMs

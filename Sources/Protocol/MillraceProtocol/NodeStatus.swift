@@ -13,6 +13,11 @@ package struct NodeStatus: Equatable, Sendable {
     package var strayDirectories = 0
     /// The version that `millrace --version` prints. Nil for release 0.3.0 and earlier.
     package var version: String?
+    /// The partitions that had an unclean election in the last 24 hours, as `topic-0`. The list
+    /// ends after `recentLossesMax`.
+    package var recentLosses: [String] = []
+
+    package static let recentLossesMax = 100
 
     package init() {}
 
@@ -27,6 +32,8 @@ package struct NodeStatus: Equatable, Sendable {
                 certificateExpiry = Int64(value)
             } else if path == ["stray", "directories"] {
                 strayDirectories = Int(value) ?? 0
+            } else if path == ["losses"] {
+                recentLosses = value.split(separator: ",").map(String.init)
             } else if path == ["version"] {
                 version = value
             } else if path.count == 2, path[0] == "incarnation", let node = Int32(path[1]) {
@@ -40,6 +47,7 @@ package struct NodeStatus: Equatable, Sendable {
         if let certificateExpiry { pairs.append(("certificate.expiry", "\(certificateExpiry)")) }
         pairs.append(("stray.directories", "\(strayDirectories)"))
         if let version { pairs.append(("version", version)) }
+        if !recentLosses.isEmpty { pairs.append(("losses", recentLosses.joined(separator: ","))) }
         return pairs.map { name, value in
             var entry = DescribeConfigsResponse.Result.Config()
             (entry.name, entry.value, entry.readOnly) = ("\(Self.key).\(name)", value, true)

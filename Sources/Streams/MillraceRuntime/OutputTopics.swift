@@ -21,10 +21,10 @@ package enum OutputTopics {
         return topic
     }
 
-    /// Creates a topic. Kafka and releases before 0.5.0 get it without the setting that they lack.
+    /// Creates a topic. A broker that rejects Millrace's own settings gets it without them.
     package static func create(_ topic: NewTopic, with admin: Admin) async throws(ClientError) {
         var portable = topic
-        portable.configs.removeAll { $0.name == TopicLimits.retentionFromWriteKey }
+        portable.configs.removeAll { $0.name.hasPrefix("millrace.") }
 
         do throws(ClientError) {
             try await admin.createTopic(topic)

@@ -68,6 +68,7 @@ package struct TopicPolicy: Sendable {
             initial: [
                 ("segment.bytes", "\(64 << 20)"), ("segment.ms", "600000"),
                 ("retention.ms", "600000"), ("retention.bytes", "-1"),
+                ("millrace.transient", "true"),
             ])
     }
 

@@ -8,6 +8,7 @@ import Testing
 /// Acknowledgements wait for the syncs that the settings require.
 struct DurabilityTests {
     private let harness: ShardHarness
+    private static let unsynced = ["flush.messages": "\(Int64.max)"]
 
     init() throws {
         harness = try ShardHarness()
@@ -19,20 +20,28 @@ struct DurabilityTests {
         return ErrorCode(rawValue: body.responses[0].partitionResponses[0].errorCode)
     }
 
+    /// Creates a topic, and completes the syncs that this starts.
+    @discardableResult
+    private func makeTopic(_ overrides: [String: String] = [:], replicas: [Int32] = [1]) -> TopicID
+    {
+        defer { harness.finishSyncs() }
+        return harness.makeTopic("t", overrides, replicas: replicas)
+    }
+
     @Test(arguments: [1, -1] as [Int16])
-    func appendsShareOneSyncAndWaitForIt(acks: Int16) throws {
-        harness.makeTopic("t", ["flush.messages": "1"])
-        for value in ["a", "b", "c"] { try harness.sendProduce("t", [value], acks: acks) }
-        #expect(harness.answers.isEmpty && harness.heldSyncs.count == 1)
+    func appendsOfAllPartitionsShareOneSyncAndWaitForIt(acks: Int16) throws {
+        let topics = (1...96).map { "t\($0)" }
+        for topic in topics { harness.makeTopic(topic) }
+        for topic in topics { try harness.sendProduce(topic, ["a"], acks: acks) }
+        #expect(harness.answers.isEmpty)
+        let before = harness.fileSystem.count(.sync)
         harness.finishSyncs()
-        #expect(harness.answers.count == 1 && harness.heldSyncs.count == 1)
-        harness.finishSyncs()
-        #expect(harness.answers.count == 3 && harness.heldSyncs.isEmpty)
+        #expect(harness.answers.count == 96 && harness.fileSystem.count(.sync) == before + 1)
         #expect(try lastProduceError() == .none)
     }
 
     @Test(arguments: [1, -1] as [Int16]) func failedSyncIsNotAcknowledged(acks: Int16) throws {
-        harness.makeTopic("t", ["flush.messages": "1"])
+        harness.makeTopic("t")
         try harness.sendProduce("t", ["a"], acks: acks)
         harness.fileSystem.fail(.sync, code: 5)
         harness.finishSyncs()
@@ -40,7 +49,7 @@ struct DurabilityTests {
     }
 
     @Test func onlyTheAppendThatReachesTheLimitWaits() throws {
-        harness.makeTopic("t", ["flush.messages": "3"])
+        makeTopic(["flush.messages": "3"])
         for value in ["a", "b", "c"] { try harness.sendProduce("t", [value]) }
         #expect(harness.answers.count == 2)
         harness.finishSyncs()
@@ -49,7 +58,7 @@ struct DurabilityTests {
 
     @Test func followerCannotCommitWhatTheLeaderHasNotSynced() throws {
         try harness.addBroker(2)
-        let topic = harness.makeTopic("t", ["flush.messages": "1"], replicas: [1, 2])
+        let topic = harness.makeTopic("t", replicas: [1, 2])
         try harness.sendProduce("t", ["a"])
         try harness.follow(topic, to: 1)
         let partition = try #require(harness.shards[0].replicas.all.first)
@@ -58,24 +67,58 @@ struct DurabilityTests {
         #expect(partition.highWatermark == Offset(1))
     }
 
-    @Test func topicIDIsSyncedWithTheFirstRecordAfterAKill() throws {
-        harness.makeTopic("t", ["flush.messages": "1"])
-        let next = try harness.restarted()
-        next.makeTopic("t", ["flush.messages": "1"])
-        #expect(try next.produce("t", ["a"]).errorCode == 0)
-        next.fileSystem.loseUnsyncedWrites { $0.hasPrefix("/data/t-0/") }
-        #expect(try next.fileSystem.contents("/data/t-0/partition.metadata")?.isEmpty == false)
+    @Test func followerCountsOnlyAsFarAsItHasSynced() throws {
+        try harness.addBroker(2)
+        let topic = makeTopic(replicas: [1, 2])
+        for value in ["a", "b", "c"] { try harness.sendProduce("t", [value]) }
+        harness.finishSyncs()
+        let partition = try #require(harness.shards[0].replicas.all.first)
+        try harness.follow(topic, to: 3, synced: 1)
+        #expect(partition.highWatermark == Offset(1))
+
+        func report(_ offset: Int64, leaderEpoch: Int32 = 0, lastEpoch: Int32 = 0) throws {
+            var sync = FetchRequest.Sync()
+            sync.topicId = topic.uuid
+            sync.offset = offset
+            sync.currentLeaderEpoch = leaderEpoch
+            sync.lastEpoch = lastEpoch
+            var request = FetchRequest()
+            request.replicaState.replicaId = 2
+            request.replicaState.replicaEpoch = 1
+            request.syncs = [sync]
+            try harness.send(request, .fetch, version: 17)
+        }
+        try report(3, leaderEpoch: 1)
+        try report(3, lastEpoch: 1)
+        #expect(partition.highWatermark == Offset(1), "those are of another term or another log")
+        try report(2)
+        #expect(partition.highWatermark == Offset(2))
     }
 
-    @Test func removingTheSettingReleasesWaitingProducers() throws {
-        harness.makeTopic("t", ["flush.messages": "1"])
+    @Test func turningSyncsOffReleasesProducersOnceTheJournalKnows() throws {
+        makeTopic()
+        harness.makeTopic("t", Self.unsynced)
         try harness.sendProduce("t", ["a"], acks: 1)
-        harness.makeTopic("t")
-        #expect(try lastProduceError() == .none)
+        #expect(harness.answers.isEmpty)
+        harness.finishSyncs()
+        try harness.sendProduce("t", ["b"], acks: 1)
+        #expect(harness.answers.count == 2 && harness.heldSyncs.isEmpty)
+    }
+
+    @Test func diskCountsAsSlowWhileAppendsWaitForSeconds() throws {
+        makeTopic()
+        try harness.sendProduce("t", ["a"])
+        harness.pass(.seconds(5))
+        #expect(!harness.directory.isSlow(at: harness.now.instant), "the process may have paused")
+        harness.pass(.seconds(1))
+        #expect(harness.directory.isSlow(at: harness.now.instant))
+        harness.finishSyncs()
+        for _ in 1...10 { harness.pass(.seconds(1)) }
+        #expect(!harness.directory.isSlow(at: harness.now.instant))
     }
 
     @Test func flushIntervalBelowOneSecondIsHonoured() throws {
-        harness.makeTopic("t", ["flush.ms": "20"])
+        makeTopic(Self.unsynced.merging(["flush.ms": "20"]) { $1 })
         try harness.sendProduce("t", ["a"])
         harness.pass(.milliseconds(19))
         #expect(harness.answers.count == 1 && harness.heldSyncs.isEmpty)
@@ -85,7 +128,7 @@ struct DurabilityTests {
 
     @Test(arguments: [0, 1_000] as [Int32])
     func deleteRecordsSurvivesAKill(timeoutMs: Int32) throws {
-        harness.makeTopic("t")
+        makeTopic(Self.unsynced)
         try harness.sendProduce("t", ["a", "b", "c"])
         var partition = DeleteRecordsRequest.Topic.Partition()
         partition.offset = 2
@@ -105,26 +148,32 @@ struct DurabilityTests {
     }
 
     @Test(arguments: [false, true]) func lostTailIsDetectedInTheSameBoot(isLost: Bool) throws {
-        try harness.directory.trackLogEnds()
-        harness.makeTopic("t")
+        makeTopic(Self.unsynced)
         try harness.sendProduce("t", ["a", "b"])
         if isLost { harness.fileSystem.loseUnsyncedWrites { $0.hasSuffix(".log") } }
         let next = try harness.restarted()
-        try next.directory.trackLogEnds()
-        next.makeTopic("t")
+        next.makeTopic("t", Self.unsynced)
         #expect(next.directory.hasLostRecords == isLost)
     }
 
-    @Test func uncleanStopWithoutTheTableCountsAsLoss() throws {
-        harness.makeTopic("t")
+    @Test func powerCutCountsAsLossOnlyForUnsyncedTopics() throws {
+        let unsynced = makeTopic(Self.unsynced)
+        harness.makeTopic("synced")
+        for topic in ["t", "synced"] { try harness.sendProduce(topic, ["a"]) }
+        harness.finishSyncs()
+        harness.pass(.seconds(60))
+        harness.fileSystem.loseUnsyncedWrites { _ in true }
+        var random = SeededGenerator(seed: 1)
+        harness.fileSystem.crash(using: &random)
+
         let next = try harness.restarted()
-        try next.directory.trackLogEnds()
-        #expect(next.directory.hasLostRecords)
+        next.makeTopic("t", Self.unsynced)
+        #expect(next.directory.loss == .topics([unsynced]))
     }
 
     @Test(arguments: [7, 8] as [UInt64])
     func savedHighWatermarkCountsOnlyForTheSameTopic(incarnation: UInt64) throws {
-        harness.makeTopic("t")
+        makeTopic(Self.unsynced)
         try harness.sendProduce("t", ["a", "b"])
         harness.pass(.seconds(60))
         harness.fileSystem.loseUnsyncedWrites { $0.hasSuffix(".log") }

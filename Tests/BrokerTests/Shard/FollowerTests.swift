@@ -26,10 +26,12 @@ struct FollowerTests {
 
     private func answer(
         _ ticket: PeerTicket, _ harness: ShardHarness, session: Int32 = 5,
+        countsSyncs: Bool = false,
         _ partitions: [(topic: TopicID, FetchResponse.Response.Partition)] = []
     ) throws {
         var response = FetchResponse()
         response.sessionId = session
+        response.countsSyncedOffsets = countsSyncs
         response.responses = partitions.map { id, partition in
             var topic = FetchResponse.Response()
             (topic.topicId, topic.partitions) = (id.uuid, [partition])
@@ -128,20 +130,35 @@ struct FollowerTests {
         #expect(try call(harness).1.topics.first?.partitions.first?.fetchOffset == 1)
     }
 
-    @Test func reportsItsEndOffsetOnlyAfterTheSync() throws {
+    @Test func reportsItsEndOffsetToAnyOtherLeaderOnlyAfterTheSync() throws {
         let harness = try harness()
         harness.holdsSyncs = true
-        let id = harness.makeTopic("t", ["flush.messages": "1"], leader: 2, replicas: [1, 2])
+        let id = harness.makeTopic("t", leader: 2, replicas: [1, 2])
         try answer(try call(harness).ticket, harness, [(id, partition(["a", "b"], mark: 0))])
         #expect(harness.calls.isEmpty)
         harness.finishSyncs()
         #expect(try call(harness).1.topics.first?.partitions.first?.fetchOffset == 2)
     }
 
-    @Test func reportsItsStartOffsetOnlyAfterTheCheckpoint() throws {
+    @Test func keepsFetchingFromALeaderThatCountsSyncedOffsets() throws {
         let harness = try harness()
         harness.holdsSyncs = true
         let id = harness.makeTopic("t", leader: 2, replicas: [1, 2])
+        try answer(
+            try call(harness).ticket, harness, countsSyncs: true,
+            [(id, partition(["a", "b"], mark: 0))])
+        let ahead = try #require(try call(harness).1.topics.first?.partitions.first)
+        #expect(ahead.fetchOffset == 2 && ahead.syncedOffset == 0)
+
+        harness.finishSyncs()
+        let report = try call(harness).1
+        #expect(report.topics.isEmpty && report.syncs.map(\.offset) == [2])
+    }
+
+    @Test func reportsItsStartOffsetOnlyAfterTheCheckpoint() throws {
+        let harness = try harness()
+        let id = harness.makeTopic("t", ["flush.messages": "1000"], leader: 2, replicas: [1, 2])
+        harness.holdsSyncs = true
         try answer(try call(harness).ticket, harness, [(id, partition(["a", "b"], mark: 0))])
         var deleted = partition(["c"], at: 2, mark: 2)
         deleted.logStartOffset = 2

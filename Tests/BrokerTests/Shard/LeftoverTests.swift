@@ -20,6 +20,7 @@ struct LeftoverTests {
 
     private func folders(_ harness: ShardHarness) throws -> [String] {
         try harness.fileSystem.list("/data").filter { $0.attributes.isDirectory }.map(\.name)
+            .filter { $0 != "__cluster_metadata-0" }
     }
 
     /// The topic is made again, written to, and the node killed: the record is there.

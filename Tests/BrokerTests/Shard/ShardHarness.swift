@@ -86,7 +86,10 @@ final class ShardHarness {
             try LogDirectory.format("/data", fileSystem: fileSystem, identity: identity, files: [])
         }
         directory = try LogDirectory.open(
-            "/data", fileSystem: fileSystem, nodeID: NodeID(1))
+            "/data", fileSystem: fileSystem, nodeID: NodeID(1), begins: false)
+        let random = SeededGenerator(seed: UInt64(fileSystem.count(.open)))
+        try directory.start(
+            with: Journal.Options(fileBytes: settings.journalFileBytes, random: random))
         let quotas = QuotaLedger(settings.security)
         for index in 0..<count {
             var shardIdentity = ShardIdentity(
@@ -135,6 +138,11 @@ final class ShardHarness {
                 if holdsWrites { held.append((shard, event)) } else { written.append(event) }
             case .flush(let slot, let job):
                 afterSync(shard, &written) { .flushed(slot, job, self.sync(job)) }
+            case .commitJournal:
+                afterSync(shard, &written) {
+                    try? self.directory.commitJournal()
+                    return .journalCommitted
+                }
             case .saveStartOffsets(let directory, let checkpoints):
                 afterSync(shard, &written) {
                     #expect(throws: Never.self) { try directory.writeCheckpoints(checkpoints) }
@@ -473,7 +481,9 @@ final class ShardHarness {
     }
 
     /// Node 2 asks as a follower, and so says how far its log reaches.
-    func follow(_ topic: TopicID, to offset: Int64, logStart: Int64 = 0) throws {
+    func follow(
+        _ topic: TopicID, to offset: Int64, logStart: Int64 = 0, synced: Int64 = -1
+    ) throws {
         var request = FetchRequest()
         (request.maxWaitMs, request.maxBytes) = (0, 1 << 20)
         (request.replicaState.replicaId, request.replicaState.replicaEpoch) = (2, 1)
@@ -481,6 +491,7 @@ final class ShardHarness {
         asked.topicId = topic.uuid
         var partition = FetchRequest.Topic.Partition()
         (partition.fetchOffset, partition.logStartOffset) = (offset, logStart)
+        partition.syncedOffset = synced
         partition.partitionMaxBytes = 1 << 20
         asked.partitions = [partition]
         request.topics = [asked]

@@ -24,8 +24,7 @@ def main():
     settings = ("queued.max.request.bytes=16777216",) if kind == "flood" else ()
     with FaultyNode(options.millrace, options.dir, settings) as node:
         admin = KafkaAdminClient(bootstrap_servers=node.bootstrap)
-        config = {"flush.messages": "1"} if kind == "sync" else {}
-        admin.create_topics([NewTopic(name, 1, 1, topic_configs=config) for name in ("ill", "well")])
+        admin.create_topics([NewTopic(name, 1, 1) for name in ("ill", "well")])
         admin.close()
         {"slow": slow, "flood": flood, "write": broken, "sync": broken}[kind](node)
     print(f"disk faults, {kind}: ok")
@@ -88,8 +87,8 @@ def broken(node):
     kept = [b"%d" % number for number in range(100)]
     for value in kept:
         client.send("ill", value).get(timeout=20)
-    call = {"write": "pwrite", "sync": "fdatasync"}[kind]
-    node.set(f"{call} /data/ill-0 fail {errno.EIO}")
+    call = {"write": "pwrite /data/ill-0", "sync": "fdatasync /data/millrace-journal"}[kind]
+    node.set(f"{call} fail {errno.EIO}")
     try:
         client.send("ill", b"refused").get(timeout=20)
         raise AssertionError(f"a record was acknowledged although its {kind} failed")

@@ -1,6 +1,6 @@
 """Acknowledged records survive lost writes on real nodes.
 
-A lost write is simulated by killing a node and cutting a segment at a batch boundary.
+A lost write is simulated by killing a node and cutting a segment at a batch boundary. The journal restores a synced one.
 """
 import glob
 import os
@@ -15,6 +15,8 @@ from harness import FAULTS_SOURCE
 from harness.waiting import wait_until
 
 pytestmark = pytest.mark.core
+
+UNSYNCED = {"flush.messages": "1000000"}
 
 
 def start(cluster, config, settings=()):
@@ -74,7 +76,7 @@ def test_acks_all_waits_for_the_sync_of_a_follower(cluster, directory, monkeypat
     monkeypatch.setenv("LD_PRELOAD", str(library))
     monkeypatch.setenv("FAULTS", str(faults))
 
-    nodes = start(cluster, {"flush.messages": "1"})
+    nodes = start(cluster, {})
     producers = {acks: Producer(nodes.librdkafka(acks=acks, linger_ms=0)) for acks in ("all", "1")}
     for producer in producers.values():
         producer.produce("t", b"warm-up", key="0")
@@ -82,7 +84,7 @@ def test_acks_all_waits_for_the_sync_of_a_follower(cluster, directory, monkeypat
     keys(nodes, 2)
 
     with open(faults, "w", encoding="ascii") as file:
-        file.write(f"fdatasync {data_dir(nodes, 3)}/t-0 delay 4000\n")
+        file.write(f"fdatasync {data_dir(nodes, 3)}/millrace-journal delay 4000\n")
     for producer in producers.values():
         producer.produce("t", b"record", key="1")
     assert producers["1"].flush(30) == 0
@@ -94,7 +96,7 @@ def test_acks_all_waits_for_the_sync_of_a_follower(cluster, directory, monkeypat
 
 def test_replica_without_its_tail_does_not_lead(cluster):
     """A replica that lost its tail under the same boot id does not lead over a complete copy."""
-    nodes = start(cluster, {"min.insync.replicas": "2"})
+    nodes = start(cluster, {"min.insync.replicas": "2", **UNSYNCED})
     nodes.local("stop", 3)
     produce(nodes, 1500)
     nodes.local("stop", 2)
@@ -113,7 +115,8 @@ def test_replica_without_its_tail_does_not_lead(cluster):
 
 def test_hole_in_a_compacted_log_is_refilled(cluster):
     """A hole between two segments of a compacted log is refilled from the leader."""
-    nodes = start(cluster, {"cleanup.policy": "compact", "segment.bytes": "1048576"}, ["log.cleaner.backoff.ms=600000"])
+    config = {"cleanup.policy": "compact", "segment.bytes": "1048576", **UNSYNCED}
+    nodes = start(cluster, config, ["log.cleaner.backoff.ms=600000"])
     produce(nodes, 1500, size=1000)
 
     nodes.local("kill", 1)
@@ -144,7 +147,7 @@ def test_deletion_survives_a_kill_of_all_nodes(cluster):
 
 def test_orphaned_transaction_is_aborted(cluster):
     """A transaction whose coordinator state was lost is aborted, and live ones are not."""
-    nodes = start(cluster, {"flush.messages": "1"}, ["transaction.state.log.num.partitions=3"])
+    nodes = start(cluster, {"flush.messages": "1"}, ["transaction.state.log.num.partitions=3", "log.flush.interval.messages=1000"])
 
     def begin(name):
         producer = Producer(nodes.librdkafka(transactional_id=name, transaction_timeout_ms=300000))

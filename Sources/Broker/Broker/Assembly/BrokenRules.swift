@@ -2,6 +2,7 @@ package import Coordinators
 package import Metadata
 package import Raft
 package import Replication
+package import Storage
 
 /// A rule of a node around its partitions that can be switched off at run time, to prove that
 /// breaking it is noticed. The names say what is done wrong.
@@ -26,6 +27,7 @@ package struct BrokenRules: Sendable {
     package var quorum: Raft.Mutation?
     package var controller = ControllerMutations()
     package var replicas = Replication.Mutations()
+    package var journal: JournalMutation?
     package var node: NodeMutation?
     /// Of transactions: they are noticed where clients write some.
     package var transactions = CoordinatorMutations()
@@ -48,6 +50,8 @@ package struct BrokenRules: Sendable {
             "replicas.\($0)" == name
         }) {
             replicas = Replication.Mutations([rule])
+        } else if let rule = JournalMutation.allCases.first(where: { "journal.\($0)" == name }) {
+            journal = rule
         } else if let rule = NodeMutation.allCases.first(where: { "node.\($0)" == name }) {
             node = rule
         } else if let rule = CoordinatorMutation.allCases.first(where: {
@@ -69,6 +73,7 @@ package struct BrokenRules: Sendable {
         Raft.Mutation.allCases.map { "quorum.\($0)" }
             + ControllerMutation.allCases.map { "controller.\($0)" }
             + Replication.Mutation.allCases.map { "replicas.\($0)" }
+            + JournalMutation.allCases.map { "journal.\($0)" }
             + NodeMutation.allCases.map { "node.\($0)" }
             + CoordinatorMutation.allCases.map { "transactions.\($0)" }
             + ConsumerGroupMutation.allCases.map { "groups.\($0)" } + [earlyConfirmation]

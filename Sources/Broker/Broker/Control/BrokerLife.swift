@@ -79,22 +79,24 @@ struct BrokerLife {
     ///   - mark: what the last life left; nil in a new directory.
     ///   - cleanEpoch: the broker epoch that a clean stop noted; nil after any other.
     ///   - hasLostRecords: damaged ones were cut off, and the controller was not told.
+    ///   - hasLostTopics: the same for the unsynced records of some topics only.
+    ///   - hasJournal: an intact journal was replayed, so a reboot has lost no synced record.
     ///   - opensEarly: a rule that is broken (`NodeMutation.openEarly`).
     init(
         bootID: String, mark: LifeMark?, cleanEpoch: Int64?, hasLostRecords: Bool,
-        heartbeatInterval: Duration, opensEarly: Bool = false, random: SeededGenerator,
-        into effects: inout [Effect]
+        hasLostTopics: Bool = false, hasJournal: Bool = false, heartbeatInterval: Duration,
+        opensEarly: Bool = false, random: SeededGenerator, into effects: inout [Effect]
     ) {
         (self.bootID, self.heartbeatInterval, self.random) = (bootID, heartbeatInterval, random)
         (configuredInterval, self.opensEarly) = (heartbeatInterval, opensEarly)
-        hasLossNote = hasLostRecords
+        hasLossNote = hasLostRecords || hasLostTopics
         incarnation = Uuid.random(using: &self.random)
         let old = mark ?? LifeMark()
         let isAnotherBoot = cleanEpoch == nil && !old.bootID.isEmpty && old.bootID != bootID
         // Kept until the controller knows: a second start in the same boot has lost as much.
         self.mark = LifeMark(
             bootID: bootID, brokerEpoch: max(old.brokerEpoch, cleanEpoch ?? -1),
-            hasLost: isAnotherBoot || old.hasLost || hasLostRecords)
+            hasLost: isAnotherBoot && !hasJournal || old.hasLost || hasLostRecords)
         save(into: &effects)
     }
 

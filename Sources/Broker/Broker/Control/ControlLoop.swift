@@ -97,6 +97,8 @@ package final class ControlLoop {
             cleanEpoch: store.directory.wasStoppedCleanly
                 ? store.directory.previousBrokerEpoch : nil,
             hasLostRecords: store.directory.hasLostRecords,
+            hasLostTopics: !store.directory.loss.topics.isEmpty,
+            hasJournal: store.directory.replayedJournal == .intact,
             heartbeatInterval: identity.settings.quorum.heartbeatInterval,
             opensEarly: identity.brokenRules.node == .openEarly,
             random: SeededGenerator(seed: self.random.next()), into: &effects)
@@ -316,7 +318,8 @@ package final class ControlLoop {
                     let isLow = store.directory.reserve.isLow
                     request.cordonedLogDirs = isLow ? identity.directoryIDs : []
                 }
-                request.isDiskFull = store.directory.reserve.isFull
+                request.isDiskFull =
+                    store.directory.reserve.isFull || store.directory.isSlow(at: now.instant)
                 ask(.heartbeat, request)
             case .shortenedInterval(let interval, let session):
                 let own = identity.settings.config.int("broker.heartbeat.interval.ms")
@@ -340,7 +343,12 @@ package final class ControlLoop {
         request.incarnationId = incarnation
         request.rack = identity.settings.rack
         request.logDirs = identity.directoryIDs
-        request.previousBrokerEpoch = previousEpoch
+        request.lostTopics = store.directory.loss.topics.map(\.uuid)
+        if request.lostTopics.isEmpty {
+            request.previousBrokerEpoch = previousEpoch
+        } else {
+            request.partialEpoch = previousEpoch
+        }
         request.listeners = identity.listeners.map { listener in
             var shown = BrokerRegistrationRequest.Listener()
             (shown.name, shown.host, shown.port) = (listener.name, listener.host, listener.port)
@@ -423,6 +431,11 @@ extension ControlLoop {
                     "partition": .text(MetadataLogStore.folderName),
                     "bytes": LogValue(store.bytesCutAtOpening),
                 ])
+        }
+        if directory.replayedJournal == .damaged {
+            log.warn(
+                "the journal is damaged; the missing records are fetched from other replicas if "
+                    + "they have them", code: "storage.lost", ["directory": .text(directory.path)])
         }
         var identity = ControlIdentity(
             settings: settings, clusterID: directory.identity.clusterID,

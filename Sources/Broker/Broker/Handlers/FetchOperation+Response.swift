@@ -1,6 +1,7 @@
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Replication
+internal import Settings
 internal import Storage
 
 extension FetchOperation {
@@ -8,6 +9,7 @@ extension FetchOperation {
     func respond(in session: FetchSession?, _ shard: Shard) {
         var response = FetchResponse()
         response.sessionId = sessionID
+        response.countsSyncedOffsets = isFollowing && shard.identity.settings.imitatedRelease == nil
         var slices: [LogSlice] = []
         var total = 0
         var hasFailed = false

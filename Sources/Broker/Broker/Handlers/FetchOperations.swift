@@ -16,6 +16,8 @@ package struct FetchItem: Sendable {
     package var lastFetchedEpoch: Int32
     /// Where a follower's log begins.
     package var logStart: Offset
+    /// The end of a follower's synced records, if that is before `offset`.
+    package var synced: Offset?
     /// Set if the sender takes part in fetching from followers.
     package var client: FetchClient?
 }
@@ -94,6 +96,8 @@ struct FetchTarget {
     var lastFetchedEpoch: Int32
     /// Where a follower's log begins.
     var logStart: Int64
+    /// The end of a follower's synced records; −1 if that is `offset`.
+    var synced: Int64 = -1
     /// Whether the session found its topic before: an id that is gone then is no unknown id.
     var wasFound = false
     /// The session's state of this partition; nil without a session.

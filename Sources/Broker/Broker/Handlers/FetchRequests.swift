@@ -81,6 +81,7 @@ final class FetchRequests {
         {
             return refuseReplica(operation, context, shard)
         }
+        if let replica, !request.syncs.isEmpty { FollowerSync.route(request, of: replica, shard) }
         let id = shard.newOperation()
         byConnection.add(id, of: context.token.connection)
         start(operation, id: id, shard)
@@ -205,7 +206,8 @@ final class FetchRequests {
             index: index, partition: entry.id, offset: Offset(target.offset),
             bytesMax: Int(target.bytesMax),
             currentLeaderEpoch: target.currentLeaderEpoch,
-            lastFetchedEpoch: target.lastFetchedEpoch, logStart: Offset(target.logStart))
+            lastFetchedEpoch: target.lastFetchedEpoch, logStart: Offset(target.logStart),
+            synced: target.synced < 0 ? nil : Offset(target.synced))
     }
 
     /// Reads one partition of this shard.
@@ -228,7 +230,7 @@ final class FetchRequests {
             // Only after its log was found to be a part of ours does what it has count.
             shard.replicas.fetched(
                 slot, by: replica.node, brokerEpoch: replica.brokerEpoch, offset: item.offset,
-                now: shard.now)
+                synced: item.synced, now: shard.now)
             partition.heard(start: item.logStart, of: replica.node)
             if item.client != nil { followerReads.noteServing(replica) }
             if !shard.deletions.isIdle { shard.deletions.settle(shard) }

@@ -249,7 +249,7 @@ extension FetchTarget {
                     bytesMax: partition.partitionMaxBytes,
                     currentLeaderEpoch: partition.currentLeaderEpoch,
                     lastFetchedEpoch: partition.lastFetchedEpoch,
-                    logStart: partition.logStartOffset)
+                    logStart: partition.logStartOffset, synced: partition.syncedOffset)
                 if mayRepeat, let place = places.updateValue(targets.count, forKey: target.key) {
                     (places[target.key], targets[place]) = (place, target)
                 } else {

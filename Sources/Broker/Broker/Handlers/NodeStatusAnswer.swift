@@ -27,6 +27,7 @@ enum NodeStatusAnswer {
         let expiries = metrics.values(ofGauge: "millrace_net_certificate_expiry_timestamp_seconds")
         status.certificateExpiry = expiries.min().map { Int64($0) }
         status.strayDirectories = shard.identity.directory.strayCount
+        status.recentLosses = recentLosses(in: image, now: shard.now.timestamp)
         status.version = shard.identity.version
         response.results[0].configs += status.entries
         func add(_ name: String, _ value: String) {
@@ -42,5 +43,17 @@ enum NodeStatusAnswer {
         for failure in shard.creationFailures.current(in: image, at: shard.now.instant) {
             add("uncreated.\(failure.topic)", "\(failure.remedy)\n\(failure.cause)")
         }
+    }
+
+    private static func recentLosses(in image: ClusterImage, now: Timestamp) -> [String] {
+        let since = now.rawValue - 24 * 3_600_000
+        var names: [String] = []
+        for (_, topic) in image.topics {
+            for (index, partition) in topic.partitions.enumerated()
+            where partition.uncleanElectionMs > since {
+                names.append("\(topic.name)-\(index)")
+            }
+        }
+        return Array(names.sorted().prefix(NodeStatus.recentLossesMax))
     }
 }

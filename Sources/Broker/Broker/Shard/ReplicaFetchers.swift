@@ -16,6 +16,8 @@ final class ReplicaFetchers {
         var asked: FetchPosition?
         /// Where the leader was told that this log begins.
         var toldStart = Offset.none
+        /// The end of the synced records that the leader was told.
+        var toldSynced = Offset.none
         /// The request that said so: answers to earlier ones speak of another position.
         var askedBy = PeerTicket(0)
         /// After an error it is left alone until then.
@@ -31,6 +33,10 @@ final class ReplicaFetchers {
         var changed: Set<TopicPartition> = []
         /// Those that the leader's session has and that are not to be asked for any more.
         var forgotten: Set<TopicPartition> = []
+        /// Those that have synced more than the leader was told.
+        var synced: Set<TopicPartition> = []
+        /// Whether the leader of this session has announced that it counts synced offsets.
+        var countsSyncs = false
         var sessionID: Int32 = 0
         /// Of the next request; 0 begins a session.
         var sessionEpoch: Int32 = 0
@@ -108,12 +114,24 @@ final class ReplicaFetchers {
         if let leader = leaderOf[slot], leader != writer { ask(leader, shard) }
     }
 
-    /// Resumes a partition that waited for its sync. Other partitions are not held up meanwhile.
-    func flushed(_ slot: PartitionSlot, _ shard: Shard) {
-        guard let node = leaderOf[slot], let id = shard.replicas[slot]?.id,
-            leaders[node]?.changed.contains(id) == true
-        else { return }
-        ask(node, shard)
+    /// Reports the syncs of partitions, and resumes those that waited for them.
+    func synced(_ slots: [PartitionSlot], _ shard: Shard) {
+        var nodes: [NodeID] = []
+        for slot in slots {
+            guard let node = leaderOf[slot], let leader = leaders[node],
+                let partition = shard.replicas[slot],
+                let following = leader.followings[partition.id]
+            else { continue }
+            if leader.countsSyncs, following.asked != nil,
+                partition.syncedPosition.offset > following.toldSynced
+            {
+                leader.synced.insert(partition.id)
+            } else if !leader.changed.contains(partition.id) {
+                continue
+            }
+            if !nodes.contains(node) { nodes.append(node) }
+        }
+        for node in nodes { ask(node, shard) }
     }
 
     /// Reports log start offsets that are now on disk: a DeleteRecords may be waiting for them.
@@ -140,7 +158,8 @@ final class ReplicaFetchers {
     private func ask(_ node: NodeID, _ shard: Shard) {
         guard let leader = leaders[node], leader.writes == 0,
             leader.tickets.isEmpty
-                || leader.tickets.count == 1 && leader.sessionEpoch > 0 && !leader.changed.isEmpty
+                || leader.tickets.count == 1 && leader.sessionEpoch > 0
+                    && !(leader.changed.isEmpty && leader.synced.isEmpty)
         else { return }
         guard !leader.followings.isEmpty else { return leaders[node] = nil }
         let now = shard.now.instant
@@ -162,12 +181,12 @@ final class ReplicaFetchers {
         let ticket = PeerTicket(shard.newOperation())
         let next = name(leader, in: &request, ticket, now, shard)
         if let next { wake(node, at: next, shard) }
+        if !leader.synced.isEmpty { reportSyncs(to: leader, in: &request, shard) }
+        let isEmpty = request.topics.isEmpty && request.syncs.isEmpty
         // All are paused, or there is nothing that the fetch under way lacks.
-        guard !request.topics.isEmpty || leader.sessionEpoch > 0 && leader.tickets.isEmpty else {
-            return
-        }
+        guard !isEmpty || leader.sessionEpoch > 0 && leader.tickets.isEmpty else { return }
         // A fetch without partitions would only be replaced when their syncs complete.
-        if request.topics.isEmpty, next == nil, leader.forgotten.isEmpty,
+        if isEmpty, next == nil, leader.forgotten.isEmpty,
             leader.changed.count == leader.followings.count
         {
             return
@@ -207,7 +226,8 @@ final class ReplicaFetchers {
                 continue
             }
             guard let partition = shard.replicas[following.slot],
-                let position = partition.fetchPosition
+                let position = partition.fetchPosition,
+                partition.mayFetch(reportsSyncs: leader.countsSyncs)
             else { continue }
             let throttle = shard.throttles.receiving(partition, at: position.offset)
             if let until = throttle?.resumeTime(at: now) {
@@ -218,7 +238,11 @@ final class ReplicaFetchers {
             if !leader.forgotten.isEmpty { leader.forgotten.remove(id) }
             (following.asked, following.askedBy, following.pausedUntil) = (position, ticket, nil)
             following.toldStart = partition.savedStartOffset
+            following.toldSynced = partition.syncedPosition.offset
             var asked = FetchRequest.Topic.Partition()
+            if following.toldSynced < position.offset {
+                asked.syncedOffset = following.toldSynced.rawValue
+            }
             asked.partition = id.index
             asked.currentLeaderEpoch = position.leaderEpoch.rawValue
             asked.fetchOffset = position.offset.rawValue
@@ -233,6 +257,26 @@ final class ReplicaFetchers {
             request.topics[request.topics.count - 1].partitions.append(asked)
         }
         return next
+    }
+
+    /// Adds the syncs that the request's partitions do not tell. Naming such a partition again
+    /// would make the leader repeat the records that are on their way.
+    private func reportSyncs(to leader: Leader, in request: inout FetchRequest, _ shard: Shard) {
+        for id in leader.synced.sorted() {
+            guard let following = leader.followings[id],
+                let position = shard.replicas[following.slot]?.syncedPosition,
+                position.offset > following.toldSynced
+            else { continue }
+            following.toldSynced = position.offset
+            var sync = FetchRequest.Sync()
+            sync.topicId = id.topic.uuid
+            sync.partition = id.index
+            sync.currentLeaderEpoch = position.leaderEpoch.rawValue
+            sync.offset = position.offset.rawValue
+            sync.lastEpoch = position.lastEpoch.rawValue
+            request.syncs.append(sync)
+        }
+        leader.synced.removeAll(keepingCapacity: true)
     }
 
     /// Names what the leader's session need not have any more.
@@ -287,6 +331,8 @@ final class ReplicaFetchers {
     private func restart(_ leader: Leader) {
         (leader.sessionID, leader.sessionEpoch, leader.forgotten) = (0, 0, [])
         leader.tickets = []
+        leader.synced = []
+        leader.countsSyncs = false
         for id in leader.followings.keys { leader.followings[id]?.asked = nil }
         leader.changed = Set(leader.followings.keys)
     }
@@ -325,6 +371,7 @@ final class ReplicaFetchers {
             restart(leader)
         } else if leader.sessionEpoch == 0 {
             (leader.sessionID, leader.sessionEpoch) = (response.sessionId, 1)
+            leader.countsSyncs = response.countsSyncedOffsets
         }
         for topic in response.responses {
             for partition in topic.partitions {
@@ -411,9 +458,10 @@ final class ReplicaFetchers {
         case .nothing:
             // The leader's session has it as it is, unless the log was cut at one of its ends, or
             // records came that are of no use: the leader takes them for taken.
-            let toldStart = leaders[node]?.followings[partition.id]?.toldStart
+            let following = leaders[node]?.followings[partition.id]
             if records.isEmpty, partition.fetchPosition == asked,
-                partition.savedStartOffset == toldStart
+                partition.savedStartOffset == following?.toldStart,
+                partition.syncedPosition.offset == following?.toldSynced
             {
                 leaders[node]?.changed.remove(partition.id)
             }

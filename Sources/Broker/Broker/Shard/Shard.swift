@@ -175,7 +175,10 @@ package final class Shard {
         case .cleaned(let slot, let result): replicas.cleaned(slot, result, now: now)
         case .flushed(let slot, let job, let fault):
             replicas.flushed(slot, job, fault, now: now.instant)
-            if !fetchers.isIdle { fetchers.flushed(slot, self) }
+            if !fetchers.isIdle { fetchers.synced([slot], self) }
+        case .journalCommitted:
+            let slots = replicas.journalCommitted()
+            if !fetchers.isIdle { fetchers.synced(slots, self) }
         case .startOffsetsSaved(let isWritten):
             fetchers.startOffsetsSaved(replicas.startOffsetsSaved(isWritten: isWritten), self)
             deletions.settle(self)
@@ -221,6 +224,7 @@ package final class Shard {
             shares.sessions.operations[operation]?.wake(self)
         case .fetchNews(let session, let partition, let isWritten):
             fetches.news(of: partition, for: session, isWritten: isWritten, self)
+        case .followersSynced(let syncs): for sync in syncs { sync.apply(self) }
         case .query(let query, let shard, let operation):
             queries.answer(query, from: shard, operation: operation, self)
         case .answer(let operation, let answer): queries.answered(operation, answer, self)
@@ -290,6 +294,7 @@ package final class Shard {
             switch effect {
             case .tell(let slot, let effect): tell(effect, slot)
             case .flush(let slot, let job): effects.append(.flush(slot, job))
+            case .commitJournal(let frame): effects.append(.commitJournal(frame: frame))
             case .scheduleFlush(let slot, let time): upkeep.timers.schedule(.flush(slot), at: time)
             case .saveStartOffsets(let directory, let checkpoints):
                 effects.append(.saveStartOffsets(directory, checkpoints))

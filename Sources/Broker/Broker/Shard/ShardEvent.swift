@@ -20,6 +20,8 @@ package enum ShardEvent {
     /// Consecutive appends were written together (`AppendRun`), or their write failed.
     case writtenRun(PartitionSlot, [StagedAppend], FileFault?)
     indirect case flushed(PartitionSlot, FlushJob, FileFault?)
+    /// The journal has synced more frames, or the directory has failed.
+    case journalCommitted
     /// The checkpoints of `.saveStartOffsets` are on disk, or could not be written.
     case startOffsetsSaved(isWritten: Bool)
     /// A disk thread has completed a `.load`.
@@ -54,6 +56,8 @@ package enum ShardEffect {
     case write(PartitionSlot, StagedAppend, UnsafeRawBufferPointer)
     /// Make durable on a disk thread, then tell `.flushed`.
     indirect case flush(PartitionSlot, FlushJob)
+    /// Make the journal durable up to this frame on its thread, then tell `.journalCommitted`.
+    case commitJournal(frame: UInt64)
     /// Clean on the cleaner's thread, then tell `.cleaned`.
     indirect case clean(PartitionSlot, CleaningJob)
     /// Read into the page cache on a disk thread, then report `.loaded`.

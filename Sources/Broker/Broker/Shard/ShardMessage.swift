@@ -36,6 +36,8 @@ package enum ShardMessage: Sendable {
     /// A partition has something new for a follower's session of this shard: records, or only that
     /// more is committed.
     case fetchNews(session: Int32, TopicPartition, isWritten: Bool)
+    /// A follower has synced more of partitions that this shard leads.
+    case followersSynced([FollowerSync])
     /// Ask partitions of this shard.
     case query(PartitionQuery, from: Int, operation: UInt64)
     case answer(operation: UInt64, PartitionAnswer)

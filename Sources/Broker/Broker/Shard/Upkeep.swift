@@ -76,7 +76,7 @@ struct Upkeep {
     mutating func sweepFiles(of replicas: Replicas, now: Instant) -> Bool {
         let step = fileSweep.step(slotCount: replicas.slotCount, now: now)
         replicas.tendLogs(in: step.slots, now: now)
-        if step.isLast { replicas.tendDirectory() }
+        if step.isLast { replicas.tendDirectory(now: now) }
         timers.schedule(.files, at: fileSweep.nextStep(slotCount: replicas.slotCount, after: now))
         return step.isLast
     }

@@ -332,7 +332,13 @@ package struct ActiveController: Sendable {
         _ decision: Decision, isWhole: Bool = false, at now: Moment,
         into effects: inout [ControllerEffect]
     ) {
+        var decision = decision
         if !decision.unclean.isEmpty {
+            for case (let index, .partitionChange(var change)) in decision.records.enumerated()
+            where change.uncleanElectionMs == 0 {
+                change.uncleanElectionMs = now.timestamp.rawValue
+                decision.records[index] = .partitionChange(change)
+            }
             uncleanElections += decision.unclean.count
             effects.append(.electedUncleanly(decision.unclean))
         }

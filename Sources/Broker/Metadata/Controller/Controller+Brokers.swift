@@ -28,14 +28,16 @@ extension Controller {
             let oldest =
                 settings.mutations.contains(.compareLastEpochOnly)
                 ? known.epoch : known.servedEpoch
-            let previous = request.previousBrokerEpoch
+            let isPartial = request.partialEpoch >= 0 && !settings.imitatesKafka
+            let previous = isPartial ? request.partialEpoch : request.previousBrokerEpoch
             let hasAll = previous >= 0 && previous >= oldest
             if !(hasAll && settings.mutations.contains(.lifeKeepsLeadership)) {
                 let isKept = hasAll || settings.mutations.contains(.keepAfterLoss)
                 let hasOldDisk = request.logDirs.contains(where: known.directories.contains)
                 election.leave(
-                    [id], lost: isKept ? .none : id,
-                    isEmptied: !isKept && !hasOldDisk && !known.directories.isEmpty)
+                    [id], lost: isKept && !isPartial ? .none : id,
+                    isEmptied: !isKept && !hasOldDisk && !known.directories.isEmpty,
+                    in: isKept ? Set(request.lostTopics.map { TopicID($0) }) : nil)
             }
         }
         // The registration is last: a broker that has replayed it knows what it leads no more.

@@ -33,9 +33,14 @@ struct LeaderElection {
     /// - Parameters:
     ///   - lost: the one of them that may lack what it had.
     ///   - isEmptied: it has nothing any more.
-    mutating func leave(_ gone: [NodeID], lost: NodeID = .none, isEmptied: Bool = false) {
+    ///   - topics: the only topics of which it may lack something; nil for all.
+    mutating func leave(
+        _ gone: [NodeID], lost broker: NodeID = .none, isEmptied: Bool = false,
+        in topics: Set<TopicID>? = nil
+    ) {
         active.subtract(gone)
-        scan { partition in
+        scan { topic, partition in
+            let lost = topics?.contains(topic) == false ? .none : broker
             let isLeader = gone.contains(partition.leader)
             guard
                 isLeader || partition.isr.contains(where: gone.contains)
@@ -48,7 +53,7 @@ struct LeaderElection {
         }
     }
 
-    /// Brokers with a full disk hand over leadership to an in-sync replica that has space. They
+    /// Brokers with a full or slow disk hand over leadership to another in-sync replica. They
     /// leave an ISR only if it keeps `min.insync.replicas`, so that a cluster whose disks are all
     /// full still commits offsets and transactions.
     mutating func relieveFullBrokers() {
@@ -75,7 +80,7 @@ struct LeaderElection {
     /// - Parameter restoresPreferred: also gives partitions back to their first replicas.
     mutating func fill(restoresPreferred: Bool = false) {
         let active = active
-        scan { partition in
+        scan { _, partition in
             if partition.leader == .none { return ISRChange(isr: partition.isr) }
             guard restoresPreferred, let first = partition.replicas.first,
                 partition.leader != first, partition.isr.contains(first), active.contains(first)
@@ -98,7 +103,7 @@ struct LeaderElection {
     /// are more than one batch, and each batch is committed for itself.
     mutating func mend() {
         let active = active
-        scan { partition in
+        scan { _, partition in
             // A controller of an older release does not complete reassignments.
             guard partition.leader != .none,
                 !partition.isr.allSatisfy(active.contains) || partition.canCompleteReassignment
@@ -123,7 +128,11 @@ struct LeaderElection {
         if election.isContested { contested.append(id) }
         guard var record else { return partition }
         record.directories = record.replicas.map { directories(of: $0, formerly: partition) }
-        if election.isUnclean { unclean.append("\(topic.name)-\(index)") }
+        if election.isUnclean, !isTransient(topic) {
+            unclean.append("\(topic.name)-\(index)")
+            // `ActiveController` sets the time when it appends the record.
+            if !settings.imitatesKafka { record.uncleanElectionMs = 0 }
+        }
         append(record, index, of: topic)
         var changed = partition
         changed.apply(record)
@@ -192,17 +201,23 @@ struct LeaderElection {
         records.append(.partitionChange(record))
     }
 
-    private mutating func scan(_ wanted: (PartitionImage) -> ISRChange?) {
+    private mutating func scan(_ wanted: (TopicID, PartitionImage) -> ISRChange?) {
         for (_, topic) in image.topics {
             // Looked up only where something changes: there may be a million partitions.
             var rules: PartitionElection.Rules?
             for (index, partition) in topic.partitions.enumerated() {
-                guard let change = wanted(partition) else { continue }
+                guard let change = wanted(topic.id, partition) else { continue }
                 let known = rules ?? self.rules(of: topic)
                 rules = known
                 self.change(Int32(index), of: topic, partition, to: change, known)
             }
         }
+    }
+
+    /// Whether the topic declares that losing its records is harmless.
+    private func isTransient(_ topic: TopicImage) -> Bool {
+        image.configs[ConfigResource(.topic, topic.name)]?["millrace.transient"]?.trimmed
+            .lowercased() == "true"
     }
 
     private func ownMinInSync(of topic: TopicImage) -> Int? {

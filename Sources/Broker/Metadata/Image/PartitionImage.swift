@@ -20,6 +20,8 @@ package struct PartitionImage: Hashable, Sendable {
     /// Who has left the ISR and still may lead (KIP-966).
     package var eligibleLeaders: [NodeID] = []
     package var lastKnownEligibleLeaders: [NodeID] = []
+    /// When a leader was last elected that may lack committed records; −1 if never.
+    package var uncleanElectionMs: Int64 = -1
 
     init(_ record: PartitionRecord) {
         replicas = record.replicas.map(NodeID.init(_:))
@@ -34,6 +36,7 @@ package struct PartitionImage: Hashable, Sendable {
         directories = record.directories
         eligibleLeaders = (record.eligibleLeaderReplicas ?? []).map(NodeID.init(_:))
         lastKnownEligibleLeaders = (record.lastKnownElr ?? []).map(NodeID.init(_:))
+        uncleanElectionMs = record.uncleanElectionMs
     }
 
     /// A new partition of these replicas, led by the first, all of them in the ISR.
@@ -65,6 +68,7 @@ package struct PartitionImage: Hashable, Sendable {
             eligibleLeaders = eligible.map(NodeID.init(_:))
         }
         if let last = change.lastKnownElr { lastKnownEligibleLeaders = last.map(NodeID.init(_:)) }
+        if change.uncleanElectionMs >= 0 { uncleanElectionMs = change.uncleanElectionMs }
         if change.leaderRecoveryState >= 0 { leaderRecoveryState = change.leaderRecoveryState }
         if change.leader != PartitionChangeRecord.noLeaderChange {
             leader = NodeID(change.leader)
@@ -87,6 +91,7 @@ package struct PartitionImage: Hashable, Sendable {
         record.leaderEpoch = leaderEpoch.rawValue
         record.partitionEpoch = partitionEpoch
         record.directories = directories
+        record.uncleanElectionMs = uncleanElectionMs
         if !eligibleLeaders.isEmpty {
             record.eligibleLeaderReplicas = eligibleLeaders.map(\.rawValue)
         }

@@ -1,8 +1,11 @@
+internal import MillraceBase
 internal import MillraceNet
+internal import Storage
 
 /// The disk threads of a node's partitions. Each kind of work has its own, so that an append or an
 /// acknowledgement never queues behind work that can take seconds.
 final class LogThreads: Sendable {
+    let journal: JournalThread
     /// Small syncs, and reads for fetches.
     let syncs: DiskThreads
     /// Syncs of full segments.
@@ -12,8 +15,9 @@ final class LogThreads: Sendable {
     /// Checkpoints and deletions, on one thread.
     let upkeep: DiskThreads
 
-    /// - Parameter count: the threads for each of the first three kinds.
-    init(count: Int) throws(NetError) {
+    /// - Parameter count: the threads for each of `syncs`, `largeSyncs` and `writes`.
+    init(count: Int, for directory: LogDirectory, syncTime: Histogram) throws(NetError) {
+        journal = try JournalThread(directory, syncTime: syncTime)
         syncs = try DiskThreads(count: count)
         largeSyncs = try DiskThreads(count: count, name: "disk-roll")
         writes = try DiskThreads(count: count, name: "disk-write")
@@ -23,5 +27,6 @@ final class LogThreads: Sendable {
     /// Runs what was submitted, then ends the threads.
     func stop() {
         for threads in [writes, syncs, largeSyncs, upkeep] { threads.stop() }
+        journal.stop()
     }
 }

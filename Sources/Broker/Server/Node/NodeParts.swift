@@ -108,8 +108,9 @@ struct NodeParts {
         around.onDecommissioned = onDecommissioned
         // Ports and certificates are there: what comes now opens logs.
         do throws(StorageError) {
-            try directory.begin()
-            try directory.trackLogEnds()
+            let random = SeededGenerator(seed: .random(in: 0...UInt64.max))
+            try directory.start(
+                with: Journal.Options(fileBytes: settings.journalFileBytes, random: random))
         } catch {
             throw CommandError(error.description)
         }

@@ -57,6 +57,9 @@ package final class NodeProcess: Sendable {
             ])
         }
         health.watch("log directory") { data.offlineCause?.description }
+        health.watch("disk speed", isNeededToServe: false) {
+            data.isSlow(at: SystemClock.instant()) ? "syncs take more than a second" : nil
+        }
         data.reserve.configure(
             minFreeBytes: BrokerConfigView(fixed: settings.config).diskMinFreeBytes)
         let metrics = NodeMetrics()
@@ -78,7 +81,7 @@ package final class NodeProcess: Sendable {
         http = try parts.startHTTP(health, sampler)
         httpPort = http?.port ?? 0
         disks = try Self.net { () throws(NetError) in
-            try LogThreads(count: settings.diskThreads)
+            try LogThreads(count: settings.diskThreads, for: data, syncTime: metrics.flushTime)
         }
         let cleanerSettings = CleanerSettings(BrokerConfigView(fixed: settings.config))
         cleaner = try Self.net { () throws(NetError) in

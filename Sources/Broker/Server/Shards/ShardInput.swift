@@ -26,6 +26,7 @@ enum ShardInput: Sendable {
     case message(ShardMessage)
     case written(Written)
     case flushed(PartitionSlot, FlushJob, FileFault?)
+    case journalCommitted
     case startOffsetsSaved(isWritten: Bool)
     case loaded(PageLoad.Key)
     case cleaned(PartitionSlot, CleaningJob.Report)

@@ -46,6 +46,8 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
     /// Set while a Produce request is handled. Its writes may wait for the end of the turn.
     private var isGathering = false
     private var pace = WritePace()
+    /// The journal frame to request at the end of the turn, so that its appends share one sync.
+    private var wantedFrame: UInt64?
     /// Of the checkpoints last taken: disk threads may come to an older one later.
     private var checkpointNumber = 0
     private let appendTime: HistogramCell
@@ -128,6 +130,8 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         note(reason, of: connection)
         sessions?.closed(connection, reason: reason)
         tell(.closed(Self.key(connection.id)))
+        // The loop can close a connection after the end of its turn.
+        requestCommit()
     }
 
     private func note(_ reason: CloseReason, of connection: Connection) {
@@ -149,6 +153,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         completeGathered()
         // Responses leave at the end of the turn anyway.
         while shard.awaitsLull { tell(.lull) }
+        requestCommit()
         guard let deadline = shard.nextDeadline else { return }
         if let timer {
             if timer.deadline <= deadline { return }
@@ -161,6 +166,11 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             tell(.tick)
         }
         timer = (deadline, id)
+    }
+
+    private func requestCommit() {
+        guard let frame = wantedFrame.take() else { return }
+        around.disks.journal.request(frame: frame, for: index, at: around.shards[index])
     }
 
     private func receive(_ input: ShardInput) {
@@ -181,6 +191,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .flushed(let slot, let job, let fault):
             tell(.flushed(slot, job, fault))
             if isStopping { stop() }
+        case .journalCommitted: if !hasStopped { tell(.journalCommitted) }
         case .startOffsetsSaved(let isWritten): tell(.startOffsetsSaved(isWritten: isWritten))
         case .loaded(let key): if !hasStopped { tell(.loaded(key)) }
         case .cleaned(let slot, let result): tell(.cleaned(slot, result))
@@ -251,6 +262,7 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
         case .disconnect(let address): peers?.disconnect(address)
         case .write(let slot, let append, let bytes): write(append, bytes, slot)
         case .flush(let slot, let job): flush(job, slot)
+        case .commitJournal(let frame): wantedFrame = frame
         case .clean(let slot, let job):
             let inbox = around.shards[index]
             let view = shard.view?.config

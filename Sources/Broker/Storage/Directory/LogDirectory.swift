@@ -40,8 +40,8 @@ package final class LogDirectory: Sendable {
     package static let metaFile = "meta.properties"
     package static let lockFile = ".lock"
     package static let cleanMark = ".kafka_cleanshutdown"
-    /// Is there while records that were written whole are missing, and nobody has been told.
-    static let lossMark = "millrace-lost"
+    static let metadataFolder = "__cluster_metadata-0"
+    private static let freedNamesMax = 10_000
     static let recoveryFile = "recovery-point-offset-checkpoint"
     static let startFile = "log-start-offset-checkpoint"
     static let watermarkFile = "replication-offset-checkpoint"
@@ -63,14 +63,18 @@ package final class LogDirectory: Sendable {
     private let isOffline = Atomic<Bool>(false)
     private let isReported = Atomic<Bool>(false)
     private let cleaningCount = Atomic<Int>(0)
-    private let hasLoss: Mutex<Bool>
+    private let recordLoss: Mutex<RecordLoss>
+    private let journalState = Mutex<(open: Journal?, replayed: ReplayedJournal)>((nil, .none))
+    /// The names of renamed directories, until the disk and the journal have their removal.
+    private let freedNames = Mutex<Set<String>>([])
+    private let slowUntil = Mutex(Instant.zero)
     /// The stray directories that were listed or renamed in this run.
     private let strays = Mutex<Set<String>>([])
     private let logEndTable = Mutex<LogEndTable?>(nil)
 
     private init(
         path: String, fileSystem: any FileSystem, identity: DirectoryIdentity,
-        previousEpoch: Int64?, found: DirectoryCheckpoints, hasLoss: Bool, lock: any FileLock
+        previousEpoch: Int64?, found: DirectoryCheckpoints, loss: RecordLoss, lock: any FileLock
     ) {
         self.path = path
         self.fileSystem = fileSystem
@@ -78,7 +82,7 @@ package final class LogDirectory: Sendable {
         wasStoppedCleanly = previousEpoch != nil
         previousBrokerEpoch = previousEpoch ?? -1
         self.found = found
-        self.hasLoss = Mutex(hasLoss)
+        recordLoss = Mutex(loss)
         self.lock = lock
     }
 
@@ -126,22 +130,42 @@ package final class LogDirectory: Sendable {
 
     /// Opens the table of log end offsets. Call it once, before any log is opened.
     ///
-    /// After an unclean stop, only that table can prove that no write was lost. Without it the
-    /// directory is marked as having lost records.
-    package func trackLogEnds() throws(StorageError) {
+    /// After an unclean stop, only that table can prove that no unsynced write was lost.
+    /// - Parameter atRisk: what counts as lost without it.
+    package func trackLogEnds(atRisk: RecordLoss = .all) throws(StorageError) {
         // The path separates a copied directory from its original.
         let hash = Array(path.utf8).withUnsafeBytes { crc32c($0) }
         let name = "millrace-\(identity.directoryID.hex)-\(String(hash, radix: 16))"
         let memory = fileSystem.bootMemory(named: name)
         if !wasStoppedCleanly, memory?.pageCount ?? 0 == 0 {
-            try guarded { () throws(FileFault) in
-                // A node writes its checkpoints before it accepts the first record.
-                let hasRun = try fileSystem.attributes(path + "/" + Self.recoveryFile) != nil
-                if hasRun { try noteLoss() }
-            }
+            try guarded { () throws(FileFault) in if try hasRun() { try note(atRisk) } }
         }
         logEndTable.withLock { $0 = memory.map(LogEndTable.init) }
     }
+
+    /// A node writes its checkpoints before it accepts the first record.
+    func hasRun() throws(FileFault) -> Bool {
+        try fileSystem.attributes(path + "/" + Self.recoveryFile) != nil
+    }
+
+    /// Nil before `start`.
+    package var journal: Journal? { journalState.withLock { $0.open } }
+    package var replayedJournal: ReplayedJournal { journalState.withLock { $0.replayed } }
+
+    func adopt(_ journal: Journal, _ replayed: ReplayedJournal) {
+        journalState.withLock { $0 = (journal, replayed) }
+    }
+
+    /// Notes that appends wait very long for the disk.
+    /// - Returns: whether the disk did not count as slow before.
+    package func noteSlowDisk(at now: Instant, for time: Duration) -> Bool {
+        slowUntil.withLock { until in
+            defer { until = now + time }
+            return until <= now
+        }
+    }
+
+    package func isSlow(at now: Instant) -> Bool { slowUntil.withLock { now < $0 } }
 
     /// Nil before `trackLogEnds`, and on a host without boot memory.
     var logEnds: LogEndTable? { logEndTable.withLock { $0 } }
@@ -156,16 +180,16 @@ package final class LogDirectory: Sendable {
         found.highWatermarks = try offsets(path + "/" + watermarkFile, fileSystem)
         found.cleanedOffsets = try offsets(path + "/" + cleanerFile, fileSystem)
         let epoch: Int64?
-        let hasLoss: Bool
+        let loss: RecordLoss
         do throws(FileFault) {
-            hasLoss = try fileSystem.attributes(path + "/" + lossMark) != nil
+            loss = RecordLoss(file: try fileSystem.contents(path + "/" + RecordLoss.fileName))
             epoch = try fileSystem.contents(path + "/" + cleanMark).map(cleanEpoch)
         } catch {
             throw .file(error)
         }
         return LogDirectory(
             path: path, fileSystem: fileSystem, identity: identity, previousEpoch: epoch,
-            found: found, hasLoss: hasLoss, lock: lock)
+            found: found, loss: loss, lock: lock)
     }
 
     /// `{"version":0,"brokerEpoch":599}`; −1 if it says anything else: a mark is a mark.
@@ -278,30 +302,39 @@ package final class LogDirectory: Sendable {
 
     /// Whether damaged records had to be cut off a log, with all that followed them: what this
     /// directory holds may be less than what others were told of it.
-    package var hasLostRecords: Bool { hasLoss.withLock { $0 } }
+    package var hasLostRecords: Bool { loss == .all }
 
-    /// Notes that on disk, before it is done.
-    func noteLoss() throws(FileFault) {
-        try hasLoss.withLock { (isNoted) throws(FileFault) in
-            guard !isNoted else { return }
-            try fileSystem.replaceContents(path + "/" + Self.lossMark, with: [])
-            isNoted = true
+    package var loss: RecordLoss { recordLoss.withLock { $0 } }
+
+    /// Notes that a log has lost records, before they are cut off. Unless its topic was known to
+    /// be at risk, the disk has failed, and no log is trusted.
+    func noteLoss(in topic: TopicID?) throws(FileFault) {
+        if let topic, loss.topics.contains(topic) { return }
+        try note(.all)
+    }
+
+    func note(_ new: RecordLoss) throws(FileFault) {
+        try recordLoss.withLock { loss throws(FileFault) in
+            let sum = loss.adding(new)
+            guard sum != loss else { return }
+            try fileSystem.replaceContents(path + "/" + RecordLoss.fileName, with: sum.bytes)
+            loss = sum
         }
     }
 
     /// Whoever relied on those records knows.
     package func forgetLoss() throws(FileFault) {
-        try hasLoss.withLock { (isNoted) throws(FileFault) in
-            try fileSystem.removeIfPresent(path + "/" + Self.lossMark)
+        try recordLoss.withLock { loss throws(FileFault) in
+            try fileSystem.removeIfPresent(path + "/" + RecordLoss.fileName)
             try fileSystem.syncDirectory(path)
-            isNoted = false
+            loss = .none
         }
     }
 
     /// The partitions' folders, as `topic-0`, in order of name. The metadata log's is not among
     /// them.
     package func partitionNames() throws(StorageError) -> [String] {
-        try folders().filter { PartitionName($0) != nil && $0 != "__cluster_metadata-0" }
+        try folders().filter { PartitionName($0) != nil && $0 != Self.metadataFolder }
     }
 
     /// Folders of deleted partitions (`….<uuid>-delete`), to be removed with `removeTree`.
@@ -334,7 +367,22 @@ package final class LogDirectory: Sendable {
             try fileSystem.rename(path + "/" + name, to: path + "/" + target)
         }
         if mark == .stray { strays.withLock { _ = $0.insert(target) } }
+        guard let journal else { return target }
+        journal.add(for: name) { $0.map { JournalEntry(kind: .remove, name: name, log: $0) } }
+        freedNames.withLock { _ = $0.insert(name) }
         return target
+    }
+
+    /// Creates a partition's directory. If the name had another log, its removal is made durable
+    /// first, so that recovery cannot confuse the two.
+    func createFolder(_ name: String) throws(FileFault) {
+        try freedNames.withLock { names throws(FileFault) in
+            guard names.contains(name) || names.count > Self.freedNamesMax else { return }
+            try journal?.commit()
+            try fileSystem.syncDirectory(path)
+            names = []
+        }
+        try fileSystem.createDirectory(path + "/" + name)
     }
 
     private func folders() throws(StorageError) -> [String] {
@@ -368,7 +416,10 @@ package final class LogDirectory: Sendable {
         try guarded { () throws(FileFault) in try lock.syncFileSystem() }
     }
 
-    /// Ends clean: writes the mark. All logs are closed and the checkpoints written before.
+    func syncFileSystem() throws(FileFault) { try lock.syncFileSystem() }
+
+    /// Ends clean: writes the mark and removes the journal.
+    /// All logs are closed and the checkpoints written before.
     package func close(brokerEpoch: Int64) throws(StorageError) {
         try guarded { () throws(FileFault) in
             // The metadata log went on while partitions were closed.
@@ -376,11 +427,12 @@ package final class LogDirectory: Sendable {
             try fileSystem.replaceContents(
                 path + "/" + Self.cleanMark,
                 with: Array("{\"version\":0,\"brokerEpoch\":\(brokerEpoch)}".utf8))
+            try journalFiles.removeAll()
         }
         logEnds?.discard()
     }
 
-    private func guarded<T>(_ body: () throws(FileFault) -> T) throws(StorageError) -> T {
+    func guarded<T>(_ body: () throws(FileFault) -> T) throws(StorageError) -> T {
         if let cause = offlineCause { throw .offline(directory: path, cause: cause) }
         do throws(FileFault) {
             return try body()

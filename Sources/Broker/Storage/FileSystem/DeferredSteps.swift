@@ -14,6 +14,9 @@ final class DeferredSteps: Sendable {
         case rename(String, to: String, mayBeMissing: Bool)
         case remove(String)
         case sync(String)
+        case syncDirectory(String)
+        /// Durably voids the journal's appends to earlier segments.
+        case release(JournalStream, before: Offset)
     }
 
     private struct Waiting {
@@ -91,7 +94,7 @@ extension DeferredSteps.Step {
         switch self {
         case .create(let path, _), .replace(let path, _), .remove(let path): [path]
         case .rename(let path, let target, _): [path, target]
-        case .sync: []
+        case .sync, .syncDirectory, .release: []
         }
     }
 
@@ -106,6 +109,10 @@ extension DeferredSteps.Step {
             }
         case .remove(let path): try fileSystem.removeIfPresent(path)
         case .sync(let path): try fileSystem.open(path, .read).sync()
+        case .syncDirectory(let path): try fileSystem.syncDirectory(path)
+        case .release(let stream, let segment):
+            stream.add(.release, at: JournalEntry.Place(segment: segment))
+            try stream.journal.commit()
         }
     }
 }

@@ -143,6 +143,15 @@ extension FileSystem {
         }
     }
 
+    /// Syncs a file if it exists.
+    func syncIfPresent(_ path: String) throws(FileFault) {
+        do throws(FileFault) {
+            try open(path, .read).sync()
+        } catch {
+            if !error.isMissing { throw error }
+        }
+    }
+
     /// Removes a directory with everything in it; does nothing if it does not exist.
     package func removeTree(_ path: String) throws(FileFault) {
         guard let found = try attributes(path) else { return }

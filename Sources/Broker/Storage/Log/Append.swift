@@ -28,6 +28,8 @@ package struct StagedAppend: Sendable {
     /// −1 unless the topic has LogAppendTime: what a Produce answer says.
     package let logAppendTime: Timestamp
     let extras: Extras?
+    /// Nil if the append bypasses the journal.
+    let journal: JournalStream.Target?
 
     /// What few appends have: by reference, so that handing an append on stays cheap.
     final class Extras: Sendable {
@@ -71,17 +73,22 @@ package struct StagedAppend: Sendable {
         }
     }
 
-    /// Writes the bytes to the page cache. Blocks as long as the system does.
+    /// Writes the bytes to the page cache, then queues them in the journal. Blocks as long as the
+    /// system does.
     /// - Parameter bytes: those that were staged; ignored where there is a replacement.
     package func perform(_ bytes: UnsafeRawBufferPointer) throws(FileFault) {
         var file = file
-        if let gate = extras?.gate { file = try gate.openLog() }
-        guard let file else { return }
+        if let gate = extras?.gate {
+            guard let opened = try gate.openLog() else { return }
+            file = opened
+        }
         if let replacement = extras?.replacement {
-            try file.write(replacement, at: position)
+            try file?.write(replacement, at: position)
+            replacement.withUnsafeBytes { journal?.add($0, at: position) }
         } else {
             precondition(bytes.count == byteCount, "what was staged is what is written")
-            try file.write(bytes, at: position)
+            try file?.write(bytes, at: position)
+            journal?.add(bytes, at: position)
         }
         try extras?.writeIndexes()
     }
@@ -147,13 +154,7 @@ package struct FlushJob: Sendable {
         try steps?.perform()
         try epochs?.perform(in: fileSystem)
         for file in files { try file.sync() }
-        for path in paths {
-            do throws(FileFault) {
-                try fileSystem.open(path, .read).sync()
-            } catch {
-                if !error.isMissing { throw error }
-            }
-        }
+        for path in paths { try fileSystem.syncIfPresent(path) }
         for directory in directories { try fileSystem.syncDirectory(directory) }
     }
 }

@@ -47,6 +47,13 @@ package struct AppendRun {
             directory.takeOffline(error)
             throw error
         }
+        bytes.withUnsafeBytes { run in
+            for append in appends {
+                let start = Int(append.position - first.position)
+                let batch = UnsafeRawBufferPointer(rebasing: run[start..<start + append.byteCount])
+                append.journal?.add(batch, at: append.position)
+            }
+        }
     }
 
     /// Empties the run and keeps its memory.

@@ -208,12 +208,12 @@ extension PartitionLog {
                     maxTime: TimeIndexEntry(timestamp: maxTimestamp, offset: last),
                     extras: extras, stagedAt: now.instant, isWritten: writesNow))
             nextNumber += 1
+            let byteCount = Int(segment.size - position)
             return StagedAppend(
-                number: nextNumber - 1, file: file, position: position,
-                byteCount: Int(segment.size - position), baseOffset: first, lastOffset: last,
-                maxTimestamp: maxTimestamp,
-                logAppendTime: config.isLogAppendTime ? maxTimestamp : .none,
-                extras: extras)
+                number: nextNumber - 1, file: file, position: position, byteCount: byteCount,
+                baseOffset: first, lastOffset: last, maxTimestamp: maxTimestamp,
+                logAppendTime: config.isLogAppendTime ? maxTimestamp : .none, extras: extras,
+                journal: journalTarget(in: segment, byteCount: byteCount, end: stagedEndOffset))
         }
     }
 
@@ -233,6 +233,7 @@ extension PartitionLog {
         endOffset = done.end
         endEntry?.end = done.end
         if unflushedSince == nil { unflushedSince = done.stagedAt }
+        awaitSync(of: append, stagedAt: done.stagedAt)
     }
 
     /// A write or sync failed: the whole directory is offline from now on.

@@ -12,11 +12,13 @@ extension PartitionLog {
         as partition: TopicPartition, savedHighWatermark: Offset?
     ) throws(StorageError) -> Offset? {
         let found = directory.logEnds?.entry(for: partition)
-        let expected = found?.previousEnd ?? savedHighWatermark ?? .zero
+        let journaled = sync.stream?.state?.syncedEnd ?? .zero
+        let expected = max(journaled, found?.previousEnd ?? savedHighWatermark ?? .zero)
         if endOffset < expected {
             // The mark must be durable before the entry is overwritten.
-            try folder.guarded { () throws(FileFault) in try directory.noteLoss() }
+            try folder.guarded { () throws(FileFault) in try directory.noteLoss(in: topicID) }
         }
+        if endOffset < journaled { restateSyncedEnd() }
         endEntry = found?.entry
         endEntry?.end = endOffset
         return endOffset < expected ? expected : nil

@@ -30,6 +30,7 @@ extension PartitionLog {
         let position = try position(ofBatchWith: offset, in: segments[index])
         let wasFlushed = mayBeOnDisk(from: offset)
         let defersSync = wasFlushed ? try canDeferSync(ofCutAt: offset) : false
+        try journalCut(segment: segments[index].baseOffset, position: position)
         // A kill during the truncation must not look like lost records.
         endEntry?.end = .zero
         defer { endEntry?.end = endOffset }
@@ -59,6 +60,7 @@ extension PartitionLog {
         (cleanedOffset, horizonsEnd) = (min(cleanedOffset, end), min(horizonsEnd, end))
         startOffset = min(startOffset, end)
         try noteCut(to: end)
+        limitSyncs(to: end)
         if epochs.truncateEnd(to: end) { areEpochsUnsaved = true }
         if !keepsProducers { try reloadProducers(now: now) }
         if defersSync { folder.deferSteps([.sync(segment.log.path)], beforeAppendsTo: segment.log) }
@@ -88,7 +90,10 @@ extension PartitionLog {
         guard let hole = holeAtOpening,
             segments.contains(where: { $0.baseOffset > hole && $0.size > 0 })
         else { return }
-        try folder.guarded { () throws(FileFault) in try folder.directory.noteLoss() }
+        try folder.guarded { () throws(FileFault) in try folder.directory.noteLoss(in: topicID) }
+        // The next recovery must not take the records after the hole for unacknowledged ones.
+        restateSyncedEnd()
+        try directory.commitJournal()
     }
 
     /// Keeps the records after a hole, because no replica is known to have the missing ones. It
@@ -133,6 +138,7 @@ extension PartitionLog {
     /// Empties the log and begins at `offset`. As for `truncate`, no append may be in flight.
     package func restart(at offset: Offset, now: Moment) throws(StorageError) {
         precondition(pending.isEmpty, "no append is in flight when a log is cut")
+        try journalCut(segment: .zero, position: 0)
         endEntry?.end = .zero
         defer { endEntry?.end = endOffset }
         try settleLocalStart(now: now.instant)
@@ -159,6 +165,13 @@ extension PartitionLog {
         producerStates.removeAll()
         epochs = LeaderEpochs()
         try folder.guarded { () throws(FileFault) in try writeEpochs(durably: true) }
+        if isJournaled, isFolderUnsynced {
+            // Recovery restores a log's directory only from the log's first offset.
+            try folder.guarded { () throws(FileFault) in
+                try folder.fileSystem.syncDirectory(directory.path)
+            }
+        }
+        limitSyncs(to: offset)
     }
 
     /// Breaks a rule in a simulation: all producers are new.

@@ -100,6 +100,9 @@ extension PartitionLog {
             segment.fileNames(withSnapshot: segment.baseOffset != replaced).map(folder.path)
         }
         try folder.checkOnline()
+        if range.upperBound < segments.count {
+            releaseFromJournal(segmentsBefore: range.upperBound)
+        }
         for segment in segments[range] { segment.close() }
         folder.deferSteps(paths.map { .rename($0, to: $0 + suffix, mayBeMissing: true) })
         segments.removeSubrange(range)
@@ -135,15 +138,13 @@ extension PartitionLog {
         guard endOffset > flushedOffset, !isFlushing, folder.gate == nil || pending.isEmpty
         else { return false }
         if keepsHole { return true }
-        if endOffset - flushedOffset >= config.flushMessages { return true }
+        if hasRecordsThatNeedFlush { return true }
         if segments.count > 1, active.baseOffset > flushedOffset { return true }
         return flushDeadline.map { $0 <= now } ?? false
     }
 
-    /// The end of the records that may be acknowledged. Once `flush.messages` records are unsynced,
-    /// all of them wait for the flush.
-    package var acknowledgeableEnd: Offset {
-        endOffset - flushedOffset < config.flushMessages ? endOffset : flushedOffset
+    private var hasRecordsThatNeedFlush: Bool {
+        syncsEachRecord ? hasUnjournaledRecords : endOffset - flushedOffset >= config.flushMessages
     }
 
     /// When `needsFlush` turns true by time alone; nil if never.
@@ -156,7 +157,8 @@ extension PartitionLog {
 
     /// Whether only a finished segment is a reason for `needsFlush`.
     package var flushesOnlyFinishedSegments: Bool {
-        config.flushMessages == .max && config.flushMs == .max && !keepsHole
+        (syncsEachRecord ? !hasUnjournaledRecords : config.flushMessages == .max)
+            && config.flushMs == .max && !keepsHole
     }
 
     /// A job that makes all that is written durable; nil if all is, or one is under way. One job
@@ -215,6 +217,7 @@ extension PartitionLog {
         if end >= flushedOffset { flushedSegment = job.segment }
         flushedOffset = max(flushedOffset, min(end, endOffset))
         unflushedSince = endOffset > flushedOffset ? now : nil
+        noteSyncs()
     }
 
     // End
@@ -245,6 +248,7 @@ extension PartitionLog {
         }
         (flushedOffset, flushedSegment) = (endOffset, active.baseOffset)
         unflushedSince = nil
+        sync.end = endOffset
         isClosed = true
         for segment in segments { segment.close() }
     }
@@ -269,6 +273,7 @@ extension PartitionLog {
         _ = localStartJob.take()?.file.cancel()
         for segment in segments { segment.close() }
         if let entry = endEntry.take() { directory.logEnds?.release(entry) }
+        sync.stream?.close()
         folder.name = try folder.directory.putAside(folder.name, as: mark, id)
         isClosed = true
         return folder.path

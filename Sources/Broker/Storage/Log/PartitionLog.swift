@@ -43,6 +43,7 @@ package final class PartitionLog {
     /// The bytes that were written since the last flush began.
     var unflushedBytes = 0
     var isFlushing = false
+    var sync: SyncProgress
     /// The lowest end that the log was cut to since the flush that is under way began.
     var cutDuringFlush: Offset?
     /// The file of epochs is older than `epochs`; the next flush writes it.
@@ -76,7 +77,9 @@ package final class PartitionLog {
 
     package let topicID: TopicID?
     /// Settings; may be set at any time and hold from the next append on.
-    package var config: LogConfig
+    package var config: LogConfig {
+        didSet { if (oldValue.flushMessages == 1) != syncsEachRecord { adoptSyncSetting() } }
+    }
     /// Records before it are gone.
     package internal(set) var startOffset: Offset
     /// The end of what is written; exclusive. Readers see nothing beyond it.
@@ -104,7 +107,7 @@ package final class PartitionLog {
     private let foundEnd: Offset
     /// Whether records from an offset on may outlive a power cut, by a flush that is under way too.
     func mayBeOnDisk(from offset: Offset) -> Bool {
-        max(flushedOffset, foundEnd) > offset || isFlushing
+        max(flushedOffset, foundEnd) > offset || isFlushing || isJournaled
     }
     /// Before it no key has an earlier record any more, but for what `min.compaction.lag.ms` keeps.
     package internal(set) var cleanedOffset: Offset
@@ -159,7 +162,9 @@ package final class PartitionLog {
         isFolderUnsynced = loaded.isNew
         unsyncedFiles = loaded.unsyncedFiles
         clock = WallClockGuard(now: now)
+        sync = SyncProgress(end: loaded.flushed)
         if endOffset > flushedOffset { unflushedSince = now.instant }
+        joinJournal()
     }
 
     deinit {

@@ -37,6 +37,10 @@ struct LogLoader {
     /// The entries of each transaction index that failed its check, by segment.
     private var unverifiedAborted: [Offset: [AbortedTransaction]] = [:]
     private var hasEpochFile = false
+    /// What the replayed journal says of this log; nil if it has no entry.
+    private var journaled: JournaledLog?
+    /// No later record was acknowledged, so later damage is no loss. Nil if that is unknown.
+    private var syncedEnd: Offset?
     private var epochsInFile = LeaderEpochs()
 
     init(folder: LogFolder, config: LogConfig, now: Moment) {
@@ -59,6 +63,13 @@ struct LogLoader {
             recoveryPoint = max(.zero, checkpoints.recoveryPoints[folder.name] ?? .zero)
             log.localStart = try LocalStart.recover(in: folder)
             log.start = max(log.start, log.localStart?.logStart ?? .zero)
+        }
+        if folder.directory.replayedJournal == .intact {
+            journaled = folder.directory.journal?.state(of: folder.name)
+            if journaled?.topic != log.topicID { journaled = nil }
+            if journaled?.isUnsynced != true {
+                syncedEnd = max(journaled?.syncedEnd ?? .zero, recoveryPoint)
+            }
         }
         try guarded { loader throws(FileFault) in try loader.collectSegments() }
         try loadEpochs()
@@ -116,7 +127,7 @@ struct LogLoader {
     private mutating func prepareFolder() throws(StorageError) {
         log.isNew = try folder.guarded { () throws(FileFault) in
             if try fileSystem.attributes(folder.path) != nil { return false }
-            try fileSystem.createDirectory(folder.path)
+            try folder.directory.createFolder(folder.name)
             return true
         }
     }
@@ -165,7 +176,8 @@ struct LogLoader {
 
     private mutating func collectSegments() throws(FileFault) {
         var entries: [DirectoryEntry] = []
-        for entry in try fileSystem.list(folder.path) where !entry.attributes.isDirectory {
+        for entry in try fileSystem.list(folder.path)
+        where !entry.attributes.isDirectory && entry.name != JournalFiles.proofName {
             if entry.name.hasSuffix(".deleted") || entry.name.hasSuffix(".cleaned")
                 || entry.name.hasSuffix(".tmp")
             {
@@ -315,6 +327,10 @@ struct LogLoader {
             if index > first {
                 let base = log.segments[index].baseOffset
                 noteHole(before: base, recoveryPoint: max(recoveryPoint, cleanedEnd))
+                if isHoleUnacknowledged {
+                    log.hole = nil
+                    return try removeSegments(after: index - 1)
+                }
                 try writeSnapshot(at: base)
             }
             guard try recoverSegment(log.segments[index]) else {
@@ -322,6 +338,13 @@ struct LogLoader {
                 break
             }
         }
+    }
+
+    /// Whether nothing after the hole was acknowledged. A log without an entry in the journal may
+    /// have its hole from a loss that came before the journal.
+    private var isHoleUnacknowledged: Bool {
+        guard let hole = log.hole, let syncedEnd else { return false }
+        return hole >= syncedEnd && (journaled != nil || !folder.directory.hasLostRecords)
     }
 
     /// A segment's name may be on disk before the end of the one before it is.
@@ -349,9 +372,10 @@ struct LogLoader {
         let cut = segment.size - outcome.validBytes
         if cut > 0 {
             log.bytesCut += cut
+            let isLoss = !outcome.isTorn && log.end < syncedEnd ?? Offset(.max)
             try folder.guarded { () throws(FileFault) in
                 // Once it is cut nothing shows any more that something was here.
-                if !outcome.isTorn { try folder.directory.noteLoss() }
+                if isLoss { try folder.directory.noteLoss(in: log.topicID) }
                 let file = try segment.log.open()
                 try file.truncate(to: outcome.validBytes)
                 // What was cut must not come back under what is written in its place, should power

@@ -24,7 +24,7 @@ enum CheckpointLogCommand {
     /// The node of a program that was just killed needs a moment to stop.
     private static let lockTime = Duration.seconds(10)
 
-    /// Every commit is synced. Frequent compaction keeps the log near the size of the state.
+    /// A small journal and frequent compaction keep the log near the size of the state.
     private static let fixedSettings = """
         node.id=1
         millrace.storage.format=true
@@ -37,7 +37,7 @@ enum CheckpointLogCommand {
         inter.broker.listener.name=SASL_PLAINTEXT
         sasl.enabled.mechanisms=PLAIN
         connections.max.idle.ms=-1
-        log.flush.interval.messages=1
+        millrace.journal.file.bytes=1048576
         log.roll.ms=600000
         log.index.size.max.bytes=262144
         log.segment.delete.delay.ms=0

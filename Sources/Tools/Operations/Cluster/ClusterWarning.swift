@@ -11,6 +11,7 @@ package struct ClusterWarning: Sendable {
         case unreplicatedInternalTopics = "internal_topics_unreplicated"
         case unreplicatedTopics = "topics_unreplicated"
         case certificateExpiring = "certificate_expiring"
+        case recordsLost = "records_may_be_lost"
         case diskLow = "disk_low"
         case tombstonesKept = "tombstones_kept"
         case strayDirectories = "stray_directories"

@@ -36,6 +36,7 @@ package struct HealthFindings: Sendable {
         checkVoters(state)
         checkReplication(state)
         checkTombstones(state)
+        checkLosses(brokers)
         if let found = HeartbeatMismatch(brokers.reduce(into: [:]) { $0[$1.id] = $1.settings }) {
             warn(.heartbeatInterval, found.what, found.remedy, nodes: found.nodes)
         }
@@ -130,6 +131,18 @@ package struct HealthFindings: Sendable {
                     + "same address and node.id, then run millrace cluster deploy",
                 nodes: [node])
         }
+    }
+
+    private mutating func checkLosses(_ brokers: [Broker]) {
+        let partitions = Set(brokers.flatMap { $0.status?.recentLosses ?? [] }).sorted()
+        guard !partitions.isEmpty else { return }
+        let more = partitions.count >= NodeStatus.recentLossesMax ? " and others" : ""
+        warn(
+            .recordsLost,
+            "acknowledged records may be lost, because no complete replica was left within the "
+                + "last 24 hours: \(partitions.joined(separator: ", "))\(more)",
+            "produce the missing records again. If flush.messages or log.flush.interval.messages "
+                + "is above 1, remove it, so that records survive a power cut")
     }
 
     /// Reports the node's failing checks, except those that another finding describes.
