@@ -82,22 +82,23 @@ import Testing
         "transactions.tellUnproved": 29, "transactions.trustOvertaken": 3,
     ]
 
-    /// Checks all injected bugs but two. An appended response of an earlier epoch harms no whole
+    /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole
     /// cluster, whose fetchers forget what they asked (`RandomHistoryTests`), an end that comes
-    /// again takes hundreds of seeds (`TransactionParticipantTests`), and the quorum's rules have a
-    /// simulator of their own. `SpreadSimulationTests` runs the query that trigger bugs need.
+    /// again takes hundreds of seeds (`TransactionParticipantTests`), and so does a truncation
+    /// that is not journaled (`JournalTests`). The quorum's rules have a simulator of their own.
+    /// `SpreadSimulationTests` runs the query that trigger bugs need.
     @Test(.slow)
     func slowCaseBrokenRules() throws {
-        // Other tests of this target detect those after the first two.
+        // Other tests of this target detect those after the first four.
         let unnoticed = [
             "replicas.appendStaleAnswers", "transactions.endNextOffsets", "node.trustEpochs",
+            "journal.omitCuts",
             "controller.keepEligible", "controller.electAnybody", "replicas.admitFenced",
             "replicas.truncateToHighWatermark", "node.coordinateEarly",
             "transactions.forgetPrepared", "transactions.exposeOpen",
             "transactions.admitUnverified", "transactions.refuseUnconfirmed",
-            "replicas.acknowledgeUnsynced", "replicas.trustBootID", "replicas.keepCompactedHoles",
             "replicas.dropUncovered", "groups.assignUnreleased", "groups.confirmUnsaved",
-        ]
+        ] + Self.storageRules.keys
         for rule in BrokenRules.names
         where !["quorum.", "triggers."].contains(where: rule.hasPrefix) && !unnoticed.contains(rule)
         {
@@ -140,7 +141,10 @@ import Testing
     /// Injected bugs that only storage faults expose.
     private static let storageRules: [String: StorageFaults] = [
         "replicas.acknowledgeUnsynced": .powerCuts, "replicas.trustBootID": .lostWrites,
-        "replicas.keepCompactedHoles": .lostWrites,
+        "replicas.keepCompactedHoles": .lostWrites, "replicas.reportUnsynced": .powerCuts,
+        "replicas.exposeUnsynced": .powerCuts, "journal.reuseUnsynced": .powerCuts,
+        "journal.skipReplay": .powerCuts,
+        "journal.trustUnsynced": .lostWrites,
     ]
 
     @Test(arguments: storageRules.keys.sorted())

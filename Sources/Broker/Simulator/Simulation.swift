@@ -123,7 +123,7 @@ package final class Simulation {
         consumerGroup?.begin()
         shareGroup?.begin()
         look()
-        disturbances.begin()
+        disturbances.begin(until: end - healing)
         world.run(until: end - healing)
         disturbances.end()
         reassigner?.stop()

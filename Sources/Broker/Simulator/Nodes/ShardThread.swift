@@ -119,7 +119,10 @@ final class ShardThread {
         case .load: preconditionFailure("simulated files are always cached")
         case .pause, .resume, .session, .configureNetwork, .configureCleaner, .wake: break
         case .post(let shard, let message): process.shards[shard].post(message)
-        case .control(let message): process.control?.post(.message(message))
+        case .control(let message):
+            if case .metadataApplied = message { world.nodes[process.host].checkEligibility() }
+            process.control?.post(.message(message))
+        case .commitJournal: process.journal.commit { [unowned self] in post(.journalCommitted) }
         case .call(let call): calls.send(call)
         case .disconnect(let address): calls.disconnect(address)
         case .write(let slot, let append, let bytes): write(append, bytes, slot)

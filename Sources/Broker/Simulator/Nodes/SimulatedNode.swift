@@ -26,6 +26,7 @@ final class SimulatedNode {
     private var isWanted = false
     /// What is wrong with the disk, until it is mended.
     private(set) var spoiledBy: Fault?
+    private var hasHadDiskFault = false
     /// The metadata log is damaged: it may have lost its end at the next start, and with it votes.
     private var isSealed = false
     /// Until then records of a disk that was damaged may be on their way to somebody.
@@ -68,8 +69,13 @@ final class SimulatedNode {
         startedAt = world.timeline.now
         do {
             world.logs.forget(id)
-            let directory = try LogDirectory.open(Self.data, fileSystem: files, nodeID: id)
-            try directory.trackLogEnds()
+            let directory = try LogDirectory.open(
+                Self.data, fileSystem: files, nodeID: id, begins: false)
+            try directory.start(
+                with: Journal.Options(
+                    fileBytes: settings.journalFileBytes,
+                    random: SeededGenerator(seed: world.random.next()),
+                    mutation: world.brokenRules.journal))
             let process = SimulatedProcess(self, directory)
             self.process = process
             try process.start(bootID: "boot-\(id.rawValue)-\(bootCount)")
@@ -109,6 +115,31 @@ final class SimulatedNode {
         files.crash(using: &world.random)
     }
 
+    /// A power cut, which can fall between the write of a journal frame and its sync. A flipped bit
+    /// in a log's last records would look like a torn write, so such a disk keeps its power.
+    func losePower() {
+        guard spoiledBy != .flipBits else { return kill() }
+        if let process, spoiledBy == nil, Bool.random(using: &world.random) {
+            files.fail(.sync, code: Self.ioError)
+            try? process.directory.commitJournal()
+            files.heal()
+        }
+        crash()
+    }
+
+    /// The kernel writes its whole page cache to the disk.
+    func writeBack() {
+        // If an injected fault fails this sync, a crash only loses more.
+        try? files.lock(Self.data + "/.sync")?.syncFileSystem()
+    }
+
+    /// A node that syncs its records stays eligible to lead, unless its disk has failed.
+    func checkEligibility() {
+        guard process?.directory.hasLostRecords == true, world.plan.syncsRecords, !hasHadDiskFault
+        else { return }
+        world.violated("a power cut loses no synced record", "\(id) reports a loss")
+    }
+
     /// The host loses power. The log's segments before `base` lose their unsynced writes, while
     /// everything else reaches the disk.
     func crash(leavingHoleIn name: String, before base: Offset) {
@@ -118,8 +149,7 @@ final class SimulatedNode {
             path.hasPrefix(folder) && path.hasSuffix(".log")
                 && Int64(path.dropFirst(folder.count).dropLast(4)) ?? .max < base.rawValue
         }
-        // If an injected fault fails this sync, the crash only loses more.
-        try? files.lock(Self.data + "/.sync")?.syncFileSystem()
+        writeBack()
         crash()
     }
 
@@ -160,6 +190,7 @@ final class SimulatedNode {
     func spoilDisk(by fault: Fault) {
         world.record.note("\(fault) \(id.rawValue)")
         spoiledBy = fault
+        hasHadDiskFault = hasHadDiskFault || fault != .fillDisk
         switch fault {
         case .breakDisk:
             let path = world.random.pick(["", "", ".log", "quorum-state"])

@@ -11,7 +11,8 @@ final class SimulatedProcess {
     var clock: HostClock
     let checkpoints: CheckpointWriter
     private unowned let node: SimulatedNode
-    private let directory: LogDirectory
+    let directory: LogDirectory
+    private(set) lazy var journal = SimulatedJournal(self, directory)
     private(set) var control: ControlThread?
     private(set) var shards: [ShardThread] = []
     private(set) var isServing = false

@@ -16,11 +16,13 @@ final class Disturbances {
         clockRandom = SeededGenerator(seed: ~seed)
     }
 
-    func begin() {
+    /// - Parameter end: when `end` will be called.
+    func begin(until end: Int64) {
         world.network.ambush = { [unowned self] in ambush($0, from: $1) }
         schedule()
         setClocks()
         scheduleStorageFault()
+        schedulePowerCuts(before: end)
     }
 
     /// Now and then a host's wall clock jumps.
@@ -129,9 +131,10 @@ final class Disturbances {
     /// - Returns: whether that may befall it now.
     @discardableResult
     func crash(_ node: SimulatedNode, for time: Int64, withDisk: Bool = false) -> Bool {
-        guard mayCrash(node) else { return false }
-        noteLoss(of: node)
-        if withDisk { node.loseDisk() } else { node.crash() }
+        let mayLose = withDisk || !world.plan.syncsRecords
+        guard mayLose ? mayCrash(node) : node.process != nil else { return false }
+        if mayLose { noteLoss(of: node) }
+        if withDisk { node.loseDisk() } else { node.losePower() }
         world.timeline.after(time) { node.boot() }
         return true
     }
@@ -167,8 +170,8 @@ final class Disturbances {
         world.network.cut(from: peer.host, to: node.host, until: end)
     }
 
-    /// At most `min.insync.replicas` − 1 replicas of a partition may have lost their host's memory
-    /// at a time: beyond that acknowledged records may be gone, by design.
+    /// At most `min.insync.replicas` − 1 replicas of a partition may have lost records at a time:
+    /// beyond that acknowledged records may be gone, by design.
     func mayCrash(_ node: SimulatedNode) -> Bool {
         guard node.process != nil, let image = world.metadata.newest else { return false }
         lost = lost.filter { !isBack($0.key, since: $0.value, image) }
@@ -177,8 +180,8 @@ final class Disturbances {
 
     /// Whose disk was lost before may lose it again.
     private func mayLoseDisk(_ node: SimulatedNode) -> Bool {
-        // After a power cut of all hosts, a lost disk needs an election by an operator.
-        world.plan.storageFaults != .powerCuts && mayCrash(node) && world.seats.renew(node.host)
+        // After a power cut of all unsynced hosts, a lost disk needs an election by an operator.
+        world.plan.syncsRecords && mayCrash(node) && world.seats.renew(node.host)
     }
 
     private func isBack(_ node: NodeID, since epoch: Int64, _ image: ClusterImage) -> Bool {

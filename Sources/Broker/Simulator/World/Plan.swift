@@ -52,6 +52,12 @@ struct Plan {
     /// Whether a job's lanes move their state to temporary files.
     var spillsJobState = false
 
+    /// Small files are reused often, and let more appends sync their own segments.
+    private let journalFileBytes: Int
+
+    /// Only unsynced records can be lost with a volume's writes.
+    var syncsRecords: Bool { storageFaults != .lostWrites }
+
     static let ms: Int64 = 1_000_000
 
     init(nodes: Int?, random: inout SeededGenerator) {
@@ -75,6 +81,7 @@ struct Plan {
         changesVoters = self.nodes > 1 && random.next() % 3 == 0
         groupDelayMs = random.pick([0, 100, 500])
         faults = FaultPlan(patienceMs: patienceMs, random: &random)
+        journalFileBytes = random.pick([1 << 10, 16 << 10, 256 << 10])
     }
 
     // MARK: How long things take
@@ -147,10 +154,11 @@ struct Plan {
                 "transaction.state.log.min.isr=\(minInSync)",
                 "metadata.log.max.record.bytes.between.snapshots=\(snapshotBytes)",
                 "group.min.session.timeout.ms=100",
+                "millrace.journal.file.bytes=\(journalFileBytes)",
                 "group.initial.rebalance.delay.ms=\(groupDelayMs)",
             ]
             + (workload == .records ? [] : Ledger.settings)
-            + (storageFaults == .powerCuts ? ["log.flush.interval.messages=1"] : [])
+            + (syncsRecords ? [] : ["log.flush.interval.messages=\(Int64.max)"])
             + (repairs ? ["millrace.repair.after.ms=\(patienceMs)"] : [])
         if hasConsumerGroup { common += MixedGroup.settings(timeoutMs: patienceMs) }
         if hasShareGroup { common += SimulatedShareGroup.settings(timeoutMs: patienceMs) }

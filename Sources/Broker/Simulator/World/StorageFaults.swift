@@ -5,10 +5,10 @@ internal import Storage
 
 /// Faults of storage that a run adds to those that its seed has planned.
 package enum StorageFaults: String, CaseIterable, Sendable {
-    /// A volume loses unsynced writes while the host keeps its boot id, or a power cut leaves a
-    /// hole between two segments.
+    /// Records are not synced. A volume loses writes while the host keeps its boot id, or a power
+    /// cut leaves a hole between two segments.
     case lostWrites = "lost-writes"
-    /// Every record is synced before it is acknowledged, and all hosts lose power together.
+    /// All hosts lose power together, again and again.
     case powerCuts = "power-cuts"
     /// The free space of one node, or of several, falls into the reserve for a while.
     case fullDisks = "full-disks"
@@ -22,7 +22,7 @@ extension Disturbances {
         after(ms: 500...most) { [unowned self] in
             let node = world.random.pick(world.nodes)
             if faults == .powerCuts {
-                cutAllPower()
+                cutPower(of: world.nodes)
             } else if faults == .fullDisks {
                 takeSpace(of: node)
             } else if world.plan.workload == .transactions, Bool.random(using: &world.random) {
@@ -47,13 +47,6 @@ extension Disturbances {
         node.process?.sampleSpace(usable: world.random.pick([1 << 20, 80 << 20]))
 
         after(ms: 100...8_000) { node.process?.sampleSpace(usable: .max) }
-    }
-
-    private func cutAllPower() {
-        for node in world.nodes where node.process != nil {
-            node.crash()
-            after(ms: 1...500) { node.boot() }
-        }
     }
 
     /// Stops a peer first, so that the node stays eligible to lead while it is down.

@@ -26,8 +26,8 @@ enum SimulateCommand {
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
                 "storage-faults", .choice(["lost-writes", "power-cuts", "full-disks"]),
-                "Add storage faults: lost-writes (a volume loses unsynced writes), power-cuts "
-                    + "(all hosts lose power, with log.flush.interval.messages=1) or "
+                "Add storage faults: lost-writes (syncs are off, and volumes lose writes), "
+                    + "power-cuts (all hosts lose power often) or "
                     + "full-disks (nodes run out of space for a while)"),
             Flag(
                 "controller-restore",
