@@ -33,6 +33,8 @@ enum InstallScript {
     private static func restart(_ unit: String) -> String {
         """
         systemctl enable \(unit)
+        # After a power cut, the service must find its program and its settings.
+        sync
         if [ -e \(installed)/\(unit).\(pending) ]; then
             systemctl restart \(unit)
             rm \(installed)/\(unit).\(pending)

@@ -15,6 +15,8 @@ extension LocalCluster {
         // Settings by environment are for one node, these of a client are for none.
         let environment = SettingsLoader.providerEnvironment()
         let wanted = try chosen(only).filter { !only.isEmpty || !$0.isDecommissioned }
+        // A node that has acknowledged records must find its settings after a power cut.
+        try? Self.syncFiles(in: directory, depth: 2)
         var running: [Int32] = []
         for node in wanted {
             guard node.processID == nil else {
@@ -35,6 +37,20 @@ extension LocalCluster {
             }
         }
         return running
+    }
+
+    /// Syncs the settings and keys, but no logs or data. A disk that fails here also fails a node.
+    private static func syncFiles(in folder: String, depth: Int) throws(FileFault) {
+        let files = PosixFileSystem()
+        for entry in try files.list(folder) where !entry.name.hasSuffix(".log") {
+            let path = "\(folder)/\(entry.name)"
+            if !entry.attributes.isDirectory {
+                try? files.open(path, .read).sync()
+            } else if depth > 1 {
+                try? syncFiles(in: path, depth: depth - 1)
+            }
+        }
+        try files.syncDirectory(folder)
     }
 
     /// - Parameter peers: their exit ends the wait too, because the node may need their votes.
