@@ -26,6 +26,7 @@ TEST_TIMEOUT = 600
 CAPABILITIES = {
     "namespaces": ("permission to create namespaces", [*PRIVATE_HOST, "true"]),
     "mount": ("root, to mount a file system", ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", tempfile.gettempdir()]),
+    "loop": ("root and a free loop device", ["losetup", "--find"]),
     "lab": ("root and cgroup2, to create the hosts of deploy/lab; run `deploy/lab/lab check`", [*PRIVATE_HOST, LAB, "check"]),
 }
 # It also accepts the sets of .ci/deps, and these values of MILLRACE_ONLY.
