@@ -1,7 +1,8 @@
 """Compare Millrace with a minimal Kafka broker in C, alternating between them for each workload.
 
-The baseline, "null-write", is nullbroker.c: one thread that checks CRCs and appends to a file. It uses
-libssl for the TLS workloads and never replicates. The load generator is common/kload.c. It uses librdkafka for
+The baseline, "null-write", is nullbroker.c: one thread that checks CRCs and appends to a file. It syncs before
+it responds, as Millrace does by default; in the workloads `*-unsynced`, neither does. It uses libssl for the TLS
+workloads and never replicates. The load generator is common/kload.c. It uses librdkafka for
 p1k, c1k, lat* and e2e5k, and pre-encoded batches for the other workloads.
 
 Absolute times vary on a shared machine, so each ratio is the median of paired runs, with its range. CPU is server CPU,
@@ -43,8 +44,6 @@ OURS, BASELINE, OTHER_BUILD = "millrace", "null-write", "beside"
 HALF_PEAK_SECONDS = 30
 # One partition, because the C server appends to one file.
 PACED = "paced -P 1 -s 1024 -R 64"
-# The limit of the p99 of half-peak, relative to the C server's.
-LATENCY_RATIO_TARGET = 2
 CPU = "server_cpu_us_per_rec"
 
 Report = dict[str, Any]
@@ -58,7 +57,13 @@ class Workload:
     has_baseline: bool = True
     nodes: int = 1
     tls: bool = False
+    syncs: bool = True
+    latency_target: float | None = None  # The limit of the p99, relative to the C server.
     peak: str | None = None  # Arguments for kload. The workload runs at half of the rate that they reach.
+
+    @property
+    def setup(self) -> tuple[int, bool, bool]:
+        return self.nodes, self.tls, self.syncs
 
 
 P1K = "produce -P 1 -s 1024 -m {mb} -d 20"
@@ -73,17 +78,20 @@ WORKLOADS = {
     "c1k": Workload("librdkafka consumes the records of p1k", "consume -s 1024 -d 20", has_baseline=False),
     "lat2k": Workload("2,000 records/s", "produce -P 1 -s 1024 -r 2000 -d 6 -l 0"),
     "lat5k": Workload("5,000 records/s", "produce -P 1 -s 1024 -r 5000 -d 6 -l 0"),
+    "lat5k-p200": Workload("5,000 records/s on 200 partitions", "produce -P 200 -s 1024 -r 5000 -d 15 -l 0", latency_target=1.5),
     "e2e5k": Workload("5,000 records/s, end to end", "e2e -P 1 -s 1024 -r 5000 -d 8 -l 0", has_baseline=False),
     "p1k-rf3": Workload("p1k with three replicas, all nodes", P1K, 4, nodes=3),
     "p1k-tls": Workload("p1k over TLS", P1K, 1.3, tls=True),
     "raw1k-tls": Workload("raw1k over TLS", RAW1K, 1.3, tls=True),
     "tiny-tls": Workload("tiny over TLS", TINY, 1.3, tls=True),
     "half-peak": Workload("acknowledgements at half of raw1k's throughput", f"{PACED} -d {HALF_PEAK_SECONDS} --no-consumer",
-                          peak=RAW1K),
+                          latency_target=2, peak=RAW1K),
     # The peak is measured with 400,000 records that are all due within 10 ms.
     "half-e2e": Workload("end to end at half of the throughput with a consumer", f"{PACED} -d {HALF_PEAK_SECONDS}",
                          has_baseline=False, peak=f"{PACED} -d 0.01 -r 40000000"),
 }
+WORKLOADS |= {f"{name}-unsynced": replace(WORKLOADS[name], description=f"{name} without syncs", syncs=False)
+              for name in ("p1k", "raw100", "tiny", "e2e5k", "p1k-rf3", "p1k-tls")}
 COUNTED = ("p1k", "raw1k", "raw100", "tiny")
 DEFAULT_WORKLOADS = [name for name in WORKLOADS if name not in ("lat2k", "lat5k")]
 
@@ -103,9 +111,11 @@ def is_listening(port: int) -> bool:
 
 class Millrace:
     def __init__(self, work: Path, nodes: int = 1, tls: bool = False, program: str | Path = MILLRACE,
-                 name: str = OURS) -> None:
+                 name: str = OURS, syncs: bool = True) -> None:
         self.directory, self.nodes, self.program, self.name = Path(tempfile.mkdtemp(dir=work)) / "cluster", nodes, program, name
-        cluster = json.loads(self.local("up", "-o", "json", "--nodes", str(nodes), *["--tls"] * tls))
+        self.syncs = syncs
+        setting = f"log.flush.interval.messages={1 if syncs else 2**63 - 1}"
+        cluster = json.loads(self.local("up", "-o", "json", "--nodes", str(nodes), "--config", setting, *["--tls"] * tls))
         self.bootstrap: str = cluster["bootstrap"]["tls" if tls else "plaintext"]
         self.pids: list[int] = [node["pid"] for node in cluster["nodes"]]
         self.settings = ["-X", "security.protocol=ssl", "-X", f"ssl.ca.location={cluster['ca']}"] if tls else []
@@ -129,14 +139,14 @@ class Millrace:
 
 
 class NullWrite:
-    """The C server. It uses TLS, with the same certificate, if `peer` does."""
+    """The C server. It syncs, and uses TLS with the same certificate, if `peer` does."""
 
     def __init__(self, work: Path, peer: Millrace) -> None:
         port = free_port()
         self.name, self.nodes, self.file, self.settings = BASELINE, 1, work / "null.log", peer.settings
         identity = [str(peer.directory / f"node-1/node.{kind}") for kind in ("crt", "key") if peer.settings]
         self.process = subprocess.Popen([str(work / "nullbroker"), str(port), str(self.file), *identity],
-                                        stderr=subprocess.DEVNULL)
+                                        stderr=subprocess.DEVNULL, env=os.environ | ({"SYNC": "1"} if peer.syncs else {}))
         wait_until(f"the C server listens on port {port}", lambda: is_listening(port), 5)
         self.bootstrap, self.pids = f"127.0.0.1:{port}", [self.process.pid]
 
@@ -199,21 +209,21 @@ class Session:
 
     def repeat(self, workloads: dict[str, Workload], repetition: int) -> None:
         """Run each workload once on new servers. Every other repetition reverses the order of the servers."""
-        for nodes, tls in dict.fromkeys((workload.nodes, workload.tls) for workload in workloads.values()):
+        for nodes, tls, syncs in dict.fromkeys(workload.setup for workload in workloads.values()):
             with ExitStack() as stack:
-                ours = Millrace(self.work, nodes, tls)
+                ours = Millrace(self.work, nodes, tls, syncs=syncs)
                 stack.callback(ours.stop)
                 servers: list[Server] = [NullWrite(self.work, ours), ours]
                 stack.callback(servers[0].stop)
                 if self.other_build:
-                    servers.append(Millrace(self.work, nodes, tls, self.other_build, OTHER_BUILD))
+                    servers.append(Millrace(self.work, nodes, tls, self.other_build, OTHER_BUILD, syncs))
                     stack.callback(servers[-1].stop)
                 time.sleep(0.5)
                 idle_mib = ours.resident_mib()
                 for name, workload in workloads.items():
-                    if (workload.nodes, workload.tls) == (nodes, tls):
+                    if workload.setup == (nodes, tls, syncs):
                         self.compare(name, workload, ours, in_turn(servers, repetition))
-                if (nodes, tls) == (1, False):
+                if (nodes, tls, syncs) == (1, False, True):
                     self.idle_mib.append(idle_mib)
                     self.loaded_mib.append(ours.resident_mib())
 
@@ -284,8 +294,7 @@ def print_details(session: Session, names: list[str], other: str) -> None:
 def print_targets(session: Session, workloads: dict[str, Workload]) -> None:
     rows = []
     for name, workload in workloads.items():
-        is_latency = bool(workload.peak) and workload.has_baseline
-        key, unit, target = ("p99", "ms", LATENCY_RATIO_TARGET) if is_latency else (CPU, "µs", workload.target)
+        key, unit, target = ("p99", "ms", workload.latency_target) if workload.latency_target else (CPU, "µs", workload.target)
         if target:
             result = session.ratio(name, BASELINE, key)
             ours, baseline = (f"{show(session.median(name, server, key), 3)} {unit}" for server in (OURS, BASELINE))
@@ -296,7 +305,7 @@ def print_targets(session: Session, workloads: dict[str, Workload]) -> None:
 
 
 def parse_options() -> tuple[argparse.Namespace, dict[str, Workload]]:
-    listing = "\n".join(f"  {name:<10} {workload.description}" for name, workload in WORKLOADS.items())
+    listing = "\n".join(f"  {name:<17} {workload.description}" for name, workload in WORKLOADS.items())
     parser = suite_parser(__doc__, epilog=f"workloads:\n{listing}")
     parser.add_argument("--reps", type=int, default=PAIRS, help="repeat each workload this many times")
     parser.add_argument("--only", "--cells", metavar="NAME,...", help="run only these workloads")
@@ -323,9 +332,9 @@ def parse_options() -> tuple[argparse.Namespace, dict[str, Workload]]:
 
 def overridden(workload: Workload, nodes: int, tls: bool) -> Workload:
     """Apply --nodes and --tls. The result has a target only if it is one of WORKLOADS."""
-    setup = (workload.arguments, max(workload.nodes, nodes), workload.tls or tls)
-    known = [other for other in WORKLOADS.values() if (other.arguments, other.nodes, other.tls) == setup]
-    return known[0] if known else replace(workload, nodes=setup[1], tls=setup[2], target=None)
+    changed = replace(workload, nodes=max(workload.nodes, nodes), tls=workload.tls or tls, target=None, latency_target=None)
+    known = [other for other in WORKLOADS.values() if (other.arguments, other.setup) == (changed.arguments, changed.setup)]
+    return known[0] if known else changed
 
 
 def main() -> int:

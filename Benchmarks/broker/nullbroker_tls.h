@@ -59,6 +59,7 @@ static void tls_accept(SSL_CTX *context, int listener, int epoll) {
 // Sends the queued responses, and waits if the socket is full. Returns 0 if the connection failed.
 static int tls_flush(tls_conn *connection) {
     conn *plain = &connection->plain;
+    journal_sync(out);
     while (plain->tn > 0) {
         int result = SSL_write(connection->ssl, plain->tx, (int)plain->tn);
         if (result > 0) break;
@@ -104,12 +105,12 @@ static int tls_receive(tls_conn *connection) {
         plain->n += count;
         if (!tls_handle_requests(connection)) return 0;
         unanswered += count;
-        if (unanswered >= READ_AHEAD_BYTES) {
+        if (unanswered >= READ_AHEAD_BYTES && journal < 0) {
             unanswered = 0;
             if (!tls_flush(connection)) return 0;
         }
     } while (BIO_pending(SSL_get_rbio(connection->ssl)) > 0);
-    return tls_flush(connection);
+    return 1;
 }
 
 // Runs the event loop. `epoll` already watches `listener`, with a null pointer as its data.
@@ -124,7 +125,12 @@ static void tls_serve(int listener, int epoll, const char *certificate, const ch
                 tls_accept(context, listener, epoll);
             } else if (!tls_receive(connection)) {
                 tls_close(connection);
+                events[index].data.ptr = NULL;
             }
+        }
+        for (int index = 0; index < count; index++) {
+            tls_conn *connection = events[index].data.ptr;
+            if (connection && !tls_flush(connection)) tls_close(connection);
         }
     }
 }

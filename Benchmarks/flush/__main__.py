@@ -1,96 +1,140 @@
-"""Measures flush.messages=1 on one node and on three, compared with a C program that writes and syncs.
+"""Measures what syncing costs with many partitions, on a slow disk and on a saturated one.
 
-Latency: produce to consume, 5,000 records of 1 KiB per second, acks=all. The baseline appends and syncs
-1 KiB at a time for as long.
-Throughput: batches of 1 MB with four requests in flight, acks=all. The baseline appends and syncs
-1 MB at a time, with one process per replica on the same disk.
+slow        The median from producer to consumer at 1,000 records/s on 200 partitions, if each sync takes 20 ms longer.
+request     The syncs for one Produce request with 96 partitions.
+throughput  Records of 1 KiB from librdkafka for a minute, on 1 and on 200 partitions. The baseline is a C loop that appends
+            the same bytes to one file, and syncs after each MB.
 """
-
 import json
 import os
+import re
 import subprocess
 import tempfile
-import time
+import urllib.request
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
 from typing import Any
 
+from harness import FAULTS_SOURCE
+from harness.ports import free_port
+from kafka import KafkaProducer
+
+from Benchmarks.broker.page_cache import touch_memory
 from Benchmarks.common.arguments import suite_parser
-from Benchmarks.common.paired import PAIRS, Spread
+from Benchmarks.common.paired import PAIRS, Spread, in_turn
 from Benchmarks.common.processes import BENCHMARKS, MILLRACE
 
-RECORD_BYTES, BATCH_RECORDS = 1024, 960
-LATENCY_SECONDS, LATENCY_MEGABYTES = 6, 64
-# A disk can stay busy with the blocks of deleted files, which would delay only the first system's syncs.
-SETTLING_SECONDS = 2
+BLOCK_BYTES = 1_000_000
+SYNC_MS = 20
+# The wanted medians in ms, by the number of nodes.
+SLOW_TARGETS = {1: 45, 3: 65}
 
 
-def output(*command: object) -> str:
+def output(*command: object, env: dict[str, str] | None = None) -> str:
     words = [str(word) for word in command]
-    return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True, timeout=300).stdout
+    return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True, timeout=600, env=os.environ | (env or {})).stdout
 
 
-def prepare(work: str, megabytes: int) -> None:
-    """Touches free memory once: on a virtual machine the first touch costs more than the write."""
-    with open(f"{work}/touched", "wb") as file:
-        file.writelines(bytes(1 << 20) for _ in range(megabytes))
-    os.remove(f"{work}/touched")
-    os.sync()
-
-
-def baseline(work: str, writers: int, size: int, count: int) -> tuple[float, float, float]:
-    """Returns the slowest writer's MB/s, and its p50 and p99 in milliseconds per block."""
-    paths = [f"{work}/baseline-{number}" for number in range(writers)]
-    processes = [
-        subprocess.Popen([f"{work}/write_sync", path, str(size), str(count)], stdout=subprocess.PIPE)
-        for path in paths
-    ]
-    results = [[float(word) for word in process.communicate()[0].split()] for process in processes]
-    for path in paths:
-        os.remove(path)
-    seconds, p50, p99 = max(results)
-    return size * count / 1e6 / seconds, p50, p99
-
-
-def measure(work: str, nodes: int, megabytes: int) -> list[float]:
-    directory = f"{work}/cluster"
-    local = ["--dir", directory]
-    setting = ["--config", "log.flush.interval.messages=1"]
-    cluster = json.loads(output(MILLRACE, "local", "up", *local, "--nodes", nodes, *setting, "-o", "json"))
-
-    def load(*arguments: object) -> Any:
-        target = ["-b", cluster["bootstrap"]["plaintext"], "--rf", nodes, "-P", 1, "-s", RECORD_BYTES]
-        return json.loads(output(f"{work}/kload", *arguments, *target))
-
+@contextmanager
+def cluster(work: Path, nodes: int, *flags: str, env: dict[str, str] | None = None) -> Iterator[str]:
+    """Yields the address of a new cluster."""
+    local = ["--dir", work / "cluster"]
+    description = json.loads(output(MILLRACE, "local", "up", *local, "--nodes", nodes, *flags, "-o", "json", env=env))
     try:
-        prepare(work, LATENCY_MEGABYTES * nodes)
-        time.sleep(SETTLING_SECONDS)
-        latency = load("e2e", "-t", "latency", "-r", 5000, "-d", LATENCY_SECONDS, "-l", 0)["lat_ms"]
-        _, usual_ms, _ = baseline(work, nodes, RECORD_BYTES, 200)
-        _, sync_p50, sync_p99 = baseline(work, nodes, RECORD_BYTES, max(200, int(1000 * LATENCY_SECONDS / usual_ms)))
-        prepare(work, 2 * megabytes * nodes)
-        rate = load("raw", "-t", "bulk", "-m", megabytes, "-d", 20, "-c", 1, "-F", 4, "-R", BATCH_RECORDS)["mb_s"]
+        yield description["bootstrap"]["plaintext"]
     finally:
         output(MILLRACE, "local", "down", "--delete", *local)
-    prepare(work, 2 * megabytes * nodes)
-    baseline_rate = baseline(work, nodes, RECORD_BYTES * BATCH_RECORDS, megabytes)[0]
-    return [latency["p50"], latency["p99"], sync_p50, sync_p99, rate, baseline_rate]
+        os.sync()
+
+
+def load(work: Path, address: str, arguments: str) -> dict[str, Any]:
+    report: dict[str, Any] = json.loads(output(work / "kload", *arguments.split(), "-b", address, "-t", "load", "-s", 1024))
+    return report
+
+
+def slow_median(work: Path, nodes: int) -> float:
+    faults = work / "faults"
+    with cluster(work, nodes, env={"LD_PRELOAD": str(work / "faults.so"), "FAULTS": str(faults)}) as address:
+        load(work, address, f"topic -P 200 --rf {nodes}")
+        faults.write_text(f"fdatasync {work}/ delay {SYNC_MS}\n")
+        median = float(load(work, address, f"e2e -P 200 --rf {nodes} -r 1000 -d 10 -l 0")["lat_ms"]["p50"])
+        faults.unlink()
+    return median
+
+
+def syncs_per_request(work: Path) -> float:
+    port = free_port()
+
+    def count() -> int:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
+            return int(re.findall(r"millrace_storage_flush_seconds_count (\d+)", page.read().decode())[0])
+
+    with cluster(work, 1, "--config", f"millrace.http.listener=127.0.0.1:{port}", "--config", "num.partitions=96") as address:
+        producer = KafkaProducer(bootstrap_servers=address, linger_ms=10_000)
+        counts = []
+        for _ in range(2):
+            for partition in range(96):
+                producer.send("load", bytes(1024), partition=partition)
+            producer.flush()
+            counts.append(count())
+        producer.close()
+    return counts[1] - counts[0]
+
+
+def throughput(work: Path, partitions: int, seconds: int, megabytes: int, repetition: int) -> list[float]:
+    """MB/s of Millrace and of the C loop. Each writes until the time or the size is reached."""
+    def ours() -> float:
+        with cluster(work, 1) as address:
+            return float(load(work, address, f"produce -P {partitions} -d {seconds} -m {megabytes}")["mb_s"])
+
+    def baseline() -> float:
+        rate = float(output(work / "write_sync", work / "baseline", BLOCK_BYTES, megabytes, seconds))
+        (work / "baseline").unlink()
+        os.sync()
+        return rate
+
+    rates = {}
+    for system in in_turn([ours, baseline], repetition):
+        with touch_memory(2_000):
+            rates[system] = system()
+    return [rates[ours], rates[baseline]]
+
+
+def build(work: Path) -> None:
+    cc = partial(output, "cc", "-O2", *["-msse4.2"] * (os.uname().machine == "x86_64"))
+    cc("-o", work / "kload", BENCHMARKS / "common/kload.c", "-lrdkafka", "-lssl", "-lcrypto", "-lpthread")
+    cc("-o", work / "write_sync", BENCHMARKS / "flush/write_sync.c")
+    cc("-shared", "-fPIC", "-o", work / "faults.so", FAULTS_SOURCE)
 
 
 def main() -> None:
     parser = suite_parser(__doc__)
     parser.add_argument("--reps", type=int, default=PAIRS, help="repetitions; the table shows medians and ranges")
-    parser.add_argument("--mb", type=int, default=400, help="megabytes per throughput run")
+    parser.add_argument("--only", default="slow,request,throughput", metavar="NAME,...", help="run only these workloads")
+    parser.add_argument("--seconds", type=int, default=60, help="the duration of a throughput run")
+    parser.add_argument("--mb", type=int, default=30_000, help="the most megabytes that a throughput run writes")
     options = parser.parse_args()
-    with tempfile.TemporaryDirectory(prefix="millrace-flush-") as work:
-        flags = ["-O2", "-msse4.2"] if os.uname().machine == "x86_64" else ["-O2"]
-        libraries = ["-lrdkafka", "-lssl", "-lcrypto", "-lpthread"]
-        output("cc", *flags, "-o", f"{work}/kload", f"{BENCHMARKS}/common/kload.c", *libraries)
-        output("cc", *flags, "-o", f"{work}/write_sync", f"{BENCHMARKS}/flush/write_sync.c")
-        print("| Nodes | End-to-end p50, ms | p99 | One sync in C, p50 | p99 | MB/s | Relative to C |")
-        print("| --- | --- | --- | --- | --- | --- | --- |")
-        for nodes in (1, 3):
-            *figures, baseline_rates = zip(*(measure(work, nodes, options.mb) for _ in range(options.reps)), strict=True)
-            cells = [nodes, *map(Spread.of, figures), Spread.of_ratios(figures[-1], baseline_rates)]
-            print("| " + " | ".join(map(str, cells)) + " |")
+    repetitions = range(options.reps)
+
+    def row(*cells: object) -> None:
+        print("| " + " | ".join(map(str, cells)) + " |", flush=True)
+
+    with tempfile.TemporaryDirectory(prefix="millrace-flush-") as directory:
+        work = Path(directory)
+        build(work)
+        row("Workload", "Millrace", "C loop", "Ratio", "Target")
+        row(*["---"] * 5)
+        for nodes, target in SLOW_TARGETS.items() if "slow" in options.only else ():
+            row(f"slow, {nodes} nodes, ms", Spread.of([slow_median(work, nodes) for _ in repetitions]), "", "", target)
+        if "request" in options.only:
+            row("request, syncs", Spread.of([syncs_per_request(work) for _ in repetitions]), "", "", 2)
+        for partitions in (1, 200) if "throughput" in options.only else ():
+            pairs = [throughput(work, partitions, options.seconds, options.mb, repetition) for repetition in repetitions]
+            ours, baseline = zip(*pairs, strict=True)
+            row(f"throughput, {partitions} partitions, MB/s", Spread.of(ours), Spread.of(baseline),
+                Spread.of_ratios(ours, baseline), 0.8)
 
 
 if __name__ == "__main__":
