@@ -24,6 +24,8 @@ from portability import output
 
 PROGRAMS = ("millrace", "millrace-sql", "millrace-registry", "millrace-simulate")
 EXECUTABLES_VARIABLE = "MILLRACE_WHEEL_EXECUTABLES"
+# Compression takes most of the time, so tests that do not check the size set this level to 0.
+COMPRESSION_VARIABLE = "MILLRACE_WHEEL_COMPRESSION"
 
 
 class UnsupportedOperation(Exception):
@@ -80,7 +82,7 @@ def write_wheel(executables: Path, out: Path) -> str:
         info = write_python_files(tree, version, tag)
         licenses.rename(info / "licenses")
         wheel = out / f"millrace-{version}-{tag}.whl"
-        pack(tree, info, wheel, 9)
+        pack(tree, info, wheel, int(os.environ.get(COMPRESSION_VARIABLE, "9")))
     return wheel.name
 
 

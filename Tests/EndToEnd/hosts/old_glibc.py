@@ -104,8 +104,9 @@ def check_services(host, program, name, path, meanwhile=lambda: None):
 
 def main():
     options = parse_options()
+    variables = {**os.environ, "MILLRACE_WHEEL_COMPRESSION": "0"}
     for kind in ("tar", "wheel"):
-        output(ROOT / "deploy/package", options.millrace, options.dir, kind)
+        output(ROOT / "deploy/package", options.millrace, options.dir, kind, env=variables)
     [archive] = options.dir.glob("*.tar.gz")
     [wheel] = options.dir.glob("*-manylinux_2_34_x86_64.whl")
     host = OldHost(options.dir / "root")

@@ -116,7 +116,8 @@ def test_pip_compiles_the_repository(checkout, pip_install, directory, run):
 @pytest.mark.slow
 @pytest.mark.needs("wheels")
 def test_pip_installs_the_repository_with_an_extra(pip_install, millrace, directory, run):
-    pip_install("millrace[spark] @ git+file://localhost{}", MILLRACE_WHEEL_EXECUTABLES=str(millrace.parent))
+    pip_install("millrace[spark] @ git+file://localhost{}", MILLRACE_WHEEL_EXECUTABLES=str(millrace.parent),
+                MILLRACE_WHEEL_COMPRESSION="0")
     prefix = directory / "venv"
     assert run(prefix / "bin/millrace", "--version").stdout == run(millrace, "--version").stdout
     assert "passed" in run(prefix / "bin/millrace", "simulate", "--seed=1", "--nodes=1").stdout
