@@ -10,7 +10,7 @@ from kafka import KafkaProducer
 from harness.judge import Judge
 
 # Seconds between the bursts of a load that runs for minutes on the hosts of deploy/lab.
-LAB_INTERVAL = 0.05
+LAB_INTERVAL = 0.1
 
 
 class KafkaPython:

@@ -27,7 +27,7 @@ triple = F.udf(lambda number: native.triple(number), "long")
 (spark.readStream.format("kafka").option("subscribe", "numbers").option("startingOffsets", "earliest").load()
     .select(triple(F.col("value").cast("string").cast("long")).cast("string").alias("value"))
     .writeStream.format("kafka").option("topic", "tripled").option("checkpointLocation", "checkpoint")
-    .start().awaitTermination())
+    .trigger(processingTime="500 milliseconds").start().awaitTermination())
 '''
 
 parser = argparse.ArgumentParser()

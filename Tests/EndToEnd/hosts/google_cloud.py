@@ -22,7 +22,7 @@ hosts = Hosts(options.millrace, options.dir, nodes, {"w1": "10.78.0.21"}, timeou
 def run_again():
     """Returns the kinds of resources that the script created."""
     hosts.run("sh", "-c", "sh cluster/gcp.sh my-project millrace_*.deb")
-    hosts.run("sh", "-c", "until millrace cluster health; do sleep 0.2; done")
+    hosts.run("sh", "-c", "until millrace cluster health; do sleep 1; done")
     assert hosts.run("millrace", "consume", "events", "--offset", "earliest", "-c", "1") == "hello\n"
     return [call["call"].split()[0] for call in fake_gcloud.calls(cloud) if call["call"].endswith("create")]
 

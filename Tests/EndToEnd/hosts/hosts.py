@@ -23,14 +23,14 @@ class Hosts:
     """A lab in the script's own network namespace, and an administrator's directory with a package.
 
     `addresses` has the nodes, and `workers` the hosts that run jobs. `system` is the lab's LAB_SYSTEM: the tests of
-    `make test` use "machine". The package contains only `millrace`, unless `whole_package` is set.
+    `make test` use "machine". The package contains only `millrace`, and `whole_package` adds SQL and the registry.
     `source` is the checkout of `program`.
     """
 
     def __init__(self, program, folder, addresses, workers=None, timeout=120, *, system="minimal", whole_package=False,
                  source=ROOT):
         self.timeout = timeout
-        self.programs = ["millrace", *(["millrace-sql", "millrace-registry", "millrace-simulate"] if whole_package else [])]
+        self.programs = ["millrace", *(["millrace-sql", "millrace-registry"] if whole_package else [])]
         self.folder, self.addresses, self.workers = folder, addresses, workers or {}
         # The test runner blocks signals, and the shell's `wait` hangs while SIGCHLD is blocked.
         signal.pthread_sigmask(signal.SIG_SETMASK, [])

@@ -13,7 +13,7 @@ parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True)
 options = parser.parse_args()
 hosts = Hosts(options.millrace, options.dir, {name: f"10.77.0.{i}" for i, name in enumerate("abc", start=1)}, timeout=600,
-              whole_package=True)
+              system="machine", whole_package=True)
 WORKERS = {"w1": "a", "w2": "b"}
 
 
@@ -39,7 +39,7 @@ def timers() -> str:
 
 
 def wait_until_drillable() -> None:
-    wait_until("a healthy cluster", lambda: start_drill("--dry-run").wait() == 0, 120, details=hosts.logs)
+    wait_until("a healthy cluster", lambda: start_drill("--dry-run").wait() == 0, 120, interval=2, details=hosts.logs)
 
 
 try:

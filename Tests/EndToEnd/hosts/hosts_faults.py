@@ -6,7 +6,7 @@ judged.
 import argparse
 
 from hosts import HostedCluster, Hosts
-from harness.load import Load
+from harness.load import LAB_INTERVAL, Load
 
 DATA = "/var/lib/millrace"
 parser = argparse.ArgumentParser()
@@ -90,7 +90,7 @@ try:
     hosts.found()
     cluster = HostedCluster(hosts)
     cluster.wait_for_voters([1, 2, 3])
-    load = Load(cluster, "load")
+    load = Load(cluster, "load", interval=LAB_INTERVAL)
     load.progress()
     lines()
     majority()

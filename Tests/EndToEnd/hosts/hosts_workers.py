@@ -46,7 +46,7 @@ def wait_for_processes(**wanted):
     while found != wanted:
         if time.monotonic() > end:
             raise SystemExit(f"the workers run {found}, not {wanted}\n{hosts.logs()}")
-        time.sleep(0.2)
+        time.sleep(1)
         found = {worker["name"]: worker["running"] for worker in json.loads(job("describe", "-o", "json"))["workers"]}
 
 

@@ -22,7 +22,7 @@ hosts = Hosts(options.millrace, options.dir, {**pages.NODES, **spare}, {"w3": "1
 def follow(heading):
     begin = time.monotonic()
     pages.follow(hosts, heading)
-    hosts.run("sh", "-c", "until millrace cluster health; do sleep 0.2; done")
+    hosts.run("sh", "-c", "until millrace cluster health; do sleep 1; done")
     print(f"{heading}: {time.monotonic() - begin:.1f} s", flush=True)
 
 

@@ -18,7 +18,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True)
 options = parser.parse_args()
-hosts = Hosts(options.millrace, options.dir, NODES, timeout=400, whole_package=True)
+hosts = Hosts(options.millrace, options.dir, NODES, timeout=400, system="machine", whole_package=True)
 begin = time.monotonic()
 
 

@@ -234,6 +234,6 @@ def test_watchdog_restores_after_sigkill(cluster: NewCluster, start_drill: Start
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab", "root")
+@pytest.mark.needs("lab")
 def test_drill_restores_hosts_with_systemd(script: Callable[..., None]) -> None:
     script("hosts_drill.py", timeout=1200, private_host=True)

@@ -47,7 +47,7 @@ def test_google_cloud_script_installs_a_cluster(script):
 
 
 @pytest.mark.slow
-@pytest.mark.needs("lab", "root")
+@pytest.mark.needs("lab")
 def test_open_cluster_is_secured_under_load(script):
     script("secure_migration.py", timeout=900, private_host=True)
 
