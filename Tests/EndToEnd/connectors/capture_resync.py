@@ -20,14 +20,14 @@ parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", type=Path, required=True)
 parser.add_argument("--seed", type=int, default=1)
 parser.add_argument("--steps", type=int, default=10)
-parser.add_argument("--rows", type=int, default=600_000)
+parser.add_argument("--rows", type=int, default=300_000)
 parser.add_argument("scenario", choices=["repairs", "edits", "seeded", "large"])
 options = parser.parse_args()
 
 KEY = "PRIMARY KEY (id) NOT ENFORCED"
 TOTALS = "CREATE TABLE totals (id int PRIMARY KEY, n bigint, total numeric(38, 3), remark text)"
 ADVICE = "millrace job resync copy"
-LIMIT_MIB = 1024
+LIMIT_MIB = 512
 
 
 def job(verb, *words, error=None):

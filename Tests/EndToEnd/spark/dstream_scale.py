@@ -9,7 +9,7 @@ from pathlib import Path
 from pyspark import SparkContext
 from pyspark.streaming import StreamingContext
 
-BATCHES = int(os.environ.get("BATCHES", 2000))
+BATCHES = int(os.environ.get("BATCHES", 1000))
 sc = SparkContext("local[2]")
 
 

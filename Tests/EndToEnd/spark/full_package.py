@@ -2,8 +2,8 @@
 from harness import ROOT
 
 FULL = ROOT / ".venv/pyspark"
-# A short run of Spark takes much less CPU time without the optimizing compiler.
-QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=200m -XX:+UseSerialGC"}
+# A short run of Spark takes much less CPU time without the optimizing compiler and the bytecode verifier.
+QUICK_JVM = {"JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1 -XX:ReservedCodeCacheSize=200m -XX:+UseSerialGC -Xverify:none"}
 
 
 def installed(path):

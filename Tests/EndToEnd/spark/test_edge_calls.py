@@ -10,7 +10,7 @@ from spark.edge_calls import differences, engines, generator
 
 SEED = os.environ.get("EDGE_SEED", "1")
 # A comparison with Spark takes one of these shares of each form's calls.
-PARTS = 8
+PARTS = 16
 MODES = pytest.mark.parametrize("is_ansi", [True, False], ids=["ansi", "legacy"])
 
 

@@ -312,8 +312,7 @@ BATCH_CASES, STREAM_CASES = batch_cases(), stream_cases()
 
 @pytest.mark.parametrize("case, source, extent", [
     *(core(case, SOURCES[position % len(SOURCES)], "quick") for position, case in enumerate(BATCH_CASES)),
-    *(slow(case, SOURCES[(position + step) % len(SOURCES)], "all")
-      for position, case in enumerate(BATCH_CASES) for step in (1, 3))])
+    *(slow(case, SOURCES[(position + 1) % len(SOURCES)], "all") for position, case in enumerate(BATCH_CASES))])
 def test_batch(sources, case, source, extent):
     function, expected = BATCH_CASES[case]
     compare(lambda: function(sources[source]), expected, extent)

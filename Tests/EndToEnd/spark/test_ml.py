@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 from harness import ROOT, soak
-from spark.full_package import FULL
+from spark.full_package import FULL, QUICK_JVM
 
 HERE = Path(__file__).parent
 # A wrong size in a damaged model must not take the machine's memory.
@@ -36,7 +36,7 @@ def test_results_equal_those_of_spark(submit, run, directory, pattern):
 def test_spark_loads_the_models_and_gets_the_same_results(submit, run, directory):
     run(*submit, HERE / "ml_cases.py", "save", "models", cwd=directory, timeout=300)
     assert_no_difference(run(FULL / "bin/python", HERE / "ml_cases.py", "load", "models", f"(?!{SAME_FILES})", cwd=directory,
-                             timeout=900))
+                             env=QUICK_JVM, timeout=900))
 
 
 @pytest.mark.soak

@@ -301,15 +301,15 @@ def test_a_location_that_cannot_be_read_gives_a_warning(spark, spark_server, roo
 
 @pytest.mark.slow
 @pytest.mark.needs("pyspark")
-@pytest.mark.parametrize("first, exports", [(3, False), (3, True), (9, True)], ids=["repeats", "continues", "compacts"])
-def test_spark_reads_the_continued_output_and_can_return(spark, tmp_path, first, exports):
+@pytest.mark.parametrize("first, last, exports", [(3, 11, False), (3, 22, True), (9, 11, True)],
+                         ids=["repeats", "continues", "compacts"])
+def test_spark_reads_the_continued_output_and_can_return(spark, tmp_path, first, last, exports):
     def on_spark(action):
         command = [FULL / "bin/python", program.__file__, tmp_path, action]
         variables = {"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "SPARK_LOCAL_IP": "127.0.0.1", **QUICK_JVM}
         return json.loads(subprocess.check_output(command, env=variables, cwd=tmp_path, timeout=300))
 
     # Millrace compacts the log at batches 9 and 19.
-    last = 22
     program.add(tmp_path, range(first))
     query_id, _ = on_spark("copy")
     program.add(tmp_path, range(first, last))

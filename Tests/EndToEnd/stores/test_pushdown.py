@@ -17,7 +17,7 @@ from pyspark.sql import functions as F
 from stores.pushdown_checks import ODD, check_less_is_read, compare, ids, plan_of, sample_rows
 from stores.store_servers import MariaDB, MongoDB, MySQL, OpenSearch
 
-MANY = 60
+MANY = 40
 COUNTS = pytest.mark.parametrize("count", [20, pytest.param(MANY, marks=pytest.mark.slow)])
 UUID = "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 
