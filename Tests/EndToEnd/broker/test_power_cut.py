@@ -137,6 +137,15 @@ def read(nodes, topic):
     return records
 
 
+def ask_group(nodes, method, **arguments):
+    """Calls a method of a new consumer. librdkafka does not repeat it while the coordinator moves."""
+    def attempt():
+        with contextlib.closing(Consumer(nodes.librdkafka(group_id="group"))) as consumer, contextlib.suppress(KafkaException):
+            return getattr(consumer, method)(**arguments)
+
+    return wait_for_value("the group's coordinator", attempt, bool, details=nodes.logs)
+
+
 def health(nodes):
     command = [nodes.program, "cluster", "health", "-b", nodes.bootstrap, "-o", "json"]
     return json.loads(subprocess.run(command, capture_output=True, timeout=60).stdout)
@@ -178,22 +187,20 @@ def test_results_are_exact_after_power_cuts(millrace, directory):
     subprocess.run([*submit, directory / "sums.py", "--python", python, "--", nodes.bootstrap], check=True)
 
     load = Load(nodes)
-    group = Consumer(nodes.librdkafka(group_id="group"))
     with repeating(load.write, 0.02), repeating(load.transact, 0.02):
         for cut in (1, 2):
             outputs = [len(read(nodes, topic)) for topic in ("sums", "copies")]
             wait_until("both jobs write", lambda known=outputs: all(
                 len(read(nodes, topic)) > count for topic, count in zip(("sums", "copies"), known, strict=True)), 180)
             load.advance()
-            group.commit(offsets=[TopicPartition("numbers", 0, cut)], asynchronous=False)
+            ask_group(nodes, "commit", offsets=[TopicPartition("numbers", 0, cut)], asynchronous=False)
             host.cut_power()
             host.boot()
             if cut == 2:
                 cut_into_recovery(host, nodes)
             nodes.local("start")
-            assert group.committed([TopicPartition("numbers", 0)], 60)[0].offset == cut
+            assert ask_group(nodes, "committed", partitions=[TopicPartition("numbers", 0)], timeout=30)[0].offset == cut
         load.advance()
-    group.close()
     assert load.plain.flush(60) == 0
     Producer(nodes.librdkafka(transactional_id="load")).init_transactions(60)
 
