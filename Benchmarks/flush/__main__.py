@@ -54,12 +54,13 @@ def load(work: Path, address: str, arguments: str) -> dict[str, Any]:
     return report
 
 
-def slow_median(work: Path, nodes: int) -> float:
+def slow_median(work: Path, nodes: int, nagle: bool) -> float:
     faults = work / "faults"
     with cluster(work, nodes, env={"LD_PRELOAD": str(work / "faults.so"), "FAULTS": str(faults)}) as address:
-        load(work, address, f"topic -P 200 --rf {nodes}")
+        output(work / "kload", "topic", "-P", 200, "--rf", nodes, "-b", address, "-t", "load")
         faults.write_text(f"fdatasync {work}/ delay {SYNC_MS}\n")
-        median = float(load(work, address, f"e2e -P 200 --rf {nodes} -r 1000 -d 10 -l 0")["lat_ms"]["p50"])
+        arguments = f"e2e -P 200 --rf {nodes} -r 1000 -d 10 -l 0 -X socket.nagle.disable={str(not nagle).lower()}"
+        median = float(load(work, address, arguments)["lat_ms"]["p50"])
         faults.unlink()
     return median
 
@@ -127,13 +128,15 @@ def main() -> None:
         row("Workload", "Millrace", "C loop", "Ratio", "Target")
         row(*["---"] * 5)
         for nodes, target in SLOW_TARGETS.items() if "slow" in options.only else ():
-            row(f"slow, {nodes} nodes, ms", Spread.of([slow_median(work, nodes) for _ in repetitions]), "", "", target)
+            for nagle in (False, True):
+                medians = Spread.of([slow_median(work, nodes, nagle) for _ in repetitions])
+                row(f"slow, nodes: {nodes}, {'with' if nagle else 'without'} Nagle, ms", medians, "", "", target)
         if "request" in options.only:
             row("request, syncs", Spread.of([syncs_per_request(work) for _ in repetitions]), "", "", 2)
         for partitions in (1, 200) if "throughput" in options.only else ():
             pairs = [throughput(work, partitions, options.seconds, options.mb, repetition) for repetition in repetitions]
             ours, baseline = zip(*pairs, strict=True)
-            row(f"throughput, {partitions} partitions, MB/s", Spread.of(ours), Spread.of(baseline),
+            row(f"throughput, partitions: {partitions}, MB/s", Spread.of(ours), Spread.of(baseline),
                 Spread.of_ratios(ours, baseline), 0.8)
 
 

@@ -9,7 +9,9 @@ struct DiskWaits {
     var requestedFrame: UInt64 = 0
     /// Whether the current pass of `tendLogs` has found an append that waits too long.
     var isLate = false
-    /// Whether the previous pass did.
+    /// Whether the followers had not synced such an append either.
+    var arePeersLate = false
+    /// Whether the previous pass found only this disk late.
     var wasLate = false
 
     /// An append that waits longer is late.
@@ -64,14 +66,22 @@ extension Replicas {
             return
         }
         diskWaits.isLate = true
+
+        let log = partition.log
+        guard partition.inSyncCount > 1, log.unsyncedBytes > 0 else { return }
+        var leastLag = Int64.max
+        partition.forEachFollower { _, lag in leastLag = min(leastLag, lag) }
+        if leastLag >= log.endOffset - log.acknowledgeableEnd { diskWaits.arePeersLate = true }
     }
 
     /// Ends a pass of `tendLogs`. One late pass proves nothing, because the process may have been
-    /// paused.
+    /// paused. If all disks are saturated, a handover would only make producers repeat records.
     func checkDiskSpeed(now: Instant) {
-        let isSlow = diskWaits.isLate && diskWaits.wasLate
-        diskWaits.wasLate = diskWaits.isLate
+        let isLate = diskWaits.isLate && !diskWaits.arePeersLate
+        let isSlow = isLate && diskWaits.wasLate
+        diskWaits.wasLate = isLate
         diskWaits.isLate = false
+        diskWaits.arePeersLate = false
         guard isSlow, directory.noteSlowDisk(at: now, for: DiskWaits.slowTime) else { return }
         log.warn(
             "syncs take more than a second, so this node hands over its partitions where other "

@@ -117,6 +117,16 @@ struct DurabilityTests {
         #expect(!harness.directory.isSlow(at: harness.now.instant))
     }
 
+    @Test(arguments: [0, 1] as [Int64])
+    func diskIsSlowOnlyIfAFollowerIsFaster(followerEnd: Int64) throws {
+        try harness.addBroker(2)
+        let topic = makeTopic(replicas: [1, 2])
+        try harness.sendProduce("t", ["a"], acks: 1)
+        try harness.follow(topic, to: 1, synced: followerEnd)
+        for _ in 1...4 { harness.pass(.seconds(1)) }
+        #expect(harness.directory.isSlow(at: harness.now.instant) == (followerEnd == 1))
+    }
+
     @Test func flushIntervalBelowOneSecondIsHonoured() throws {
         makeTopic(Self.unsynced.merging(["flush.ms": "20"]) { $1 })
         try harness.sendProduce("t", ["a"])

@@ -10,9 +10,8 @@ extension TransactionCoordinator: ShardCoordinator {
     static func maker(for shard: Shard) -> () -> TransactionCoordinator {
         var settings = TransactionSettings(shard.identity.settings.transactions)
         settings.mutations = shard.identity.brokenRules.transactions
-        if shard.view?.image.topic(named: topic)?.partitions.first?.replicas.count ?? 1 > 1 {
-            settings.completionDelay = .milliseconds(40)
-        }
+        // A job commits at least this often, so its completions need no sync of their own.
+        settings.completionDelay = .milliseconds(100)
         return { [settings] in TransactionCoordinator(settings: settings) }
     }
 
