@@ -67,19 +67,18 @@ import Testing
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
         "controller.admitFenced": 17, "controller.compareLastEpochOnly": 11,
-        "controller.declineIsFinal": 22, "controller.electAnybody": 3,
-        "controller.ignoreBrokerEpochs": 52, "controller.ignorePartitionEpoch": 15,
-        "controller.keepAfterLoss": 8, "controller.registrationFirst": 6, "node.coordinateEarly": 6,
-        "node.deliverGivenUp": 69, "node.openEarly": 21, "node.trustOldMetadata": 45,
-        "replicas.acknowledgeUnsynced": 2, "replicas.admitFenced": 3,
-        "replicas.countEarlierLives": 15, "replicas.exposeOwnEnd": 6,
+        "controller.declineIsFinal": 22, "controller.ignoreBrokerEpochs": 52,
+        "controller.ignorePartitionEpoch": 15, "controller.keepAfterLoss": 8,
+        "controller.registrationFirst": 6, "journal.trustUnsynced": 6, "node.deliverGivenUp": 69,
+        "node.openEarly": 21, "node.trustOldMetadata": 45, "replicas.acknowledgeUnsynced": 2,
+        "replicas.countEarlierLives": 15, "replicas.exposeOwnEnd": 6, "replicas.exposeUnsynced": 2,
         "replicas.ignoreBrokerEpochs": 6, "replicas.joinBelowEpochStart": 6,
-        "replicas.keepCompactedHoles": 8, "replicas.keepProducersOfCut": 57,
-        "replicas.listUnproved": 6, "replicas.unknownProducerAtAnySequence": 9,
-        "transactions.admitUnverified": 5, "transactions.answerUndecided": 39,
-        "transactions.forgetRefused": 3, "transactions.markUndecided": 19,
-        "transactions.refuseUnconfirmed": 29, "transactions.takeLateMarkers": 527,
-        "transactions.tellUnproved": 29, "transactions.trustOvertaken": 3,
+        "replicas.keepProducersOfCut": 57, "replicas.listUnproved": 6, "replicas.reportUnsynced": 8,
+        "replicas.unknownProducerAtAnySequence": 9, "transactions.admitUnverified": 13,
+        "transactions.answerUndecided": 39, "transactions.forgetRefused": 3,
+        "transactions.markUndecided": 19, "transactions.refuseUnconfirmed": 252,
+        "transactions.takeLateMarkers": 527, "transactions.tellUnproved": 29,
+        "transactions.trustOvertaken": 3,
     ]
 
     /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole

@@ -118,8 +118,11 @@ class Node:
         return job
 
     def reuse_offsets(self):
-        """Simulates a power cut that loses all but five lines, then writes ten new ones."""
+        """Simulates a disk that loses its journal and all but five lines, then writes ten new ones."""
         self.cluster.local("kill")
+        for name in os.listdir(self.paths["data_dir"]):
+            if name.startswith("millrace-journal"):
+                os.remove(os.path.join(self.paths["data_dir"], name))
         with open(os.path.join(self.paths["data_dir"], "lines-0", f"{0:020}.log"), "r+b") as segment:
             for _ in range(5):
                 _, length = struct.unpack(">qi", segment.read(12))
