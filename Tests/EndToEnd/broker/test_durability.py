@@ -147,7 +147,8 @@ def test_deletion_survives_a_kill_of_all_nodes(cluster):
 
 def test_orphaned_transaction_is_aborted(cluster):
     """A transaction whose coordinator state was lost is aborted, and live ones are not."""
-    nodes = start(cluster, {"flush.messages": "1"}, ["transaction.state.log.num.partitions=3", "log.flush.interval.messages=1000"])
+    settings = ["transaction.state.log.num.partitions=3", "log.flush.interval.messages=1000"]
+    nodes = start(cluster, {"flush.messages": "1"}, settings)
 
     def begin(name):
         producer = Producer(nodes.librdkafka(transactional_id=name, transaction_timeout_ms=300000))
