@@ -108,7 +108,7 @@ def test_remedies_for_lost_nodes_work(cluster, millrace):
 
     shutil.rmtree(lost["data_dir"])
     local.local("start", 3)
-    command.wait_for("topics_unreplicated")
+    assert ": single-" in command.wait_for("topics_unreplicated", "records_may_be_lost")["records_may_be_lost"]["what"]
     local.local("kill", 2, 3)
     wait_until("no_controller", lambda: "no_controller" in command.findings())
 
