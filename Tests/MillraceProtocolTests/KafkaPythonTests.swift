@@ -15,11 +15,21 @@ struct KafkaPythonTests {
         var hex: String
     }
 
+    /// Millrace's own tags begin at 10,000, and are unknown to kafka-python.
+    private func kafkaFields(_ fields: [SchemaField]) -> [SchemaField] {
+        fields.filter { $0.tag ?? 0 < 10_000 }.map { field in
+            var field = field
+            field.fields = kafkaFields(field.fields)
+            return field
+        }
+    }
+
     private func samples() -> [Sample] {
         var sampler = MessageSampler(seed: 0x7079)
         sampler.addsUnknownTags = false  // it drops them
         var samples: [Sample] = []
-        for schema in SchemaMessage.all where ["request", "response"].contains(schema.kind) {
+        for var schema in SchemaMessage.all where ["request", "response"].contains(schema.kind) {
+            schema.fields = kafkaFields(schema.fields)
             for version in schema.versions {
                 for _ in 0..<Self.samples {
                     let hex = Hex.text(sampler.body(of: schema, version: version))

@@ -19,7 +19,8 @@ import Testing
         let code = try String(contentsOf: file, encoding: .utf8)
             .replacing(/\/\/\/.*/, with: "").replacing(/"\s*\+ "/, with: "")
             .replacing(/\\\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)/, with: "")
-        return code.matches(of: /"((?:[^"\\\n]|\\.){30,})"/).map { String($0.1) }
+        return code.matches(of: /"((?:[^"\\\n]|\\.){30,})"/)
+            .map { String($0.1).replacing("\\\"", with: "\"") }
             .filter { $0.contains("; ") }
     }
 

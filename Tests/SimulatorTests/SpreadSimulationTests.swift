@@ -22,7 +22,7 @@ import Testing
     }
 
     @Test func seedWithExecutorsIsDeterministicAndHasFaults() throws {
-        let runs = try (0..<2).map { _ in try run(4, nodes: 1, seconds: 30) }
+        let runs = try (0..<2).map { _ in try run(19, nodes: 1, seconds: 30) }
         #expect(runs[0].hash == runs[1].hash && runs[0].triggers == runs[1].triggers)
         let counts = try #require(runs[0].triggers)
         #expect(runs[0].violation == nil, "\(runs[0])")

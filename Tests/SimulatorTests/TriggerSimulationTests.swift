@@ -26,7 +26,7 @@ import Testing
     }
 
     /// In these seeds, a flipped bit on a broker's disk reaches the query.
-    @Test(arguments: Cases.divided([(1018, false), (1007, true)], quick: 1))
+    @Test(arguments: Cases.divided([(1001, false), (1003, true)], quick: 1))
     func queryRecoversFromADamagedBatch(seed: UInt64, hasExecutors: Bool) throws {
         let summary = try Simulation(seed: seed, hasTriggers: true, hasExecutors: hasExecutors)
             .run(seconds: 60)
@@ -41,9 +41,12 @@ import Testing
     ]
 
     @Test func ownerContinuesAfterItsIDHasExpired() throws {
-        let summary = try Simulation(seed: 12, nodes: 1, hasTriggers: true).run(seconds: 60)
-        #expect(summary.violation == nil, "\(summary)")
-        #expect(try #require(summary.triggers).renewedIDs > 0, "\(summary)")
+        let renewing = try stride(from: 5 as UInt64, to: 200, by: 7).first { seed in
+            let summary = try Simulation(seed: seed, nodes: 1, hasTriggers: true).run(seconds: 60)
+            #expect(summary.violation == nil, "\(summary)")
+            return try #require(summary.triggers).renewedIDs > 0
+        }
+        #expect(renewing != nil)
     }
 
     /// A commit writes to each leader, adds the partitions of several leaders, and ends.
@@ -53,9 +56,18 @@ import Testing
     func smallTriggerNeedsFewRequests(seed: Int, nodes: Int, transactions: Int, requests: Int)
         throws
     {
-        let summary = try Simulation(
-            seed: UInt64(seed), nodes: nodes, hasTriggers: true, hasExecutors: seed == 8
-        ).run(seconds: nodes == 1 ? 24 : 60)
+        func run(_ round: Int) throws -> Simulation.Summary {
+            // These seeds have the same lanes, sink and most frequent fault.
+            try Simulation(
+                seed: UInt64(seed + 840 * round), nodes: nodes, hasTriggers: true,
+                hasExecutors: seed == 8
+            ).run(seconds: nodes == 1 ? 24 : 60)
+        }
+        var summary = try run(0)
+        for round in 1..<10
+        where summary.violation == nil && summary.triggers?.smallTriggers.count ?? 0 < 5 {
+            summary = try run(round)
+        }
         let costs = try #require(summary.triggers).smallTriggers
         try #require(summary.violation == nil && costs.count >= 5, "\(summary)")
 

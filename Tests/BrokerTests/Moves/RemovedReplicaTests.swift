@@ -108,7 +108,8 @@ struct RemovedReplicaTests {
         next.makeTopic(
             "t", leader: 2, epoch: 4, replicas: [2, 1], isr: [2], adding: [1],
             removed: [partition: 4])
-        #expect(try directories(next) == ["delete", "open"])
+        // At a start, the empty log is replaced once more, which discards its checkpoint.
+        #expect(try directories(next) == (restarts ? ["delete"] : []) + ["delete", "open"])
         #expect(try recordsAsLeader(next) == [])
     }
 
