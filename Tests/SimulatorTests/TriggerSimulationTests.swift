@@ -25,13 +25,17 @@ import Testing
         #expect(counts.repeatedSinkCalls > 0, "\(counts)")
     }
 
-    /// In these seeds, a flipped bit on a broker's disk reaches the query.
+    /// Near these seeds, a flipped bit on a broker's disk reaches the query.
     @Test(arguments: Cases.divided([(1001, false), (1003, true)], quick: 1))
-    func queryRecoversFromADamagedBatch(seed: UInt64, hasExecutors: Bool) throws {
-        let summary = try Simulation(seed: seed, hasTriggers: true, hasExecutors: hasExecutors)
-            .run(seconds: 60)
-        #expect(summary.violation == nil, "\(summary)")
-        #expect(try #require(summary.triggers).damagedBatches > 0, "\(summary)")
+    func queryRecoversFromADamagedBatch(first: UInt64, hasExecutors: Bool) throws {
+        let found = try (first..<first + 150).first { seed in
+            let summary = try Simulation(seed: seed, hasTriggers: true, hasExecutors: hasExecutors)
+                .run(seconds: 60)
+            #expect(summary.violation == nil, "\(summary)")
+            return try #require(summary.triggers).damagedBatches > 0
+        }
+        let seed = try #require(found)
+        if seed != first { print("To save time, replace \(first) with \(seed).") }
     }
 
     /// Those that a replaced run breaks by a commit.
