@@ -26,7 +26,7 @@ import Testing
     }
 
     /// Near these seeds, a flipped bit on a broker's disk reaches the query.
-    @Test(arguments: Cases.divided([(1001, false), (1003, true)], quick: 1))
+    @Test(arguments: Cases.divided([(1025, true), (1040, false)], quick: 1))
     func queryRecoversFromADamagedBatch(first: UInt64, hasExecutors: Bool) throws {
         let found = try (first..<first + 150).first { seed in
             let summary = try Simulation(seed: seed, hasTriggers: true, hasExecutors: hasExecutors)
