@@ -1,8 +1,4 @@
-"""Produce requests that arrive together share writes, and behave as if each had been written alone.
-
-A closing connection does not wait for responses that need a sync or a replica, so those cases use a node that does not sync.
-"""
-import itertools
+"""Produce requests that arrive together share writes, and behave as if each had been written alone."""
 import random
 import socket
 import struct
@@ -32,17 +28,15 @@ class Client:
         request = self.wire.request("Produce", 9, {"Acks": acks, "TimeoutMs": 30_000, "TopicData": [data]})
         return request, len(self.logs[partition]) - 1
 
-    def exchange(self, requests, count=None):
-        """Send the bytes at once, and return `count` responses. Without it, close the sending direction and return all."""
+    def exchange(self, requests):
+        """Send the bytes at once, close the sending direction, and return all responses."""
         host, port = self.node.bootstrap.rsplit(":", 1)
         with socket.create_connection((host, int(port)), 30) as connection, connection.makefile("rb") as stream:
             # Corked data leaves together with the end of the stream.
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
             connection.sendall(requests)
-            if count is None:
-                connection.shutdown(socket.SHUT_WR)
-            sizes = itertools.islice(iter(lambda: stream.read(4), b""), count)
-            return [stream.read(struct.unpack(">i", size)[0]) for size in sizes]
+            connection.shutdown(socket.SHUT_WR)
+            return [stream.read(struct.unpack(">i", size)[0]) for size in iter(lambda: stream.read(4), b"")]
 
     def offset(self, response):
         result = self.wire.parse_response("Produce", 9, response)[1]["Responses"][0]["PartitionResponses"][0]
@@ -59,20 +53,11 @@ class Client:
         return [[batch["records"][0]["value"] for batch in kwire.batches(partition["Records"])] for partition in partitions]
 
 
-def start(shared_cluster, millrace, *settings):
-    node = shared_cluster(settings=["millrace.shards=1", *settings])
-    subprocess.run([millrace, "topic", "create", "t", "--partitions", str(PARTITIONS), "-b", node.bootstrap], check=True)
-    return Client(node)
-
-
 @pytest.fixture(scope="module")
 def client(shared_cluster, millrace):
-    return start(shared_cluster, millrace, "log.flush.interval.messages=1000000")
-
-
-@pytest.fixture(scope="module")
-def synced_client(shared_cluster, millrace):
-    return start(shared_cluster, millrace)
+    node = shared_cluster(settings=["millrace.shards=1"])
+    subprocess.run([millrace, "topic", "create", "t", "--partitions", str(PARTITIONS), "-b", node.bootstrap], check=True)
+    return Client(node)
 
 
 @pytest.mark.parametrize("trailer", [
@@ -96,16 +81,14 @@ def test_fetch_sees_the_records_that_were_produced_before_it(client):
     assert client.values(responses[1]) == [client.logs[3]]
 
 
-@pytest.mark.parametrize("syncs", [False, True], ids=["unsynced", "synced"])
-def test_small_and_large_batches_keep_their_order_and_survive_a_kill(client, synced_client, syncs):
-    client = synced_client if syncs else client
+def test_small_and_large_batches_keep_their_order_and_survive_a_kill(client):
     generator = random.Random(1)
     sent = []
     for index in range(500):
         partition = generator.choice([0, generator.randrange(PARTITIONS)])
         sent.append(client.produce(partition, str(index).ljust(generator.choice([1] * 40 + [9000]))))
 
-    responses = client.exchange(b"".join(request for request, _ in sent), len(sent) if syncs else None)
+    responses = client.exchange(b"".join(request for request, _ in sent))
     assert list(map(client.offset, responses)) == [expected for _, expected in sent]
 
     client.node.local("kill")

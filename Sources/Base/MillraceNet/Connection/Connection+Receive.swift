@@ -146,6 +146,8 @@ extension Connection {
             // It may have closed one direction only, and read what it asked for.
             if state == .open { handler.inputEnded(on: self) }
             flush()
+            // After the pause, the next read finds the end again.
+            if isPaused { return isReadable = true }
             return close(because: .peerClosed)
         }
         switch errno {

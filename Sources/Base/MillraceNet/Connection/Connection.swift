@@ -143,6 +143,12 @@ package final class Connection {
         markDirty()
     }
 
+    /// Acknowledges the received bytes now, instead of with the next response. Until then, a peer
+    /// that uses Nagle's algorithm holds its next small request back.
+    package func acknowledgeNow() {
+        if state == .open { SocketOptions.acknowledgeNow(descriptor) }
+    }
+
     /// Stops handing over frames until `resumeReading`. The peer soon cannot send any more.
     package func pauseReading() { isPaused = true }
 

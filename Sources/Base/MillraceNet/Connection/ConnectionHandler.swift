@@ -14,6 +14,7 @@ package protocol ConnectionHandler: AnyObject {
     func burstEnded(on connection: Connection)
 
     /// The peer has closed its sending direction. Responses that are queued now are still sent.
+    /// If the handler pauses reading, the connection stays open until it resumes.
     func inputEnded(on connection: Connection)
 
     /// The connection is gone: exactly once for each connection that was accepted or begun,

@@ -1,4 +1,5 @@
 internal import CMillrace
+internal import Glibc
 
 /// What is set on each socket, accepted or outgoing.
 enum SocketOptions {
@@ -17,6 +18,12 @@ enum SocketOptions {
         if settings.receiveBufferBytes > 0 {
             _ = millrace_set_receive_buffer(descriptor, settings.receiveBufferBytes)
         }
+    }
+
+    static func acknowledgeNow(_ descriptor: Int32) {
+        var isOn: Int32 = 1
+        _ = setsockopt(
+            descriptor, Int32(IPPROTO_TCP), TCP_QUICKACK, &isOn, socklen_t(MemoryLayout<Int32>.size))
     }
 
     /// Closing takes back what the peer has not got.

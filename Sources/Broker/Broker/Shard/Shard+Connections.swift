@@ -50,10 +50,14 @@ extension Shard {
         if SessionGate.applies(to: frame, on: connection) {
             guard SessionGate(host: self, connection: connection).admits(frame) else { return }
         }
+        if !holdBehindWrites(frame, connection) { serve(frame, connection) }
+    }
+
+    func serve(_ frame: UnsafeMutableRawBufferPointer, _ connection: ShardConnection) {
         do throws(CodecError) {
             try dispatch(frame, connection)
         } catch {
-            close(key, "cannot decode the request: \(error)")
+            close(connection.key, "cannot decode the request: \(error)")
         }
     }
 
@@ -89,7 +93,14 @@ extension Shard {
         let context = RequestContext(
             token: token, clientID: header.clientId, connection: connection.info, frame: frame,
             now: now)
-        try handler.run(self, context, &reader)
+        let writes = handler.api == .produce ? 1 : 0
+        connection.unansweredWrites += writes
+        do {
+            try handler.run(self, context, &reader)
+        } catch {
+            connection.unansweredWrites -= writes
+            throw error
+        }
     }
 
     /// Stops reading from a connection while many of its requests wait for responses.
@@ -115,7 +126,7 @@ extension Shard {
         log.warn(
             "connection closed", code: "connection.refused",
             ["peer": .text(clientHost(of: key)), "reason": .text(reason)])
-        effects.append(.close(key, reason))
+        closeAfterWrites(key, reason)
     }
 
     /// Closes a connection for an unsupported API or version, as Kafka does. Clients often report
@@ -141,7 +152,7 @@ extension Shard {
                 "peer": .text(host), "client_id": .text(client), "reason": .text(reason),
                 "remedy": .text(remedy),
             ])
-        effects.append(.close(key, reason))
+        closeAfterWrites(key, reason)
     }
 
     private func clientHost(of key: ConnectionKey) -> String {
@@ -212,6 +223,7 @@ extension Shard {
             metrics.bytesOut.add(bytes)
             effects.append(.send(key, reply))
         }
+        if token.api == .produce { writeAnswered(on: connection) }
         balance(connection)
     }
 }

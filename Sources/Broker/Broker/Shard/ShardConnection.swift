@@ -15,6 +15,8 @@ struct PauseReasons: OptionSet {
     static let throttle = PauseReasons(rawValue: 2)
     /// A step of its login is in progress.
     static let credentialCheck = PauseReasons(rawValue: 4)
+    /// Its next step waits for the responses to its Produce requests.
+    static let writes = PauseReasons(rawValue: 8)
 }
 
 /// A connection of a shard or of the control loop: its session and the order of its responses.
@@ -29,6 +31,9 @@ final class ShardConnection {
     /// Answers to requests behind the oldest, by sequence; nil for those that get none (acks=0).
     private var early: [UInt64: Reply?] = [:]
     private(set) var pauses: PauseReasons = []
+    /// Produce requests that have not been answered.
+    var unansweredWrites = 0
+    var stepsAfterWrites: [StepAfterWrites] = []
     /// Members of groups that joined or told on it that they live.
     private(set) var jobMembers: Set<JobMember> = []
 

@@ -11,6 +11,8 @@ package enum ShardEvent {
     /// A whole frame without its size. The bytes are valid until the effects of this step, `.write`
     /// among them, have been carried out; they may be changed in place.
     case frame(ConnectionKey, UnsafeMutableRawBufferPointer)
+    /// The peer has closed its sending direction.
+    case inputEnded(ConnectionKey)
     case closed(ConnectionKey)
     indirect case session(ConnectionKey, SessionEvent)
     /// From another shard or the control loop.

@@ -124,7 +124,15 @@ final class ShardLoop: ConnectionHandler, EventLoopDelegate {
             && Int16(bigEndian: frame.loadUnaligned(as: Int16.self)) == ApiKey.produce.rawValue
     }
 
-    func inputEnded(on connection: Connection) { completeGathered() }
+    func burstEnded(on connection: Connection) {
+        // No response carries the acknowledgement before the sync has ended.
+        if shard.hasUnansweredWrites(on: Self.key(connection.id)) { connection.acknowledgeNow() }
+    }
+
+    func inputEnded(on connection: Connection) {
+        completeGathered()
+        tell(.inputEnded(Self.key(connection.id)))
+    }
 
     func closed(_ connection: Connection, reason: CloseReason) {
         note(reason, of: connection)
