@@ -30,6 +30,15 @@ struct NumberFiles: SinkConnector {
             (self.directory, self.reader, self.column) = (directory, reader, column)
         }
 
+        // Without this, a job that was restored from a backup would replace later files.
+        func position(of partition: OutboxPartition) throws -> Int64? {
+            let prefix = "\(partition.topicID)-\(partition.index)-"
+            return try FileManager.default.contentsOfDirectory(atPath: directory.path)
+                .filter { $0.hasPrefix(prefix) }
+                .compactMap { Int64($0.dropFirst(prefix.count).dropLast(".txt".count)) }
+                .max().map { $0 + 1 }
+        }
+
         func write(_ batch: SinkBatch) throws {
             var (text, causes) = ("", [Int64: String]())
             try batch.forEach { record in

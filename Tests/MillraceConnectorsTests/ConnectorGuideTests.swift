@@ -66,6 +66,15 @@ import Testing
                 (self.directory, self.reader, self.column) = (directory, reader, column)
             }
 
+            // Without this, a job that was restored from a backup would replace later files.
+            func position(of partition: OutboxPartition) throws -> Int64? {
+                let prefix = "\(partition.topicID)-\(partition.index)-"
+                return try FileManager.default.contentsOfDirectory(atPath: directory.path)
+                    .filter { $0.hasPrefix(prefix) }
+                    .compactMap { Int64($0.dropFirst(prefix.count).dropLast(".txt".count)) }
+                    .max().map { $0 + 1 }
+            }
+
             func write(_ batch: SinkBatch) throws {
                 var (text, causes) = ("", [Int64: String]())
                 try batch.forEach { record in
@@ -106,6 +115,12 @@ import Testing
         let files = try FileManager.default.contentsOfDirectory(
             at: directory, includingPropertiesForKeys: nil)
         #expect(try files.map { try String(contentsOf: $0, encoding: .utf8) } == ["1\n4\n9\n"])
+
+        let name = try #require(files.first).lastPathComponent
+        let partition = OutboxPartition(topicID: String(name.prefix { $0 != "-" }), index: 0)
+        let writer = NumberFiles.Writer(
+            directory: directory, reader: RowReader(RowSchema(columns: [])), column: 0)
+        #expect(try writer.position(of: partition) == 1)
     }
 
     @Test func fragmentsAreValidJobs() throws {
