@@ -68,7 +68,7 @@ package struct BatchNumbering: Sendable {
     /// The warning of a query that continues with a later id.
     func warning(continuingWith id: Int64) -> String {
         "\(Self.acceptingOption): the query keeps the state and the offsets from before batch "
-            + "\(next), and continues as batch \(id); the rows of batches \(next)-\(id - 1) may be "
+            + "\(next), and continues as batch \(id); the rows from batch \(next) on may be "
             + "written again"
     }
 
@@ -78,10 +78,10 @@ package struct BatchNumbering: Sendable {
 
     private func refusal(in destination: String, last: String) -> String {
         "\(destination) is ahead of the query's checkpoint, as after a restore from a backup: it "
-            + "has batches up to \(last), but the checkpoint continues with batch \(next); restore "
+            + "already has batch \(last), which the checkpoint has not planned; restore "
             + "a newer checkpoint, or to continue with this one's state, add "
             + ".option(\"\(Self.acceptingOption)\", \"\(optionValue(last: last))\") to "
-            + "writeStream; the rows of batches \(next)-\(last) are then written again if the "
+            + "writeStream; the rows from batch \(next) on are then written again if the "
             + "source still has them"
     }
 }
