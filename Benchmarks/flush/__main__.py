@@ -2,6 +2,7 @@
 
 slow        The median from producer to consumer at 1,000 records/s on 200 partitions, if each sync takes 20 ms longer.
 request     The syncs for one Produce request with 96 partitions.
+commit      The syncs on the busiest node for one commit of a PySpark word count, back to back and every 300 ms.
 throughput  Records of 1 KiB from librdkafka for a minute, on 1 and on 200 partitions. The baseline is a C loop that appends
             the same bytes to one file, and syncs after each MB.
 """
@@ -14,11 +15,11 @@ import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
+from itertools import product
 from pathlib import Path
 from typing import Any
 
 from harness import FAULTS_SOURCE
-from harness.ports import free_port
 from kafka import KafkaProducer
 
 from Benchmarks.broker.page_cache import touch_memory
@@ -28,6 +29,7 @@ from Benchmarks.common.processes import BENCHMARKS, MILLRACE
 
 BLOCK_BYTES = 1_000_000
 SYNC_MS = 20
+SPARK_CLIENT = BENCHMARKS.parent / ".venv/spark/bin/python"
 # The wanted medians in ms, by the number of nodes.
 SLOW_TARGETS = {1: 45, 3: 65}
 
@@ -65,21 +67,40 @@ def slow_median(work: Path, nodes: int, nagle: bool) -> float:
     return median
 
 
+def sync_counts(work: Path) -> list[int]:
+    """The number of syncs so far, for each node of the cluster."""
+    counts = []
+    for node in json.loads(output(MILLRACE, "local", "status", "--dir", work / "cluster", "-o", "json"))["nodes"]:
+        address = re.findall(r"millrace.http.listener=(.+)", Path(node["config_file"]).read_text())[-1]
+        with urllib.request.urlopen(f"http://{address}/metrics") as page:
+            counts.append(int(re.findall(r"millrace_storage_flush_seconds_count (\d+)", page.read().decode())[0]))
+    return counts
+
+
+def syncs_per_commit(work: Path, nodes: int, interval_ms: int) -> float:
+    with cluster(work, nodes) as address:
+        producer = KafkaProducer(bootstrap_servers=address)
+        for index in range(10_000):
+            producer.send("lines", b"word%d" % (index % 7))
+        producer.close()
+
+        command = [MILLRACE, "spark", "submit", "--python", SPARK_CLIENT, "-b", address, BENCHMARKS / "flush/commit_program.py",
+                   work / "cluster/checkpoint", f"{interval_ms} milliseconds", 20 if interval_ms else 300]
+        environment = os.environ | {"MILLRACE_STATE_DIR": str(work / "cluster/state")}
+        with subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, text=True, env=environment) as program:
+            (first, before), (last, after) = ((int(line), sync_counts(work)) for line in program.stdout or ())
+    return max(end - start for start, end in zip(before, after, strict=True)) / (last - first)
+
+
 def syncs_per_request(work: Path) -> float:
-    port = free_port()
-
-    def count() -> int:
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics") as page:
-            return int(re.findall(r"millrace_storage_flush_seconds_count (\d+)", page.read().decode())[0])
-
-    with cluster(work, 1, "--config", f"millrace.http.listener=127.0.0.1:{port}", "--config", "num.partitions=96") as address:
+    with cluster(work, 1, "--config", "num.partitions=96") as address:
         producer = KafkaProducer(bootstrap_servers=address, linger_ms=10_000)
         counts = []
         for _ in range(2):
             for partition in range(96):
                 producer.send("load", bytes(1024), partition=partition)
             producer.flush()
-            counts.append(count())
+            counts += sync_counts(work)
         producer.close()
     return counts[1] - counts[0]
 
@@ -113,7 +134,7 @@ def build(work: Path) -> None:
 def main() -> None:
     parser = suite_parser(__doc__)
     parser.add_argument("--reps", type=int, default=PAIRS, help="repetitions; the table shows medians and ranges")
-    parser.add_argument("--only", default="slow,request,throughput", metavar="NAME,...", help="run only these workloads")
+    parser.add_argument("--only", default="slow,request,commit,throughput", metavar="NAME,...", help="run only these workloads")
     parser.add_argument("--seconds", type=int, default=60, help="the duration of a throughput run")
     parser.add_argument("--mb", type=int, default=30_000, help="the most megabytes that a throughput run writes")
     options = parser.parse_args()
@@ -133,6 +154,9 @@ def main() -> None:
                 row(f"slow, nodes: {nodes}, {'with' if nagle else 'without'} Nagle, ms", medians, "", "", target)
         if "request" in options.only:
             row("request, syncs", Spread.of([syncs_per_request(work) for _ in repetitions]), "", "", 2)
+        for nodes, interval_ms in product((1, 3), (0, 300)) if "commit" in options.only else ():
+            syncs = Spread.of([syncs_per_commit(work, nodes, interval_ms) for _ in repetitions])
+            row(f"commit, nodes: {nodes}, interval: {interval_ms} ms, syncs", syncs, "", "", 4)
         for partitions in (1, 200) if "throughput" in options.only else ():
             pairs = [throughput(work, partitions, options.seconds, options.mb, repetition) for repetition in repetitions]
             ours, baseline = zip(*pairs, strict=True)
