@@ -22,8 +22,8 @@ enum SocketOptions {
 
     static func acknowledgeNow(_ descriptor: Int32) {
         var isOn: Int32 = 1
-        _ = setsockopt(
-            descriptor, Int32(IPPROTO_TCP), TCP_QUICKACK, &isOn, socklen_t(MemoryLayout<Int32>.size))
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        _ = setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_QUICKACK, &isOn, size)
     }
 
     /// Closing takes back what the peer has not got.

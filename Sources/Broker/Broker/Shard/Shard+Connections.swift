@@ -44,13 +44,18 @@ extension Shard {
         return found
     }
 
+    /// Whether a Produce request of the connection waits for its response.
+    package func hasUnansweredWrites(on key: ConnectionKey) -> Bool {
+        (connection(key)?.unansweredWrites ?? 0) > 0
+    }
+
     func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
         guard let connection = connection(key) else { return }
         metrics.bytesIn.add(frame.count + 4)
         if SessionGate.applies(to: frame, on: connection) {
             guard SessionGate(host: self, connection: connection).admits(frame) else { return }
         }
-        if !holdBehindWrites(frame, connection) { serve(frame, connection) }
+        if !writeOrder.holds(frame, connection, self) { serve(frame, connection) }
     }
 
     func serve(_ frame: UnsafeMutableRawBufferPointer, _ connection: ShardConnection) {
@@ -126,7 +131,7 @@ extension Shard {
         log.warn(
             "connection closed", code: "connection.refused",
             ["peer": .text(clientHost(of: key)), "reason": .text(reason)])
-        closeAfterWrites(key, reason)
+        writeOrder.close(key, reason, self)
     }
 
     /// Closes a connection for an unsupported API or version, as Kafka does. Clients often report
@@ -152,7 +157,7 @@ extension Shard {
                 "peer": .text(host), "client_id": .text(client), "reason": .text(reason),
                 "remedy": .text(remedy),
             ])
-        closeAfterWrites(key, reason)
+        writeOrder.close(key, reason, self)
     }
 
     private func clientHost(of key: ConnectionKey) -> String {
@@ -223,7 +228,7 @@ extension Shard {
             metrics.bytesOut.add(bytes)
             effects.append(.send(key, reply))
         }
-        if token.api == .produce { writeAnswered(on: connection) }
+        if token.api == .produce { writeOrder.answered(on: connection) }
         balance(connection)
     }
 }

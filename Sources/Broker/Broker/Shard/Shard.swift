@@ -67,8 +67,7 @@ package final class Shard {
     /// The partitions that hash to this shard.
     package let replicas: Replicas
     var connections: [ShardConnection?] = []
-    /// The connections whose `stepsAfterWrites` are due.
-    var connectionsAfterWrites: [ConnectionKey] = []
+    let writeOrder = WriteOrder()
     var upkeep: Upkeep
     var disk: DiskAdmission
     var lostBrokers = LostBrokers()
@@ -164,7 +163,7 @@ package final class Shard {
         switch event {
         case .opened(let key, let info): opened(key, info)
         case .frame(let key, let bytes): received(bytes, on: key)
-        case .inputEnded(let key): inputEnded(key)
+        case .inputEnded(let key): writeOrder.inputEnded(key, self)
         case .closed(let key): closed(key)
         case .session(let key, let event): handle(event, on: connection(key))
         case .message(let message): received(message)
@@ -194,7 +193,7 @@ package final class Shard {
         case .lull: fetches.wakeFollowers(self)
         }
         while !replicas.effects.isEmpty { runReplicasEffects() }
-        if !connectionsAfterWrites.isEmpty { continueAfterWrites() }
+        writeOrder.runDueSteps(self)
         if shares.hasWork { shares.runWork(self) }
         if !proposals.isEmpty { propose() }
         if needsCheckpoint { writeNeededCheckpoint() }

@@ -154,10 +154,10 @@ package struct TransactionSettings: Sendable {
     package var expiryCheckInterval = Duration.seconds(3_600)
     /// How many bytes of records one append may have: below `max.message.bytes` of the log's topic.
     package var appendBytesMax = 1_000_000
-    /// In a simulation.
     /// How long the record of a completed transaction waits for the id's next change, so that both
     /// need only one round of replication.
     package var completionDelay = Duration.zero
+    /// In a simulation.
     package var mutations = CoordinatorMutations()
 
     package init() {}
