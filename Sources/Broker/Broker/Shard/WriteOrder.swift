@@ -1,4 +1,5 @@
 internal import MillraceProtocol
+internal import Replication
 
 /// What a connection does when its Produce requests have been answered.
 enum StepAfterWrites {
