@@ -48,6 +48,15 @@ struct DurabilityTests {
         #expect(try lastProduceError() == .kafkaStorageError)
     }
 
+    @Test func fetchSeesTheEarlierWritesOfItsConnection() throws {
+        makeTopic()
+        try harness.sendProduce("t", ["a"])
+        try harness.fetch("t")
+        #expect(harness.answers.isEmpty && harness.isPaused)
+        harness.finishSyncs()
+        #expect(try harness.fetched() == ["a"] && !harness.isPaused)
+    }
+
     @Test func onlyTheAppendThatReachesTheLimitWaits() throws {
         makeTopic(["flush.messages": "3"])
         for value in ["a", "b", "c"] { try harness.sendProduce("t", [value]) }

@@ -49,12 +49,21 @@ extension Handler {
 
     static let fetch = Handler.deferring(.fetch, 4...18, access: .fetch) {
         (shard, context, request: FetchRequest) in
-        shard.fetches.handle(request, context, shard)
+        let key = context.token.connection
+        // A write may be waiting for this follower.
+        guard shard.hasUnansweredWrites(on: key),
+            FetchRequests.replica(request, version: context.version) == nil
+        else { return shard.fetches.handle(request, context, shard) }
+        shard.writeOrder.hold(key, shard) { $0.fetches.handle(request, context, $0) }
     }
 
     static let listOffsets = Handler.deferring(.listOffsets, 1...11, access: .listOffsets) {
         (shard, context, request: ListOffsetsRequest) in
-        ListOffsetsHandler.handle(request, context, shard)
+        let key = context.token.connection
+        guard shard.hasUnansweredWrites(on: key) else {
+            return ListOffsetsHandler.handle(request, context, shard)
+        }
+        shard.writeOrder.hold(key, shard) { ListOffsetsHandler.handle(request, context, $0) }
     }
 
     static let offsetForLeaderEpoch = Handler.deferring(

@@ -55,14 +55,10 @@ extension Shard {
         if SessionGate.applies(to: frame, on: connection) {
             guard SessionGate(host: self, connection: connection).admits(frame) else { return }
         }
-        if !writeOrder.holds(frame, connection, self) { serve(frame, connection) }
-    }
-
-    func serve(_ frame: UnsafeMutableRawBufferPointer, _ connection: ShardConnection) {
         do throws(CodecError) {
             try dispatch(frame, connection)
         } catch {
-            close(connection.key, "cannot decode the request: \(error)")
+            close(key, "cannot decode the request: \(error)")
         }
     }
 

@@ -1,10 +1,8 @@
-internal import MillraceProtocol
 internal import Replication
 
 /// What a connection does when its Produce requests have been answered.
 enum StepAfterWrites {
-    /// Serves a request that reads the log.
-    case serve(frame: [UInt8])
+    case read((Shard) -> Void)
     case close(reason: String)
     /// Reads the end of its input again, which closes it.
     case resume
@@ -19,17 +17,9 @@ final class WriteOrder {
     private var due: [ConnectionKey] = []
 
     /// Holds a read back until it can see the records that its connection produced before it.
-    /// - Returns: false if the request can be served now.
-    func holds(
-        _ frame: UnsafeMutableRawBufferPointer, _ connection: ShardConnection, _ shard: Shard
-    ) -> Bool {
-        guard connection.unansweredWrites > 0, frame.count >= 2 else { return false }
-        let api = Int16(bigEndian: frame.loadUnaligned(as: Int16.self))
-        guard api == ApiKey.fetch.rawValue || api == ApiKey.listOffsets.rawValue else {
-            return false
-        }
-        wait(connection, toRun: .serve(frame: Array(frame)), shard)
-        return true
+    /// - Parameter read: must not use the request's frame, which is gone by then.
+    func hold(_ key: ConnectionKey, _ shard: Shard, read: @escaping (Shard) -> Void) {
+        if let connection = shard.connection(key) { wait(connection, toRun: .read(read), shard) }
     }
 
     func close(_ key: ConnectionKey, _ reason: String, _ shard: Shard) {
@@ -61,8 +51,7 @@ final class WriteOrder {
             connection.stepsAfterWrites = []
             for step in steps {
                 switch step {
-                case .serve(var frame):
-                    frame.withUnsafeMutableBytes { shard.serve($0, connection) }
+                case .read(let read): read(shard)
                 case .close(let reason): shard.effects.append(.close(key, reason))
                 case .resume: break
                 }
