@@ -66,19 +66,20 @@ import Testing
 
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
-        "controller.admitFenced": 17, "controller.compareLastEpochOnly": 11,
-        "controller.declineIsFinal": 22, "controller.ignoreBrokerEpochs": 52,
-        "controller.ignorePartitionEpoch": 15, "controller.keepAfterLoss": 8,
-        "controller.registrationFirst": 6, "journal.trustUnsynced": 6, "node.deliverGivenUp": 69,
-        "node.openEarly": 21, "node.trustOldMetadata": 45, "replicas.acknowledgeUnsynced": 2,
-        "replicas.countEarlierLives": 15, "replicas.exposeOwnEnd": 6, "replicas.exposeUnsynced": 2,
-        "replicas.ignoreBrokerEpochs": 6, "replicas.joinBelowEpochStart": 6,
+        "controller.admitFenced": 17, "controller.compareLastEpochOnly": 21,
+        "controller.declineIsFinal": 23, "controller.ignoreBrokerEpochs": 21,
+        "controller.ignorePartitionEpoch": 16, "controller.keepAfterLoss": 8,
+        "controller.registrationFirst": 6, "journal.trustUnsynced": 6, "node.deliverGivenUp": 53,
+        "node.openEarly": 22, "node.trustOldMetadata": 573, "replicas.acknowledgeUnsynced": 2,
+        "replicas.countEarlierLives": 17, "replicas.dropDeletionsAlone": 3,
+        "replicas.exposeOwnEnd": 6, "replicas.exposeUnsynced": 2, "replicas.ignoreBrokerEpochs": 6,
+        "replicas.joinBelowEpochStart": 6, "replicas.joinersDoNotHold": 3,
         "replicas.keepProducersOfCut": 57, "replicas.listUnproved": 6, "replicas.reportUnsynced": 8,
-        "replicas.unknownProducerAtAnySequence": 9, "transactions.admitUnverified": 13,
-        "transactions.answerUndecided": 39, "transactions.forgetRefused": 3,
-        "transactions.markUndecided": 19, "transactions.refuseUnconfirmed": 252,
-        "transactions.takeLateMarkers": 527, "transactions.tellUnproved": 29,
-        "transactions.trustOvertaken": 3,
+        "replicas.unknownProducerAtAnySequence": 15, "transactions.admitUnverified": 13,
+        "transactions.answerUndecided": 50, "transactions.forgetRefused": 3,
+        "transactions.markUndecided": 20, "transactions.refuseUnconfirmed": 252,
+        "transactions.takeLateMarkers": 357, "transactions.tellUnproved": 29,
+        "transactions.trustOvertaken": 604,
     ]
 
     /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole
@@ -143,7 +144,7 @@ import Testing
         "replicas.keepCompactedHoles": .lostWrites, "replicas.reportUnsynced": .powerCuts,
         "replicas.exposeUnsynced": .powerCuts, "journal.reuseUnsynced": .powerCuts,
         "journal.skipReplay": .powerCuts,
-        "journal.trustUnsynced": .lostWrites,
+        "journal.trustUnsynced": .lostWrites, "controller.ignoreBrokerEpochs": .lostWrites,
     ]
 
     @Test(arguments: storageRules.keys.sorted())
@@ -206,8 +207,12 @@ import Testing
         ]
         let hasTransactions = rule.hasPrefix("transactions.") || ofTransactions.contains(rule)
         let storageFaults = Self.storageRules[rule]
-        // This bug needs a long isolation, which every 16th seed makes frequent.
-        let step: UInt64 = rule == "node.trustOldMetadata" ? 16 : 1
+        // These bugs need a long isolation or a late message, which every 16th seed makes frequent.
+        let rare = [
+            "node.trustOldMetadata", "node.deliverGivenUp", "transactions.takeLateMarkers",
+            "transactions.trustOvertaken",
+        ]
+        let step: UInt64 = rare.contains(rule) ? 16 : 1
         for seed in (0..<seeds).map({ first + $0 * step }) {
             let summary = try Simulation(
                 seed: seed, hasTransactions: hasTransactions, storageFaults: storageFaults,

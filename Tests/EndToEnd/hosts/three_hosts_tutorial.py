@@ -141,8 +141,9 @@ def follow_page(hosts: Hosts) -> int:
 
         assert any(partition.leader == 3 for partition in cluster.partitions("orders").values())
         reader.follow("Kill a node")
-        hosts.wait_for_line("c", "millrace.service", "status=9/KILL")
-        hosts.wait_for_line("c", "millrace-worker.service", "status=9/KILL")
+        # A busy journal drops lines of systemd, so ask for the units' state.
+        statuses = hosts.lab("on", "c", "systemctl show --value --property ExecMainStatus millrace millrace-worker")
+        assert statuses.split() == ["9", "9"], statuses
         reader.watch_new_orders()
         reader.wait_for_workers("w1")
         reader.follow("Inspect the cluster", lambda code: code.replace("cluster health", "cluster health && exit 1; test $? = 2"))

@@ -12,6 +12,9 @@ final class ProofHistory {
 
     init(_ world: World) { self.world = world }
 
+    /// A broker that is the active controller registers without a request on the network.
+    func forget(_ node: NodeID) { whole[node] = nil }
+
     /// - Parameter frame: any request without its size.
     func sends(_ frame: [UInt8]) {
         guard frame.count > 1, frame[0] == 0,

@@ -69,6 +69,7 @@ final class SimulatedNode {
         startedAt = world.timeline.now
         do {
             world.logs.forget(id)
+            world.proofs.forget(id)
             let directory = try LogDirectory.open(
                 Self.data, fileSystem: files, nodeID: id, begins: false)
             try directory.start(
