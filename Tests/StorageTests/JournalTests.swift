@@ -83,6 +83,23 @@ struct JournalTests {
         #expect(try afterPowerCut(fixture).records() == ["0 a", "1 d"] + returned)
     }
 
+    @Test(arguments: [10, 300_000]) func newLogKeepsItsStartIfItsFilesAreLost(size: Int) throws {
+        let fixture = try makeFixture(segmentBytes: Int64(size) + 100)
+        try fixture.append(TestBatch(values: [String(repeating: "x", count: size)]))
+        try fixture.append()
+        try fixture.directory.commitJournal()
+        fixture.log.noteSyncs()
+        let acknowledged = fixture.log.acknowledgeableEnd
+        #expect(acknowledged == Offset(size == 10 ? 2 : 0))
+
+        for entry in try fixture.files.list("/data/t-0") {
+            try fixture.files.remove("/data/t-0/" + entry.name)
+        }
+        try fixture.files.syncDirectory("/data/t-0")
+        let log = try afterPowerCut(fixture).log
+        #expect(log.startOffset == .zero && log.endOffset == acknowledged)
+    }
+
     @Test func deletedLogDoesNotReturnInTheNextOfItsName() throws {
         let fixture = try makeFixture()
         for value in ["a", "b"] { try fixture.append(TestBatch(values: [value])) }

@@ -84,10 +84,19 @@ struct JournalReplay {
         guard let entries = appends[name], let first = entries.first,
             try prepare(folder, for: first, files.fileSystem)
         else { return }
-        for segment in Set(entries.map(\.place.segment)).sorted() {
+        var start = try files.fileSystem.list(folder).compactMap { SegmentFileKind.parse($0.name) }
+            .filter { $0.kind == .log }.map { Offset($0.offset) }.min()
+        let bySegment = Dictionary(grouping: entries, by: \.place.segment)
+        for (segment, entries) in bySegment.sorted(by: { $0.key < $1.key }) {
+            if start.map({ $0 > segment }) ?? true {
+                // If earlier records still waited for a flush, they are lost with their files and
+                // nothing here was acknowledged. As the first segment, this one would hide the gap.
+                guard entries.contains(where: { $0.log.syncedEnd > segment }) else { continue }
+                start = segment
+            }
             let path = folder + "/" + SegmentFileKind.log.name(of: segment.rawValue)
             let file = try files.fileSystem.open(path, .readWrite)
-            for entry in entries where entry.place.segment == segment {
+            for entry in entries {
                 // Retention can count from a segment's last write, so intact bytes are left alone.
                 let found = try file.bytes(at: entry.place.position, count: entry.bytes.count)
                 guard !found.elementsEqual(entry.bytes) else { continue }
