@@ -79,7 +79,7 @@ import Testing
         "transactions.answerUndecided": 50, "transactions.forgetRefused": 3,
         "transactions.markUndecided": 20, "transactions.refuseUnconfirmed": 252,
         "transactions.takeLateMarkers": 357, "transactions.tellUnproved": 29,
-        "transactions.trustOvertaken": 604,
+        "transactions.trustOvertaken": 1100,
     ]
 
     /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole
@@ -90,15 +90,16 @@ import Testing
     @Test(.slow)
     func slowCaseBrokenRules() throws {
         // Other tests of this target detect those after the first four.
-        let unnoticed = [
-            "replicas.appendStaleAnswers", "transactions.endNextOffsets", "node.trustEpochs",
-            "journal.omitCuts",
-            "controller.keepEligible", "controller.electAnybody", "replicas.admitFenced",
-            "replicas.truncateToHighWatermark", "node.coordinateEarly",
-            "transactions.forgetPrepared", "transactions.exposeOpen",
-            "transactions.admitUnverified", "transactions.refuseUnconfirmed",
-            "replicas.dropUncovered", "groups.assignUnreleased", "groups.confirmUnsaved",
-        ] + Self.storageRules.keys
+        let unnoticed =
+            [
+                "replicas.appendStaleAnswers", "transactions.endNextOffsets", "node.trustEpochs",
+                "journal.omitCuts",
+                "controller.keepEligible", "controller.electAnybody", "replicas.admitFenced",
+                "replicas.truncateToHighWatermark", "node.coordinateEarly",
+                "transactions.forgetPrepared", "transactions.exposeOpen",
+                "transactions.admitUnverified", "transactions.refuseUnconfirmed",
+                "replicas.dropUncovered", "groups.assignUnreleased", "groups.confirmUnsaved",
+            ] + Self.storageRules.keys
         for rule in BrokenRules.names
         where !["quorum.", "triggers."].contains(where: rule.hasPrefix) && !unnoticed.contains(rule)
         {
