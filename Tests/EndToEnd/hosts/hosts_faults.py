@@ -75,7 +75,8 @@ def disk():
     victim = cluster.leader(load.topic)
     # Without a reserve, the next write after the filler fails.
     hosts.lab("on", victim, "echo millrace.disk.min.free.bytes=0 >>/etc/millrace/server.properties")
-    hosts.lab("on", victim, f"mount -t tmpfs -o size=64m tmpfs {DATA} && systemctl restart millrace")
+    # A running node could write a checkpoint to the new disk, which would then not be empty.
+    hosts.lab("on", victim, f"systemctl stop millrace && mount -t tmpfs -o size=64m tmpfs {DATA} && systemctl start millrace")
     goes_on(f"{victim} has an empty disk")
     mended()
 
