@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LOGS = ROOT / ".build/test-logs"
 TIMES = ROOT / "Tests/times.tsv"
 # The most CPU seconds that the tests of a tier may have in TIMES.
-CPU_BUDGETS = {"core": 1800, "slow": 6300}
+CPU_BUDGETS = {"core": 1800, "slow": 5000}
 
 
 class Lane(Enum):
