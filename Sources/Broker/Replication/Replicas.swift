@@ -327,6 +327,12 @@ package final class Replicas {
                     log.info("deleting the directory of a removed replica", ["name": .text(name)])
                 }
             }
+            // A crash can come between the removal of a directory and the commit of its entry.
+            let present = Set(try directory.partitionNames())
+            for name in directory.journal?.logNames ?? []
+            where !present.contains(name) && isOwn(PartitionName(name)) {
+                if case .stray = verdict(name) { directory.removeFromJournal(name) }
+            }
         } catch {
             note(error)
         }

@@ -74,6 +74,15 @@ struct RemovedReplicaTests {
         #expect(!next.directory.hasLostRecords)
     }
 
+    @Test func replicaReturnsAfterAKillThatPrecededTheCommitOfItsRemoval() throws {
+        harness.holdsSyncs = true
+        harness.makeTopic("t", leader: 2, epoch: 4, replicas: [2], removed: [partition: 4])
+        let next = try harness.restarted()
+        next.makeTopic("t", leader: 2, epoch: 4, replicas: [2])
+        #expect(try recordsAsLeader(next) == [])
+        #expect(!next.directory.hasLostRecords)
+    }
+
     /// The backup shows no removal, or one from before the replica returned. Elections followed.
     @Test(arguments: [true, false])
     func metadataRestoredFromABackupDeletesNothing(hasOldRemoval: Bool) throws {

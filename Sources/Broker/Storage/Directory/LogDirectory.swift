@@ -367,10 +367,15 @@ package final class LogDirectory: Sendable {
             try fileSystem.rename(path + "/" + name, to: path + "/" + target)
         }
         if mark == .stray { strays.withLock { _ = $0.insert(target) } }
-        guard let journal else { return target }
+        removeFromJournal(name)
+        return target
+    }
+
+    /// Voids all entries of a log whose directory is gone.
+    package func removeFromJournal(_ name: String) {
+        guard let journal else { return }
         journal.add(for: name) { $0.map { JournalEntry(kind: .remove, name: name, log: $0) } }
         freedNames.withLock { _ = $0.insert(name) }
-        return target
     }
 
     /// Creates a partition's directory. If the name had another log, its removal is made durable

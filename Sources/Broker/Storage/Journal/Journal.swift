@@ -64,6 +64,9 @@ package final class Journal: Sendable {
             && unretiredFiles.load(ordering: .relaxed) < Self.unretiredFilesMax
     }
 
+    /// The directories of the logs that have an entry.
+    package var logNames: [String] { queue.withLock { $0.logNames } }
+
     /// The state of a log after all queued entries.
     func state(of name: String) -> JournaledLog? { queue.withLock { $0[name] } }
 

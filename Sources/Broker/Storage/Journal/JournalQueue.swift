@@ -30,6 +30,7 @@ struct JournalQueue: ~Copyable, Sendable {
     }
 
     var byteCount: Int { buffer.count }
+    var logNames: [String] { logs.keys.sorted() }
 
     subscript(name: String) -> JournaledLog? { logs[name]?.log }
 
