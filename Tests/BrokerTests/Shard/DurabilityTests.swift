@@ -104,6 +104,48 @@ struct DurabilityTests {
         #expect(partition.highWatermark == Offset(2))
     }
 
+    @Test func reportedSyncStillCountsAfterTheFollowerRegistersAgain() throws {
+        try harness.addBroker(2)
+        let topic = makeTopic(replicas: [1, 2])
+        for value in ["a", "b", "c"] { try harness.sendProduce("t", [value], acks: 0) }
+        harness.finishSyncs()
+
+        var asked = FetchRequest.Topic()
+        asked.topicId = topic.uuid
+        asked.partitions = [FetchRequest.Topic.Partition()]
+        asked.partitions[0].currentLeaderEpoch = 0
+        asked.partitions[0].fetchOffset = 3
+        asked.partitions[0].syncedOffset = 1
+        var request = FetchRequest()
+        request.replicaState.replicaId = 2
+        request.replicaState.replicaEpoch = 20
+        request.sessionEpoch = 0
+        request.topics = [asked]
+        try harness.send(request, .fetch, version: 17)
+        let response = try harness.answer(.fetch, version: 17, as: FetchResponse.self).body
+
+        var sync = FetchRequest.Sync()
+        sync.topicId = topic.uuid
+        sync.offset = 3
+        sync.currentLeaderEpoch = 0
+        sync.lastEpoch = 0
+        request.sessionId = response.sessionId
+        request.sessionEpoch = 1
+        request.topics = []
+        request.syncs = [sync]
+        try harness.send(request, .fetch, version: 17)
+
+        // The session reads all its partitions again within ten seconds.
+        harness.pass(.seconds(11))
+        request.replicaState.replicaEpoch = 21
+        request.sessionEpoch = 2
+        request.syncs = []
+        try harness.send(request, .fetch, version: 17)
+        let partition = try #require(harness.shards[0].replicas.all.first)
+        partition.forEachLife { _, epoch in #expect(epoch == 21) }
+        partition.forEachFollower { _, lag in #expect(lag == 0) }
+    }
+
     @Test func turningSyncsOffReleasesProducersOnceTheJournalKnows() throws {
         makeTopic()
         harness.makeTopic("t", Self.unsynced)

@@ -81,6 +81,16 @@ final class FetchSession {
         if isFollowers { markDue(entry) }
     }
 
+    /// Stores a follower's reported sync, so that a later read of the partition does not undo it.
+    fileprivate func note(_ sync: FetchRequest.Sync) {
+        let key = FetchTargetKey(
+            topicName: "", topicID: TopicID(sync.topicId), partition: sync.partition)
+        guard let entry = entries[key], entry.requested.synced >= 0,
+            entry.requested.currentLeaderEpoch == sync.currentLeaderEpoch
+        else { return }
+        entry.requested.synced = sync.offset
+    }
+
     func markDue(_ key: FetchTargetKey) { markDue(entries[key]) }
 
     func markDue(_ entry: Entry?) {
@@ -216,6 +226,7 @@ extension FetchSessions {
         session.epoch = session.epoch == .max ? 1 : session.epoch + 1
         session.lastUsed = context.now.instant
         for target in wanted { session.put(target) }
+        for sync in request.syncs { session.note(sync) }
         var forgotten: [FetchTargetKey] = []
         for topic in request.forgottenTopicsData {
             for partition in topic.partitions {
