@@ -305,12 +305,14 @@ package final class Replicas {
     package func tidyDirectory(
         isOwn: (PartitionName?) -> Bool, verdict: (String) -> DirectoryVerdict
     ) {
-        func isOwnRenamed(_ name: String) -> Bool {
-            isOwn(PartitionName(String(name[..<(name.lastIndex(of: ".") ?? name.endIndex)])))
-        }
         do throws(StorageError) {
-            for name in try directory.deletedNames() where isOwnRenamed(name) {
-                removeTree(directory.path + "/" + name)
+            let found = Set(try directory.partitionNames())
+            for renamed in try directory.deletedNames() {
+                let name = String(renamed[..<(renamed.lastIndex(of: ".") ?? renamed.endIndex)])
+                guard isOwn(PartitionName(name)) else { continue }
+                // The checkpoint may still describe the deleted log.
+                if !found.contains(name) { strayNames?.insert(name) }
+                removeTree(directory.path + "/" + renamed)
             }
             // The listing adds the strays of earlier runs to the directory's count.
             _ = try directory.strayNames()
@@ -328,9 +330,8 @@ package final class Replicas {
                 }
             }
             // A crash can come between the removal of a directory and the commit of its entry.
-            let present = Set(try directory.partitionNames())
             for name in directory.journal?.logNames ?? []
-            where !present.contains(name) && isOwn(PartitionName(name)) {
+            where !found.contains(name) && isOwn(PartitionName(name)) {
                 if case .stray = verdict(name) { directory.removeFromJournal(name) }
             }
         } catch {

@@ -83,6 +83,16 @@ struct RemovedReplicaTests {
         #expect(!next.directory.hasLostRecords)
     }
 
+    @Test func staleCheckpointOfADeletedTopicIsNoLossOfItsSuccessor() throws {
+        harness.pass(.seconds(120))
+        harness.losesCheckpoints = true
+        harness.deleteTopic(partition.topic)
+        let next = try harness.restarted()
+        try #require(next.directory.highWatermark(of: "t-0") == Offset(1))
+        next.makeTopic("t", incarnation: 8)
+        #expect(!next.directory.hasLostRecords)
+    }
+
     /// The backup shows no removal, or one from before the replica returned. Elections followed.
     @Test(arguments: [true, false])
     func metadataRestoredFromABackupDeletesNothing(hasOldRemoval: Bool) throws {
