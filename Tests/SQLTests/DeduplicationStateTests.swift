@@ -9,6 +9,7 @@ import Testing
         private(set) var offset: Int64 = 0
         private var staged: [(key: [UInt8], value: [UInt8]?)] = []
         let cacheBytes = 1 << 20
+        var leaderEpoch: Int32 = -1
 
         /// The entries of the operators, without the lane's own records.
         var state: [[UInt8]: [UInt8]] { entries.filter { $0.key.first == 0 } }

@@ -144,7 +144,7 @@ import Testing
         "replicas.acknowledgeUnsynced": .powerCuts, "replicas.trustBootID": .lostWrites,
         "replicas.keepCompactedHoles": .lostWrites, "replicas.reportUnsynced": .powerCuts,
         "replicas.exposeUnsynced": .powerCuts, "journal.reuseUnsynced": .powerCuts,
-        "journal.skipReplay": .powerCuts,
+        "journal.skipReplay": .powerCuts, "replicas.skipVerification": .flippedBits,
         "journal.trustUnsynced": .lostWrites, "controller.ignoreBrokerEpochs": .lostWrites,
     ]
 
@@ -204,7 +204,7 @@ import Testing
         let rules = try #require(BrokenRules(rule))
         let ofTransactions = [
             "replicas.cleanUndecided", "replicas.dropDeletionsAlone", "node.deliverGivenUp",
-            "node.trustOldMetadata", "replicas.keepCompactedHoles",
+            "node.trustOldMetadata", "replicas.keepCompactedHoles", "replicas.exposeAborted",
         ]
         let hasTransactions = rule.hasPrefix("transactions.") || ofTransactions.contains(rule)
         let storageFaults = Self.storageRules[rule]

@@ -166,11 +166,7 @@ package final class HTTPCall {
         for host: String, _ context: TLSContext
     ) throws(NetError) -> OpaquePointer {
         guard let ssl = SSL_new(context.pointer) else { throw .system("SSL_new", ENOMEM) }
-        let isSet =
-            IPAddress(host) != nil
-            ? millrace_tls_expect_address(ssl, host) == 1
-            : millrace_tls_send_name(ssl, host) == 1 && millrace_tls_expect_name(ssl, host) == 1
-        guard isSet else {
+        guard ServerName.expect(host, in: ssl) else {
             SSL_free(ssl)
             throw .tls("\(host) is not a valid host name")
         }

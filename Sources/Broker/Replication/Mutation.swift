@@ -56,6 +56,12 @@ package enum Mutation: UInt8, CaseIterable, Sendable {
     case keepCompactedHoles
     /// Local segments of a tiered log are deleted before the remote store has them.
     case dropUncovered
+    /// A record with `acks=1` is acknowledged before the followers have it.
+    case acknowledgeAtLeader
+    /// A topic with `millrace.committed.only` serves aborted records.
+    case exposeAborted
+    /// Stored batches are sent without verification.
+    case skipVerification
 }
 
 /// The rules that are switched off: none, outside a simulation.

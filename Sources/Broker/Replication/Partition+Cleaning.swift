@@ -19,7 +19,36 @@ extension Partition {
     package func beginCleaning(
         _ dirt: PartitionLog.Dirt, known: Instant?, now: Moment
     ) -> CleaningJob {
-        log.beginCleaning(dirt, inSyncAgo: inSyncAgo(known: known, now: now.instant), now: now)
+        let inSyncAgo = inSyncAgo(known: known, now: now.instant)
+        isForgettingDeletions = inSyncAgo != nil
+        if isForgettingDeletions { deletionsKeptFrom = max(deletionsKeptFrom, highWatermark) }
+        return log.beginCleaning(dirt, inSyncAgo: inSyncAgo, now: now)
+    }
+
+    /// What a follower at `offset` must know: this log may lack tombstones and markers between
+    /// there and the result. Nil if it has all of them.
+    package func deletionsKept(after offset: Offset) -> Offset? {
+        let keptFrom = min(deletionsKeptFrom, highWatermark)
+        return log.config.compacts && offset < keptFrom ? keptFrom : nil
+    }
+
+    /// Empties a follower's log unless all of it is from the leader's log as that is now. Otherwise
+    /// it could keep a record whose tombstone it never gets.
+    /// - Parameter keptFrom: the leader's `deletionsKept`.
+    /// - Returns: whether it did.
+    func startOver(
+        ifMissingDeletionsBefore keptFrom: Offset, now: Moment,
+        into effects: inout [PartitionEffect]
+    ) throws(StorageError) -> Bool {
+        deletionsKeptFrom = max(deletionsKeptFrom, keptFrom)
+        guard log.endOffset < keptFrom, !inSync.contains(nodeID),
+            copySource?.role != role || copySource?.keptFrom != keptFrom
+        else { return false }
+
+        let hasRecords = log.endOffset > log.startOffset
+        if hasRecords { try startOver(now: now, into: &effects) }
+        copySource = (role, keptFrom)
+        return hasRecords
     }
 
     /// What a replica has fetched a moment ago a power cut may take: kernels write it to disk

@@ -44,14 +44,18 @@ extension Partition {
     /// - Parameters:
     ///   - records: may be empty: the answer tells the high watermark all the same.
     ///   - position: the `fetchPosition` that was asked for.
+    ///   - deletionsKeptFrom: the leader's `deletionsKept`.
     package func append(
         replica records: UnsafeRawBufferPointer, answering position: FetchPosition,
-        leaderHighWatermark: Offset, leaderLogStart: Offset, now: Moment,
-        into effects: inout [PartitionEffect]
+        leaderHighWatermark: Offset, leaderLogStart: Offset, deletionsKeptFrom: Offset = .none,
+        now: Moment, into effects: inout [PartitionEffect]
     ) throws(StorageError) -> ReplicaAppend {
         guard isCurrent(position) else { return .stale }
         // Not before the leader has answered: until then maybe nobody else has what lies behind.
         try cutAtHole(now: now, into: &effects)
+        if try startOver(ifMissingDeletionsBefore: deletionsKeptFrom, now: now, into: &effects) {
+            return .stale
+        }
         leaderMark = max(leaderMark, leaderHighWatermark)
         learn(into: &effects)
         let start = min(leaderLogStart, highWatermark)
@@ -175,6 +179,16 @@ extension Partition {
         try log.restart(at: start, now: now)
         (highWatermark, savedStartOffset) = (start.offset, log.startOffset)
         effects.append(.truncated(to: start.offset, wasFlushed: true, committedEnd: nil))
+    }
+
+    /// Empties the log, so that all of it is copied again. The replica must not be in sync.
+    func startOver(now: Moment, into effects: inout [PartitionEffect]) throws(StorageError) {
+        let start = log.startOffset
+        try log.restart(at: start, now: now)
+        highWatermark = start
+        needsRebuild = false
+        copySource = nil
+        effects.append(.truncated(to: start, wasFlushed: true, committedEnd: nil))
     }
 
     /// Drops what lies behind a hole that a power cut left: the leader sends it again, with what is

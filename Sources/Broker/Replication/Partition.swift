@@ -38,6 +38,9 @@ package final class Partition {
     /// Records from `previous` on were written in the last two seconds, so they are cached.
     var recentEnds: (previous: Offset, latest: Offset)
 
+    /// The last run of stable batches without committed records that a read has skipped.
+    package var emptyRun = Offset.zero..<Offset.zero
+
     var queue = AppendQueue()
     var watches = FetchWatches()
 
@@ -54,7 +57,21 @@ package final class Partition {
     /// Where the followers' logs begin, as their fetches of this term said.
     var followerStarts: [NodeID: Offset] = [:]
 
+    /// The offset below which every group and job has read this term's records; nil if unknown.
+    package var readEnd: Offset?
+
+    /// Compaction may have removed tombstones and markers before this offset. The log does not
+    /// store that, so it starts at the log's end.
+    var deletionsKeptFrom: Offset
+    /// Whether the cleaning in progress may remove tombstones and markers.
+    var isForgettingDeletions = false
+
     // As follower
+    /// The leader from which the whole log was copied, and its `deletionsKeptFrom` at that time.
+    var copySource: (role: ReplicaRole, keptFrom: Offset)?
+    /// Set if the log is damaged and must be copied again. That starts in the next leader epoch in
+    /// which enough other replicas are in sync, and this one is not.
+    package var needsRebuild = false
     /// What the leader last told to be committed; the log may not reach there yet.
     var leaderMark = Offset.zero
 
@@ -83,6 +100,7 @@ package final class Partition {
         stableMark = log.lastStable(committed: highWatermark)
         savedStartOffset = log.startOffset
         recentEnds = (log.endOffset, log.endOffset)
+        deletionsKeptFrom = log.endOffset
     }
 
     /// The end of the records that count as stored on this replica: written, and synced if
@@ -138,10 +156,13 @@ package final class Partition {
         let isSameTerm = new.leaderEpoch == leaderEpoch && role(in: new) == role
         let isNext = new.partitionEpoch == partitionEpoch &+ 1
         let formerMinimum = inSyncMin
+        let isLaterEpoch = new.leaderEpoch > leaderEpoch
         assignment = new
         // Somebody may have left and come back in what was not told one by one.
         let since = isNext ? completeSince ?? now.instant : now.instant
         completeSince = new.replicas.allSatisfy(new.isr.contains) ? since : nil
+        // A replica that starts over could copy a record, and then miss its tombstone.
+        if completeSince == nil, isForgettingDeletions { log.voidCleaning() }
         if isSameTerm {
             // Neither ISR may commit records under the other's lower minimum.
             track(.minimumChanged(max(formerMinimum, new.minimum)), now, into: &effects)
@@ -156,6 +177,11 @@ package final class Partition {
         case .leader: try lead(new, brokerEpoch: brokerEpoch, now: now, into: &effects)
         case .follower(let leader):
             role = .follower(of: leader)
+            if needsRebuild, isLaterEpoch, !new.isr.contains(nodeID), new.isr.count >= new.minimum,
+                !log.hasAppendsInFlight
+            {
+                try startOver(now: now, into: &effects)
+            }
             if limits.mutations.contains(.truncateToHighWatermark), !log.hasAppendsInFlight {
                 try cut(to: highWatermark, now: now, into: &effects)
             }
@@ -171,6 +197,8 @@ package final class Partition {
     private func endTerm(into effects: inout [PartitionEffect]) {
         (role, tracker, hasEnoughInSync, leaderMark) = (.idle, nil, false, .zero)
         followerStarts = [:]
+        readEnd = nil
+        emptyRun = .zero ..< .zero
         abandonAll(into: &effects)
     }
 

@@ -63,9 +63,10 @@ extension Replicas {
         case .ended(let result):
             cleaning = nil
             if let partition {
+                partition.isForgettingDeletions = false
                 ended(partition, result)
                 // Where it is cleaned again at once, the timer never finds it free.
-                enforceRetention(of: partition, now)
+                enforceRetention(of: partition, slot, now)
             }
             cleanNext(now: now)
         }

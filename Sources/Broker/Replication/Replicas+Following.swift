@@ -27,6 +27,12 @@ extension Replicas {
         tell(slot)
     }
 
+    /// A damaged batch was repaired, so the log can be read and compacted again.
+    package func repaired(_ slot: PartitionSlot) {
+        if let name = self[slot]?.name { uncleanable.remove(name) }
+        wakeReaders(slot)
+    }
+
     /// Deletes a leader's records before a committed offset.
     package func deleteRecords(
         _ slot: PartitionSlot, before offset: Offset
@@ -40,7 +46,7 @@ extension Replicas {
     package func append(
         replica records: UnsafeRawBufferPointer, to slot: PartitionSlot,
         answering position: FetchPosition, leaderHighWatermark: Offset, leaderLogStart: Offset,
-        now: Moment
+        deletionsKeptFrom: Offset = .none, now: Moment
     ) throws(StorageError) -> ReplicaAppend {
         defer {
             tell(slot)
@@ -48,7 +54,8 @@ extension Replicas {
         }
         return try self[slot]?.append(
             replica: records, answering: position, leaderHighWatermark: leaderHighWatermark,
-            leaderLogStart: leaderLogStart, now: now, into: &told) ?? .stale
+            leaderLogStart: leaderLogStart, deletionsKeptFrom: deletionsKeptFrom, now: now,
+            into: &told) ?? .stale
     }
 
     /// The leader's log parts from this one.

@@ -3,23 +3,6 @@ package import Storage
 
 // What is done from time to time, and at the end.
 extension Replicas {
-    /// Removes what the topics' settings let go.
-    package func enforceRetention(now: Moment) {
-        for (index, partition) in partitions.enumerated() {
-            guard let partition else { continue }
-            enforceRetention(of: partition, now)
-            collectRemovals(PartitionSlot(index: index), now.instant)
-        }
-    }
-
-    func enforceRetention(of partition: Partition, _ now: Moment) {
-        do throws(StorageError) {
-            try partition.log.enforceRetention(now: now, committed: partition.highWatermark)
-        } catch {
-            note(error)
-        }
-    }
-
     /// Closes and syncs the active segment of a tiered log if it is idle.
     package func rollIfIdle(_ slot: PartitionSlot, now: Moment) throws(StorageError) {
         guard let partition = self[slot], try partition.log.rollIfIdle(now: now) else { return }

@@ -50,6 +50,13 @@ package struct BrokerConfigView: Sendable {
         return bytes
     }
 
+    /// Whether a retention time is set, in any unit.
+    var setsRetention: Bool {
+        Self.family(of: "log.retention.ms").contains {
+            ofBroker[$0] != nil || ofAllBrokers[$0] != nil || fixed.explicit[$0] != nil
+        }
+    }
+
     /// `millrace.disk.drill.end.ms`
     package var diskDrillEndMs: Int64 {
         guard case .integer(let time)? = value("millrace.disk.drill.end.ms") else { return 0 }

@@ -56,7 +56,8 @@ enum GeneralKeys {
         internal.metadata.max.batch.size.in.bytes|int|8388608|read-only|-|internal
         internal.metadata.delete.delay.millis|long|60000|read-only|-|internal
         default.replication.factor|int|1|read-only|-|medium
-          Replication factor of a topic that is created without one.
+          Replication factor of a topic that is created without one. If it is not set, a topic gets
+          three replicas, or one on each broker of a smaller cluster.
         num.replica.fetchers|int|1|cluster-wide|[1,...]|high
         fetch.purgatory.purge.interval.requests|int|1000|read-only|-|medium
         producer.purgatory.purge.interval.requests|int|1000|read-only|-|medium
@@ -75,7 +76,8 @@ enum GeneralKeys {
         auto.create.topics.enable|boolean|true|read-only|-|high
           Whether a Metadata request can create topics that do not exist.
         min.insync.replicas|int|1|cluster-wide|[1,...]|high
-          Minimum number of in-sync replicas required for a write with `acks=all`.
+          Minimum number of in-sync replicas required for a write. If it is not set, a topic with
+          at least three replicas gets the value 2.
         create.topic.policy.class.name|class|null|read-only|-|low
         alter.config.policy.class.name|class|null|read-only|-|low
         metrics.num.samples|int|2|read-only|[1,...]|low

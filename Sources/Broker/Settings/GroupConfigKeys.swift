@@ -28,8 +28,9 @@ enum GroupConfigKeys {
           How many offsets beyond a partition's first unfinished record can be delivered.
         share.auto.offset.reset|string|latest|cluster-wide|[latest, earliest, by_duration:\#
         PnDTnHnMn.nS]|medium|
-          Where a share group starts in a partition that it has not read.
-        share.isolation.level|string|read_uncommitted|cluster-wide|[read_committed,\#
+          Where a share group starts in a topic that it has not read. A partition that is added
+          later is read from its start.
+        share.isolation.level|string|read_committed|cluster-wide|[read_committed,\#
          read_uncommitted]|medium|
           Whether a share group skips aborted records and waits for open transactions.
         share.renew.acknowledge.enable|boolean|true|cluster-wide|-|medium|

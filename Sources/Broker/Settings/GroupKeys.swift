@@ -14,7 +14,8 @@ enum GroupKeys {
           the coordinator is still the leader. Unlike in Kafka, it does not limit offset commits.
         offsets.load.buffer.size|int|5242880|read-only|[1,...]|high
         offsets.topic.replication.factor|short|3|read-only|[1,...]|high
-          Replication factor of `__consumer_offsets`.
+          Replication factor of `__consumer_offsets`. If it is not set, a cluster of fewer than
+          three nodes uses all of them.
         offsets.topic.num.partitions|int|50|read-only|[1,...]|high
           Partition count of `__consumer_offsets`. It applies only when the topic is created.
         offsets.topic.segment.bytes|int|104857600|read-only|[1,...]|high
@@ -24,7 +25,8 @@ enum GroupKeys {
         offset.metadata.max.bytes|int|4096|read-only|-|high
           Maximum size of the metadata string of a committed offset.
         offsets.retention.minutes|int|10080|read-only|[1,...]|high
-          Time that committed offsets are kept after their group becomes empty.
+          Time that committed offsets are kept after their group becomes empty. If it is not set,
+          an offset that is still in its log stays for up to a year.
         offsets.retention.check.interval.ms|long|600000|read-only|[1,...]|high
           Interval between checks for expired offsets.
         group.min.session.timeout.ms|int|6000|read-only|-|medium
@@ -150,7 +152,8 @@ enum GroupKeys {
           `min.insync.replicas` of `__transaction_state`.
         transaction.state.log.load.buffer.size|int|5242880|read-only|[1,...]|high
         transaction.state.log.replication.factor|short|3|read-only|[1,...]|high
-          Replication factor of `__transaction_state`.
+          Replication factor of `__transaction_state`. If it is not set, a cluster of fewer than
+          three nodes uses all of them.
         transaction.state.log.num.partitions|int|50|read-only|[1,...]|high
           Partition count of `__transaction_state`. It applies only when the topic is created.
         transaction.state.log.segment.bytes|int|104857600|read-only|[1,...]|high

@@ -69,7 +69,7 @@ enum LogKeys {
         log.cleaner.max.compaction.lag.ms|long|9223372036854775807|cluster-wide|[1,...]|medium
           Age at which a record becomes eligible for compaction regardless of the dirty ratio.
         log.dir|list|/tmp/kafka-logs|read-only|-|high
-          Data directory, if `log.dirs` is not set.
+          Data directory, if `log.dirs` is not set. One of the two is required.
         log.dirs|list|null|read-only|-|high
           Data directory. This version supports exactly one.
         cordoned.log.dirs|list||per-broker|-|medium

@@ -33,9 +33,14 @@ enum MillraceKeys {
         millrace.log.format|string|auto|read-only|[auto, text, json]|low
           Log format. `auto` selects text on a terminal and JSON otherwise.
         millrace.fetch.verify|boolean|false|read-only|-|medium
-          Whether the broker checks the CRC of every batch before it sends it. A fetch stops before
-          a corrupt batch, and a fetch at that batch fails with CORRUPT_MESSAGE. This costs an extra
-          read of all fetched data.
+          Whether the broker also verifies batches that it wrote in the last two seconds before it
+          sends them. It always verifies older ones.
+        millrace.acks.leader.only|boolean|false|read-only|-|medium
+          Whether `acks=1` waits only for the leader, as in Kafka. A failed leader can then lose
+          acknowledged records. By default, `acks=1` is treated as `acks=all`.
+        millrace.default.min.isr|boolean|true|cluster-wide|-|low
+          Whether a topic with at least three replicas gets `min.insync.replicas=2` if that is not
+          set. The controller turns it off when a client sets the cluster's minimum to 1.
         millrace.remote.url|string|null|read-only|-|medium
           Store for tiered topics: `s3://BUCKET/PREFIX`, `gs://BUCKET/PREFIX` or
           `file:///DIRECTORY`. It must be the same on all nodes.
@@ -89,7 +94,8 @@ enum MillraceKeys {
         millrace.disk.min.free.bytes|long|-1|cluster-wide|[-1,...]|medium
           Free disk space below which a broker takes no new replicas. Below a tenth of it, the
           broker rejects Produce requests, hands over leadership and leaves the ISR. -1 selects the
-          smaller of 1 GiB and 5% of the disk, and 0 disables both limits.
+          smaller of 1 GiB and 5% of the disk, and 0 disables both limits, and the one for records
+          that retention keeps for readers.
         millrace.journal.file.bytes|int|33554432|read-only|[1024,...]|low
           Size of one file of the journal, which usually has two. It is at most a 32nd of
           `millrace.disk.min.free.bytes`. A quarter of it, up to 256 KiB, is the size from which an

@@ -27,6 +27,8 @@ package struct NodeSettings: Sendable {
         package var offsetsTopicSegmentBytes: Int
         package var offsetMetadataBytesMax: Int
         package var offsetsRetention: Duration
+        /// Whether `offsets.retention.minutes` is unset.
+        package var keepsOffsetsInLog: Bool
         package var offsetsRetentionCheckInterval: Duration
         package var offsetsCommitTimeout: Duration
         package var sessionTimeoutMin: Duration
@@ -88,7 +90,10 @@ package struct NodeSettings: Sendable {
     package var createsTopics: Bool
     package var deletesTopics: Bool
     package var partitionsDefault: Int32
-    package var replicationFactorDefault: Int16
+    /// Nil if `default.replication.factor` is not set.
+    package var replicationFactorDefault: Int16?
+    /// `millrace.acks.leader.only`
+    package var acknowledgesAtLeader: Bool
     package var requestTimeout: Duration
     package var fetchBytesMax: Int
     package var fetchSessionsMax: Int
@@ -152,7 +157,10 @@ package struct NodeSettings: Sendable {
         createsTopics = config.boolean("auto.create.topics.enable")
         deletesTopics = config.boolean("delete.topic.enable")
         partitionsDefault = Int32(clamping: config.int("num.partitions"))
-        replicationFactorDefault = Int16(clamping: config.int("default.replication.factor"))
+        replicationFactorDefault = config.explicit["default.replication.factor"].map { _ in
+            Int16(clamping: config.int("default.replication.factor"))
+        }
+        acknowledgesAtLeader = config.boolean("millrace.acks.leader.only")
         requestTimeout = config.milliseconds("request.timeout.ms")
         fetchBytesMax = config.int("fetch.max.bytes")
         decodedBytesMax = config.int("millrace.request.decoded.max.bytes")
@@ -257,6 +265,7 @@ extension NodeSettings.Groups {
         offsetsTopicSegmentBytes = config.int("offsets.topic.segment.bytes")
         offsetMetadataBytesMax = config.int("offset.metadata.max.bytes")
         offsetsRetention = .seconds(config.int("offsets.retention.minutes") * 60)
+        keepsOffsetsInLog = config.explicit["offsets.retention.minutes"] == nil
         offsetsRetentionCheckInterval = config.milliseconds("offsets.retention.check.interval.ms")
         offsetsCommitTimeout = config.milliseconds("offsets.commit.timeout.ms")
         sessionTimeoutMin = config.milliseconds("group.min.session.timeout.ms")

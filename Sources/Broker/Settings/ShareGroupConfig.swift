@@ -77,7 +77,7 @@ package struct ShareGroupConfig: Sendable {
         // Earlier releases stored malformed durations. Starting early skips no record.
         offsetReset =
             OffsetReset(stored["share.auto.offset.reset"]?.trimmed ?? "latest") ?? .earliest
-        readsCommitted = stored["share.isolation.level"]?.trimmed == "read_committed"
+        readsCommitted = stored["share.isolation.level"]?.trimmed != "read_uncommitted"
         allowsRenewal = stored["share.renew.acknowledge.enable"]?.trimmed.lowercased() != "false"
     }
 }

@@ -22,7 +22,9 @@ enum TopicKeys {
           Partition size above which the oldest segments are deleted. -1 means no limit.
         retention.ms|long|604800000|cluster-wide|[-1,...]|medium|log.retention.ms,log.retention.\#
         minutes*60000,log.retention.hours*3600000
-          Time that records are kept before their segment is deleted. -1 means no limit.
+          Time that records are kept before their segment is deleted. -1 means no limit. If neither
+          the topic nor the broker sets it, it counts from the write, and unread records stay for up
+          to 30 more days.
         max.message.bytes|int|1048588|cluster-wide|[0,...]|medium|message.max.bytes
           Maximum size of a record batch after compression.
         index.interval.bytes|int|4096|cluster-wide|[0,...]|medium|log.index.interval.bytes
@@ -48,7 +50,8 @@ enum TopicKeys {
           Whether an out-of-sync replica can become leader when no in-sync or eligible replica is
           available. This can lose committed records.
         min.insync.replicas|int|1|cluster-wide|[1,...]|medium|min.insync.replicas
-          Minimum number of in-sync replicas required for a write with `acks=all`.
+          Minimum number of in-sync replicas required for a write. If neither the broker nor the
+          cluster sets it, a topic with at least three replicas gets the value 2.
         compression.type|string|producer|cluster-wide|[uncompressed, zstd, lz4, snappy, gzip,\#
          producer]|medium|compression.type
           Compression codec of stored batches. `producer` keeps the producer's codec.
@@ -95,7 +98,10 @@ enum TopicKeys {
           Whether each non-null value must name a schema of the subject `TOPIC-value`.
         millrace.retention.from.write|boolean|false|cluster-wide|-|medium|
           Whether `retention.ms` counts from a segment's last write instead of its newest
-          timestamp. Jobs set it on new output topics, which keeps the results of a backfill.
+          timestamp. It is true if no retention is set. Jobs set it on new output topics.
+        millrace.committed.only|boolean|false|cluster-wide|-|medium|
+          Whether consumers that ask for `read_uncommitted` also get only committed records. Jobs
+          set it on their output topics, unless it is set already.
         millrace.transient|boolean|false|cluster-wide|-|low|
           Whether losing the topic's records is harmless. They are then not synced, and their loss
           is not reported. Jobs set it on `JOB.exchange`.

@@ -23,7 +23,11 @@ extension LogConfig {
         indexIntervalBytes = integer("index.interval.bytes").map { Int($0) } ?? indexIntervalBytes
         retentionBytes = integer("retention.bytes") ?? retentionBytes
         retentionMs = integer("retention.ms") ?? retentionMs
-        retainsFromWrite = isSet("millrace.retention.from.write")
+        waitsForReaders = overrides["retention.ms"] == nil && !view.setsRetention
+        retainsFromWrite =
+            overrides["millrace.retention.from.write"] == nil
+            ? waitsForReaders : isSet("millrace.retention.from.write")
+        isCommittedOnly = isSet("millrace.committed.only")
         fileDeleteDelayMs = integer("file.delete.delay.ms") ?? fileDeleteDelayMs
         minCompactionLagMs = integer("min.compaction.lag.ms") ?? minCompactionLagMs
         maxCompactionLagMs = integer("max.compaction.lag.ms") ?? maxCompactionLagMs

@@ -70,6 +70,11 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         if all["sslmode"] == "verify-full", all["sslrootcert"] == nil, !Self.userHasCertificates {
             all["sslrootcert"] = Self.systemCertificates
         }
+        // libpq would look for a final dot in the certificate.
+        if all["sslmode"] == "verify-full", hosts.contains(where: { $0.hasSuffix(".") }) {
+            all["host"] = hosts.map { $0.hasSuffix(".") ? $0.dropLast() : $0[...] }
+                .joined(separator: ",")
+        }
         return all
     }
 

@@ -17,7 +17,14 @@ package struct NodeStatus: Equatable, Sendable {
     /// ends after `recentLossesMax`.
     package var recentLosses: [String] = []
 
+    /// For each reader that retention waits for, what it has not read and when that is deleted.
+    package var heldRecords: [String] = []
+    /// For each local replica with a damaged record, its partition and offsets.
+    package var damagedRecords: [String] = []
+
     package static let recentLossesMax = 100
+    /// A request with this key gets an entry for each topic that `cluster grow` replicates.
+    package static let growingTopicsKey = "millrace.growing.topics"
 
     package init() {}
 
@@ -34,6 +41,10 @@ package struct NodeStatus: Equatable, Sendable {
                 strayDirectories = Int(value) ?? 0
             } else if path == ["losses"] {
                 recentLosses = value.split(separator: ",").map(String.init)
+            } else if path.first == "held" {
+                heldRecords.append(value)
+            } else if path.first == "damaged" {
+                damagedRecords.append(value)
             } else if path == ["version"] {
                 version = value
             } else if path.count == 2, path[0] == "incarnation", let node = Int32(path[1]) {
@@ -48,6 +59,8 @@ package struct NodeStatus: Equatable, Sendable {
         pairs.append(("stray.directories", "\(strayDirectories)"))
         if let version { pairs.append(("version", version)) }
         if !recentLosses.isEmpty { pairs.append(("losses", recentLosses.joined(separator: ","))) }
+        pairs += heldRecords.enumerated().map { ("held.\($0)", $1) }
+        pairs += damagedRecords.enumerated().map { ("damaged.\($0)", $1) }
         return pairs.map { name, value in
             var entry = DescribeConfigsResponse.Result.Config()
             (entry.name, entry.value, entry.readOnly) = ("\(Self.key).\(name)", value, true)

@@ -8,6 +8,8 @@ struct CopyStamp {
     var topicID: String?
     /// The process that wrote the stamp.
     var process: Int32 = 0
+    /// As `StateCopy.leaderEpoch`.
+    var leaderEpoch: Int32 = -1
 
     /// Why a copy with this stamp cannot be continued; nil if it can.
     func obsolescence(in location: StateCopyLocation, now: Int64) -> String? {
@@ -21,12 +23,15 @@ struct CopyStamp {
         return "was not updated within \(limit) s, half of the changelog's delete.retention.ms"
     }
 
-    /// One line of text. The first field is the version of the format.
-    var bytes: [UInt8] { Array("1 \(offset) \(time) \(process) \(topicID ?? "")\n".utf8) }
+    /// Two lines of text. The first field is the version of the format. The second line can be
+    /// missing.
+    var bytes: [UInt8] {
+        Array("1 \(offset) \(time) \(process) \(topicID ?? "")\nepoch \(leaderEpoch)\n".utf8)
+    }
 }
 
 extension CopyStamp {
-    /// Ignores anything after the first line.
+    /// Ignores anything after the second line.
     init?(_ bytes: some Collection<UInt8>) {
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
         let fields = String(decoding: bytes[..<end], as: UTF8.self)
@@ -37,5 +42,9 @@ extension CopyStamp {
         self.init(
             offset: offset, time: time, topicID: fields[4].isEmpty ? nil : String(fields[4]),
             process: process)
+
+        let second = bytes[end...].dropFirst().prefix { $0 != UInt8(ascii: "\n") }
+        let words = String(decoding: second, as: UTF8.self).split(separator: " ")
+        if words.count == 2, words[0] == "epoch" { leaderEpoch = Int32(words[1]) ?? -1 }
     }
 }

@@ -18,6 +18,7 @@ final class RocksDBCopy: StateCopy {
     private var database: Database?
     private var staged = ChangeBuffer()
     private var stamp: CopyStamp
+    var leaderEpoch: Int32
     private var flushedAt: Int64
     /// After the first failure, every operation fails in the same way.
     private var failure: StateCopyError?
@@ -29,6 +30,7 @@ final class RocksDBCopy: StateCopy {
         (self.database, self.slot, self.stamp) = (database, slot, stamp)
         (self.now, self.recreate) = (now, recreate)
         (self.budget, flushedAt) = (budget, now())
+        leaderEpoch = stamp.leaderEpoch
     }
 
     deinit { close() }
@@ -54,7 +56,7 @@ final class RocksDBCopy: StateCopy {
 
     func commit(offset: Int64) throws {
         defer { discardStaged() }
-        let next = CopyStamp(offset: offset, time: now(), topicID: stamp.topicID)
+        let next = nextStamp(offset: offset)
         next.bytes.withUnsafeBufferPointer { staged.append(Self.stampKey, $0) }
         do {
             let database = try usable()
@@ -67,11 +69,18 @@ final class RocksDBCopy: StateCopy {
         } catch { throw failed(error) }
     }
 
+    /// A later epoch says nothing about the records before an unchanged offset.
+    private func nextStamp(offset: Int64) -> CopyStamp {
+        CopyStamp(
+            offset: offset, time: now(), topicID: stamp.topicID,
+            leaderEpoch: offset == stamp.offset ? stamp.leaderEpoch : leaderEpoch)
+    }
+
     func discardStaged() { staged = ChangeBuffer() }
 
     func load(offset: Int64, _ changes: ((Bytes, Bytes?) throws -> Void) throws -> Void) throws {
         if staged.byteCount > 0 { try commit(offset: stamp.offset) }
-        let next = CopyStamp(offset: offset, time: now(), topicID: stamp.topicID)
+        let next = nextStamp(offset: offset)
         // Holds the first changes, until it is known whether the load is large.
         var buffer = ChangeBuffer()
         var bulk: BulkLoad?
@@ -114,6 +123,8 @@ final class RocksDBCopy: StateCopy {
             database = nil
             database = try recreate()
             (stamp.offset, stamp.time) = (0, now())
+            stamp.leaderEpoch = -1
+            leaderEpoch = -1
             try slot.publish(stamp)
         } catch { throw failed(error) }
     }

@@ -406,6 +406,7 @@ package final class Lane {
         trigger.pacer?.charge(commit: now - commitStart)
         trigger.pacer?.charge(batchAt: batch.began)
         out.append(.committed(batch))
+        task.changelog.copy?.leaderEpoch = producer.leaderEpoch(of: scope.changelog).rawValue
         try task.store(through: changelogEnd)
         // A sink that ran now could not be recorded, so the next owner runs it.
         guard isLeaving else { return notifySinks(at: now) }

@@ -110,7 +110,9 @@ package final class StandbyFollower {
             copy: copy, consumer: ConsumerCore(settings, seed: random.next()), currentAt: time,
             committedAt: time)
         let starts = [changelog: StartPosition.offset(Offset(copy.offset))]
-        try consume(.assigned(starts, topicIDs: topicIDs), at: now, time, into: &out)
+        let epochs = [changelog: LeaderEpoch(copy.leaderEpoch)]
+        try consume(
+            .assigned(starts, topicIDs: topicIDs, epochs: epochs), at: now, time, into: &out)
     }
 
     private func consume(
@@ -149,6 +151,7 @@ package final class StandbyFollower {
                 copy.stage(key, record.valueBytes)
             }
         }
+        copy.leaderEpoch = fetched.leaderEpoch.rawValue
         try copy.commit(offset: fetched.next.rawValue)
     }
 

@@ -32,6 +32,8 @@ struct StateLoader {
     private var end: Offset?
     /// The deadline for a leader that lacks committed records to catch up.
     private var behindUntil: Instant?
+    /// Whether the leader has yet to accept the position of the local copy.
+    private var isCopyUnchecked = false
 
     init(_ task: StreamTask, _ settings: LaneSettings, seed: UInt64) {
         (scope, self.task, timeout) = (task.scope, task, settings.answerTimeout)
@@ -65,10 +67,22 @@ struct StateLoader {
         end = offset
         guard let copy = task.changelog.copy else { return }
         // The copy has records that the changelog has lost.
-        do { if copy.offset > offset.rawValue { try copy.clear() } } catch {
-            throw LaneFailure(storage: error)
-        }
-        try step(.sought(scope.changelog, .offset(Offset(copy.offset))), at: now, into: &out)
+        guard copy.offset <= offset.rawValue else { return try rebuild(copy, at: now, into: &out) }
+
+        // With the epoch, the leader rejects the first fetch if the changelog has diverged.
+        isCopyUnchecked = copy.offset > 0
+        let start = StartPosition.offset(Offset(copy.offset))
+        try step(
+            .sought(scope.changelog, start, epoch: LeaderEpoch(copy.leaderEpoch)), at: now,
+            into: &out)
+    }
+
+    private mutating func rebuild(
+        _ copy: any StateCopy, at now: Instant, into out: inout [Effect]
+    ) throws(LaneFailure) {
+        isCopyUnchecked = false
+        do { try copy.clear() } catch { throw LaneFailure(storage: error) }
+        try step(.sought(scope.changelog, .offset(.zero)), at: now, into: &out)
     }
 
     mutating func step(
@@ -99,10 +113,13 @@ struct StateLoader {
                 behindUntil = behindUntil ?? now + timeout
             case .fetched(let fetched):
                 behindUntil = nil
+                isCopyUnchecked = false
                 try task.restore(fetched)
                 if let end, fetched.next >= end { return out.append(.loaded) }
                 try step(.taken(bytes: fetched.bytes.count), at: now, into: &out)
-            case .stopped(_, .refused(.offsetOutOfRange, _)), .truncated: throw leaderIsBehind
+            case .stopped(_, .refused(.offsetOutOfRange, _)), .truncated:
+                guard isCopyUnchecked, let copy = task.changelog.copy else { throw leaderIsBehind }
+                return try rebuild(copy, at: now, into: &out)
             case .stopped(_, let error): throw .client(error)
             }
         }

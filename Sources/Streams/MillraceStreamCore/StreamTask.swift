@@ -139,6 +139,7 @@ package final class StreamTask {
         do throws(ClientError) {
             try forEachChunk(of: fetched) { changelog.replay(chunk) }
         } catch { throw .client(error) }
+        changelog.copy?.leaderEpoch = fetched.leaderEpoch.rawValue
         do { try changelog.copy?.commit(offset: fetched.next.rawValue) } catch {
             throw LaneFailure(storage: error)
         }

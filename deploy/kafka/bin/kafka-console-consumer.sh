@@ -72,8 +72,8 @@ add_limits() {
     ! has max-messages || flags+=("--count=${given[max-messages]}")
     ! has timeout-ms || flags+=("--idle-exit=${given[timeout-ms]}ms")
     case ${given[isolation-level]-${client[isolation.level]-read_uncommitted}} in
-        read_committed) flags+=(--committed) ;;
-        read_uncommitted) ;;
+        read_committed) ;;
+        read_uncommitted) flags+=(--uncommitted) ;;
         *) usage_error "the isolation level must be read_committed or read_uncommitted" ;;
     esac
 }

@@ -23,7 +23,7 @@ package enum Grants {
     /// What a submitter needs to describe, upgrade, rescale and delete one job.
     package static func manager(_ principal: Principal, ofJob name: String) -> [Acl] {
         allow(principal, [.read, .write, .delete], .topic("\(name)."), .prefixed)
-            + allow(principal, [.describe], .group(name))
+            + allow(principal, [.describe, .delete], .group(name))
     }
 
     package static func worker(_ worker: Principal) -> [Acl] {

@@ -188,7 +188,7 @@ package final class CertificateAuthority {
                 throw .tls(
                     "\"\(SecretText.redacted(name))\" is not a valid host name or IP address")
             }
-            list.append("DNS:\(name)")
+            list.append("DNS:\(ServerName.of(name))")
         }
         return list.joined(separator: ",")
     }

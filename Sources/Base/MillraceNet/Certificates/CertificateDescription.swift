@@ -46,7 +46,7 @@ package struct CertificateDescription: Sendable, Equatable {
         let addresses = Set(ipAddresses.compactMap { IPAddress($0) })
         return names.filter { name in
             if let ip = IPAddress(name) { return !addresses.contains(ip) }
-            return !dnsNames.contains { Self.pattern($0, covers: name) }
+            return !dnsNames.contains { Self.pattern($0, covers: ServerName.of(name)) }
         }
     }
 

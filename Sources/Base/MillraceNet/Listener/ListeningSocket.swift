@@ -37,6 +37,15 @@ package final class ListeningSocket: Sendable {
 
     deinit { close(descriptor) }
 
+    /// Queues a connection only when its first bytes arrive, or after three seconds. A process that
+    /// dies resets its queued connections, and kafka-python never recovers from a reset that
+    /// precedes its TLS handshake.
+    package func acceptOnlyWithData() {
+        var seconds: Int32 = 3
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        _ = setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_DEFER_ACCEPT, &seconds, size)
+    }
+
     /// All addresses of both families, or of IPv4 on a machine without IPv6.
     private static func bindAll(_ port: UInt16, _ backlog: Int32) throws(NetError) -> Int32 {
         do {

@@ -43,20 +43,13 @@ final class TLSSession {
         case .client:
             SSL_set_connect_state(ssl)
             guard let serverName else { return }
-            guard expect(serverName, verifies: context.verifiesHostname) else { return nil }
+            guard ServerName.expect(serverName, in: ssl, verifies: context.verifiesHostname) else {
+                return nil
+            }
         }
     }
 
     deinit { SSL_free(ssl) }
-
-    private func expect(_ name: String, verifies: Bool) -> Bool {
-        if let ip = IPAddress(name) {
-            // An address is never sent as a server name (RFC 6066).
-            return !verifies || millrace_tls_expect_address(ssl, ip.description) == 1
-        }
-        guard millrace_tls_send_name(ssl, name) == 1 else { return false }
-        return !verifies || millrace_tls_expect_name(ssl, name) == 1
-    }
 
     func read(into buffer: UnsafeMutableRawBufferPointer) -> Outcome {
         TLSErrors.discard()

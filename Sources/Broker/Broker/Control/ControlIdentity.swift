@@ -114,6 +114,30 @@ package struct ControlIdentity: Sendable {
         return Bootstrap.registeredFeatures + (settings.remote == nil ? [] : [tiering])
     }
 
+    /// Lets the size of the cluster decide the replication settings that are not set. Internal
+    /// topics are created once, so they follow it only if the settings announce all brokers.
+    private func chooseUnsetReplication(_ controller: inout ControllerSettings) {
+        let config = settings.config
+        controller.hasDefaultMinInSync =
+            config.explicit["min.insync.replicas"] == nil
+            && config.boolean("millrace.default.min.isr")
+        guard settings.roles == [.broker, .controller] else { return }
+
+        controller.announcedBrokers = settings.isSole ? 1 : settings.quorum.voters.count
+        guard controller.announcedBrokers > 0 else { return }
+
+        let offsets = "offsets.topic.replication.factor"
+        let keys = [
+            InternalTopic.consumerOffsets: [offsets],
+            InternalTopic.transactionState: ["transaction.state.log.replication.factor"],
+            InternalTopic.shareGroupState: [
+                offsets, "share.coordinator.state.topic.replication.factor",
+            ],
+        ]
+        let unset = keys.filter { $0.value.allSatisfy { config.explicit[$0] == nil } }
+        controller.fittedTopics = Set(unset.keys)
+    }
+
     /// What the controller is told by these settings.
     var controllerSettings: ControllerSettings {
         var controller = ControllerSettings(clusterID: clusterID)
@@ -124,6 +148,7 @@ package struct ControlIdentity: Sendable {
         controller.partitions = settings.partitionsDefault
         controller.replicationFactor = settings.replicationFactorDefault
         controller.minInSync = settings.config.int("min.insync.replicas")
+        if !controller.imitatesKafka { chooseUnsetReplication(&controller) }
         controller.deletesTopics = settings.deletesTopics
         controller.allowsUnclean = settings.elections.allowsUnclean
         controller.sessionTimeout = settings.quorum.sessionTimeout

@@ -87,6 +87,12 @@ final class CoordinatorRunner<Machine: ShardCoordinator> {
         for (_, led) in led.sorted(by: { $0.key < $1.key }) { body(led.host.machine) }
     }
 
+    /// The coordinators that have their whole state, in the order of partitions.
+    var loaded: [(partition: Int32, machine: Machine)] {
+        led.sorted { $0.key < $1.key }.map { ($0.key, $0.value.host.machine) }
+            .filter { $0.1.isLoaded && !$0.1.hasLostState }
+    }
+
     // MARK: Partitions and topics
 
     /// This node leads a partition of the topic from now on, or with another epoch; with no slot it
@@ -274,14 +280,20 @@ final class CoordinatorRunner<Machine: ShardCoordinator> {
         let end = replica.highWatermark
         var bytes: [UInt8] = []
         do throws(StorageError) {
+            let read =
+                start < end
+                ? try shard.repairs.read(
+                    replica, from: start, maxBytes: Self.loadBytes, minOneBatch: true,
+                    as: .consumer, shard) : .intact(nil)
+            switch read {
             // Without a slice only batches that compaction took away are left.
-            if start < end,
-                let slice = try replica.read(
-                    from: start, maxBytes: Self.loadBytes, minOneBatch: true)
-            {
-                do throws(FileFault) { bytes = try slice.bytes() } catch {
+            case .intact(let slice):
+                do throws(FileFault) { bytes = try slice?.bytes() ?? [] } catch {
                     return step(partition, .unreadable(error.description), shard)
                 }
+            case .damaged(.failed):
+                return step(partition, .unreadable("a batch is corrupt"), shard)
+            case .damaged: return step(partition, .lost(.notCoordinator, reloads: true), shard)
             }
         } catch {
             shard.replicas.note(error)

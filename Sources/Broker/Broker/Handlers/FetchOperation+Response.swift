@@ -79,6 +79,7 @@ extension FetchOperation {
                 return aborted
             } : nil
         partition.preferredReadReplica = outcome.preferredReplica
+        partition.deletionsKeptFrom = outcome.deletionsKeptFrom
         partition.divergingEpoch.epoch = outcome.divergingEpoch
         partition.divergingEpoch.endOffset = outcome.divergingEnd
         partition.records = outcome.slice.map { .external(count: $0.byteCount) } ?? .bytes([])

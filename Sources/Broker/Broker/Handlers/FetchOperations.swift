@@ -20,6 +20,8 @@ package struct FetchItem: Sendable {
     package var synced: Offset?
     /// Set if the sender takes part in fetching from followers.
     package var client: FetchClient?
+    /// Whether the fetch has version 4, whose clients may not know transaction markers.
+    package var isOldVersion = false
 }
 
 /// Partitions to read for a fetch of another shard's connection.
@@ -64,6 +66,8 @@ package struct FetchOutcome: Sendable {
     package var divergingEnd: Int64 = -1
     /// The follower that a consumer should read from; −1 for none.
     package var preferredReplica: Int32 = -1
+    /// For a follower, `Partition.deletionsKept`; −1 for none.
+    package var deletionsKeptFrom: Int64 = -1
     package var slice: LogSlice?
     /// Transactions whose records in the slice a reader of committed ones passes over.
     package var aborted: [AbortedTransaction] = []

@@ -17,11 +17,16 @@ final class FetchRequests {
     var gathersForFollowers = false
     /// The followers' fetches that have news and wait for `wakeFollowers`.
     private var followersToWake: [UInt64] = []
+    /// Until then, consumers wait at most `hurriedWait`.
+    private var hurriesUntil = Instant.zero
 
     /// A fetch that waits for many bytes is read again after so long at the soonest.
     private static let gatheringTime = Duration.milliseconds(5)
     /// The step by which a fetch's wait grows while its records are loaded from the disk.
     private static let loadingTime = Duration.milliseconds(100)
+
+    private static let hurriedWait = Duration.milliseconds(20)
+    private static let hurryingTime = Duration.seconds(3)
 
     init(sessionsMax: Int, shard: Int, shards: Int) {
         sessions = FetchSessions(max: sessionsMax, shard: shard, shards: shards)
@@ -62,7 +67,8 @@ final class FetchRequests {
             }
         }
         let isFollowing = sessions[sessionID]?.isFollowers ?? false
-        let wait = Duration.milliseconds(max(0, request.maxWaitMs))
+        var wait = Duration.milliseconds(max(0, request.maxWaitMs))
+        if replica == nil, shard.now.instant < hurriesUntil { wait = min(wait, Self.hurriedWait) }
         var limit = min(Int(request.maxBytes), shard.identity.settings.fetchBytesMax)
         if shard.quotas.isEnabled, replica == nil {
             limit = shard.quotas.fetchLimit(limit, on: context.token.connection, shard)
@@ -147,6 +153,7 @@ final class FetchRequests {
             case .success(let entry):
                 var item = item(index, target, entry)
                 item.client = operation.client
+                item.isOldVersion = operation.token.version <= 4
                 guard entry.shard == shard.identity.index else {
                     remote[entry.shard ?? 0, default: []].append(item)
                     operation.outcomes.append(nil)
@@ -263,13 +270,23 @@ final class FetchRequests {
         if replica == nil, followerReads.refer(item, of: partition, in: &outcome, shard) {
             return outcome
         }
+        if replica != nil, shard.identity.settings.imitatedRelease == nil {
+            outcome.deletionsKeptFrom = partition.deletionsKept(after: item.offset)?.rawValue ?? -1
+        }
+        let isRepair = item.client?.isRepair == true
+        let filters =
+            partition.log.config.isCommittedOnly && replica == nil && !isCommittedOnly && !isRepair
         let reader: LogReader =
-            replica != nil ? .replica : isCommittedOnly ? .committedOnly : .consumer
+            replica != nil ? .replica : isCommittedOnly || filters ? .committedOnly : .consumer
         let read = PartitionRead(
             partition: partition, offset: item.offset, bytesMax: min(item.bytesMax, bytesMax),
             minOneBatch: minOneBatch, reader: reader, follower: replica?.node,
-            canWait: canWait || session != nil)
-        if !read.perform(into: &outcome, shard), let session {
+            canWait: canWait || session != nil, isRepair: isRepair)
+        let hasRead =
+            filters
+            ? CommittedRead(read: read, hidesMarkers: item.isOldVersion).perform(
+                into: &outcome, shard) : read.perform(into: &outcome, shard)
+        if !hasRead, let session {
             partition.watch(session)
             outcome.isWatched = true
         }
@@ -407,6 +424,13 @@ final class FetchRequests {
 
     func wakeFollowers(_ shard: Shard) {
         while let operation = followersToWake.popLast() { wake(operation, shard) }
+    }
+
+    /// Another broker may have died. kafka-python sends its next requests to the broker with the
+    /// fewest open ones, which is the dead one while the others hold its fetches.
+    func hurryConsumers(_ shard: Shard) {
+        hurriesUntil = shard.now.instant + Self.hurryingTime
+        for id in waiting.filter({ $0.value.replica == nil }).keys.sorted() { hasten(id, shard) }
     }
 
     /// A follower asks for more while its fetch waits: that is answered as it stands.

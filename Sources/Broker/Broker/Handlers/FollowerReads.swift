@@ -10,10 +10,15 @@ package final class FetchClient: Sendable {
     /// Empty if a consumer has no `client.rack`.
     let rack: String
     let listener: String
+    /// Whether it is a broker that repairs its log. It may read any replica.
+    let isRepair: Bool
 
-    /// Fails unless this broker has the rack-aware selector and the sender takes part.
+    /// Fails unless it is a repair, or this broker has the rack-aware selector and the sender
+    /// takes part.
     init?(_ request: FetchRequest, isReplica: Bool, _ context: RequestContext, _ shard: Shard) {
-        guard shard.identity.settings.replication.selectsByRack, context.version >= 11,
+        let settings = shard.identity.settings
+        isRepair = request.isRepair && context.connection.listener == settings.interBrokerListener
+        guard isRepair || settings.replication.selectsByRack, context.version >= 11,
             !isReplica || !request.rackId.isEmpty
         else { return nil }
         (rack, listener) = (request.rackId, context.connection.listener)
@@ -68,6 +73,7 @@ extension FetchItem {
         if let replica, !partition.hasReplica(on: replica.node) { return .notLeaderOrFollower }
         if partition.isLeader { return partition.leaderEpoch.refusal(of: currentLeaderEpoch) }
         guard client != nil, replica == nil else { return .notLeaderOrFollower }
+        if client?.isRepair == true { return nil }
         if let code = partition.leaderEpoch.refusal(of: currentLeaderEpoch) { return code }
         switch FollowerAvailability(of: partition, at: offset) {
         case .available: return nil

@@ -79,6 +79,7 @@ extension Handler {
 extension Handler {
     static let listGroups = Handler.deferring(.listGroups, 0...5, access: .listGroups) {
         (shard, context, request: ListGroupsRequest) in
+        if !request.readersOf.isEmpty { return ReaderCensus.handle(request, context, shard) }
         shard.groups.askAll(.list(request), context, shard) { shard, answers in
             var response = ListGroupsResponse()
             for answer in answers {

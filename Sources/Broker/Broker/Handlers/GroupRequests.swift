@@ -85,12 +85,30 @@ extension GroupCoordinator: ShardCoordinator {
         }
     }
 
+    private static func findLogStarts(
+        of partitions: [NamedPartition], for term: CoordinatorTerm, _ shard: Shard
+    ) {
+        let known = partitions.compactMap { name in
+            shard.topics.id(of: name.topic, name.index).map {
+                (name: name, id: TopicPartition(topic: $0, index: name.index))
+            }
+        }
+        LeaderOffsets.find(.earliest, of: known.map(\.id), shard) { shard, found in
+            let starts = known.reduce(into: [NamedPartition: Int64]()) {
+                $0[$1.name] = found[$1.id]
+            }
+            // The coordinator may still be in the step that has asked.
+            shard.shares.enqueue { $0.groupCoordinators.tell(.logStarts(starts), to: term, $0) }
+        }
+    }
+
     static func carryOut(_ order: GroupOrder, for term: CoordinatorTerm, _ shard: Shard) {
         switch order {
         case .append(let records, let change, let producer):
             shard.groupCoordinators.append(records, change, in: producer, to: term.partition, shard)
         case .changeShareState(let group, let calls):
             shard.shares.changeShareState(of: group, calls, for: term, shard)
+        case .findLogStarts(let partitions): findLogStarts(of: partitions, for: term, shard)
         case .warnTooLarge(let group, let bytes, let limit):
             shard.log.warn(
                 "a group's state is too large to be stored, so its rebalance or request fails: "
@@ -124,6 +142,7 @@ extension GroupSettings {
         membersMax = groups.membersMax
         offsetMetadataBytesMax = groups.offsetMetadataBytesMax
         offsetsRetention = groups.offsetsRetention
+        keepsOffsetsInLog = groups.keepsOffsetsInLog
         offsetsRetentionCheckInterval = groups.offsetsRetentionCheckInterval
     }
 }

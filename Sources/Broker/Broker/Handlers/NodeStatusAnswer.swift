@@ -15,9 +15,13 @@ enum NodeStatusAnswer {
         shard.identity.tiering.add(to: &response, for: request, image)
         guard request.resources.count == 1, response.results.count == 1,
             request.resources[0].resourceType == ConfigResource.Kind.broker.rawValue,
-            request.resources[0].configurationKeys == [NodeStatus.key],
             response.results[0].errorCode == 0, shard.identity.settings.imitatedRelease == nil
         else { return }
+        if request.resources[0].configurationKeys == [NodeStatus.growingTopicsKey] {
+            response.results[0].configs += growingTopics(in: image)
+        }
+        guard request.resources[0].configurationKeys == [NodeStatus.key] else { return }
+
         let metrics = shard.metrics.registry
         var status = NodeStatus()
         for (id, controller) in image.controllers {
@@ -28,6 +32,8 @@ enum NodeStatusAnswer {
         status.certificateExpiry = expiries.min().map { Int64($0) }
         status.strayDirectories = shard.identity.directory.strayCount
         status.recentLosses = recentLosses(in: image, now: shard.now.timestamp)
+        status.heldRecords = shard.identity.notices.held
+        status.damagedRecords = shard.identity.notices.damaged
         status.version = shard.identity.version
         response.results[0].configs += status.entries
         func add(_ name: String, _ value: String) {
@@ -42,6 +48,21 @@ enum NodeStatusAnswer {
         for check in shard.identity.failingChecks() { add("failing.\(check.name)", check.problem) }
         for failure in shard.creationFailures.current(in: image, at: shard.now.instant) {
             add("uncreated.\(failure.topic)", "\(failure.remedy)\n\(failure.cause)")
+        }
+    }
+
+    private static func growingTopics(
+        in image: ClusterImage
+    ) -> [DescribeConfigsResponse.Result.Config] {
+        image.topics.compactMap { _, topic in
+            guard !topic.keepsReplicaCount,
+                topic.partitions.contains(where: { $0.replicas.count < 3 })
+            else { return nil }
+            return .with {
+                $0.name = NodeStatus.growingTopicsKey
+                $0.value = topic.name
+                $0.readOnly = true
+            }
         }
     }
 

@@ -17,6 +17,8 @@ package enum PartitionQuery: Sendable {
     case deleteRecords([DeletionQuestion], until: Instant)
     /// All partitions of the shard, by topic; nil: of all topics.
     case sizes(topics: [String: Set<Int32>]?)
+    /// The readers of these topics that the shard's coordinators know.
+    case readers(of: Set<TopicID>)
 }
 
 /// ListOffsets for one partition.
@@ -78,6 +80,7 @@ package enum PartitionAnswer: Sendable {
     case markers([(index: Int, errorCode: ErrorCode)])
     case deletions([(index: Int, errorCode: Int16, lowWatermark: Int64)])
     case sizes([(topic: String, partition: Int32, bytes: Int64)])
+    case readers(ListGroupsResponse)
 }
 
 /// Questions about partitions: those of this shard's requests, which wait for their answers, and
@@ -152,6 +155,7 @@ final class PartitionQueries {
             return shard.deletions.begin(
                 questions, until: deadline, for: (origin, operation), shard)
         case .sizes(let topics): answer = .sizes(sizes(topics, shard))
+        case .readers(let topics): answer = .readers(ReaderCensus.readers(of: topics, on: shard))
         }
         shard.post(origin, .answer(operation: operation, answer))
     }

@@ -15,6 +15,8 @@ struct PartitionRead {
     let follower: NodeID?
     /// Whether the fetch waits if it finds no records.
     let canWait: Bool
+    /// Whether it is for another broker's repair, which must not wait for this one's.
+    var isRepair = false
 
     /// Bounds the memory that a stalled consumer's response takes in place of a descriptor.
     private static let copiedBytesMax = 256 << 10
@@ -49,7 +51,13 @@ struct PartitionRead {
         }
         do throws(StorageError) {
             // A batch can be larger than a throttled transfer.
-            try fill(&outcome, limit, minOneBatch || limit < bytesMax, seen, shard)
+            switch try shard.repairs.read(
+                partition, from: offset, maxBytes: limit,
+                minOneBatch: minOneBatch || limit < bytesMax, as: seen, shard)
+            {
+            case .intact(let slice): outcome.slice = slice
+            case .damaged(let state): return report(state, in: &outcome)
+            }
             if let throttle, let slice = outcome.slice {
                 if slice.byteCount == limit {
                     outcome.slice = try partition.wholeBatches(of: slice, from: offset)
@@ -104,27 +112,17 @@ struct PartitionRead {
         return !outcome.isLoading
     }
 
-    /// Reads records into the outcome. With `millrace.fetch.verify` they end before the first
-    /// damaged batch, and the outcome becomes CORRUPT_MESSAGE if that leaves none.
-    private func fill(
-        _ outcome: inout FetchOutcome, _ bytesMax: Int, _ minOneBatch: Bool, _ reader: LogReader,
-        _ shard: Shard
-    ) throws(StorageError) {
-        outcome.slice = try partition.read(
-            from: offset, maxBytes: bytesMax, minOneBatch: minOneBatch, as: reader)
-        guard shard.identity.settings.verifiesFetch, let slice = outcome.slice,
-            let damage = try FetchVerification.firstDamage(in: slice)
-        else { return }
-        shard.log.error(
-            "a stored batch is corrupt and is not sent: restore the partition from another "
-                + "replica, or move consumers past the offset", code: "fetch.corrupt",
-            about: partition.name,
-            ["partition": .text(partition.name), "offset": LogValue(damage.offset.rawValue)])
-        guard damage.intactBytes > 0 else {
-            outcome = FetchOutcome(errorCode: ErrorCode.corruptMessage.rawValue)
-            return
+    /// Handles a damaged first batch. Clients give up at CORRUPT_MESSAGE, so they get it only if no
+    /// repair can succeed.
+    /// - Returns: as `perform`.
+    private func report(_ state: DamageRepairs.State, in outcome: inout FetchOutcome) -> Bool {
+        if state == .repairing, !isRepair {
+            outcome.isLoading = follower == nil
+            return false
         }
-        outcome.slice = try partition.read(
-            from: offset, maxBytes: damage.intactBytes, minOneBatch: false, as: reader)
+        let isRetried = state == .postponed && follower == nil && !isRepair
+        let code: ErrorCode = isRetried ? .notLeaderOrFollower : .corruptMessage
+        outcome = FetchOutcome(errorCode: code.rawValue)
+        return true
     }
 }

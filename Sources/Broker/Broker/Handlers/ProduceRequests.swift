@@ -3,6 +3,7 @@ internal import MillraceBase
 internal import MillraceProtocol
 internal import MillraceRecords
 internal import Replication
+internal import Settings
 internal import Storage
 
 /// Carries out the Produce requests of a shard's connections, and the parts of others' that are for
@@ -12,7 +13,21 @@ final class ProduceRequests {
     /// Looks for requests whose time is up: one for all, as their times hardly differ.
     private var timer: (id: TimerID, at: Instant)?
 
+    /// Kafka ignores the timeout of `acks=1`, so a client may send none.
+    private static let defaultTimeoutMs: Int32 = 30_000
+
     func handle(_ request: ProduceRequest, _ context: RequestContext, _ shard: Shard) {
+        guard request.acks == 1, !shard.identity.settings.acknowledgesAtLeader,
+            !shard.identity.brokenRules.replicas.contains(.acknowledgeAtLeader)
+        else { return produce(request, context, shard) }
+
+        var replicated = request
+        replicated.acks = -1
+        if request.timeoutMs <= 0 { replicated.timeoutMs = Self.defaultTimeoutMs }
+        produce(replicated, context, shard)
+    }
+
+    private func produce(_ request: ProduceRequest, _ context: RequestContext, _ shard: Shard) {
         let topics = ProduceOperation.topics(of: request)
         guard !topics.isEmpty else {
             return respond(to: context.token, acks: request.acks, ProduceResults(for: []), shard)

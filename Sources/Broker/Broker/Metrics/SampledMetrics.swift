@@ -116,6 +116,10 @@ package struct SampledMetrics {
     private mutating func addEnds(_ all: [ShardSample.End], limit: Int) -> Int {
         let ends = all.sorted { ($0.topic, $0.partition) < ($1.topic, $1.partition) }.prefix(limit)
         page.add(
+            "millrace_leader_start_offset",
+            help: "Log start offset of a partition that this node leads.",
+            ends.map { (Self.labels($0.topic, $0.partition), $0.start) })
+        page.add(
             "millrace_leader_end_offset",
             help: "High watermark of a partition that this node leads.",
             ends.map { (Self.labels($0.topic, $0.partition), $0.offset) })

@@ -5,10 +5,11 @@ internal import Storage
 
 /// A copy of what one shard contributes to the metrics of logs, topics and consumer groups.
 package struct ShardSample: Sendable {
-    /// The high watermark of a partition that this node leads.
+    /// The log start offset and the high watermark of a partition that this node leads.
     struct End {
         var topic: String
         var partition: Int
+        var start: Int64
         var offset: Int64
     }
 
@@ -70,7 +71,9 @@ package struct ShardSample: Sendable {
             let (bytes, highWatermark) = (replica.byteCount, replica.highWatermark.rawValue)
             topicBytes += bytes
             if replica.isLeader, !topic.isInternal {
-                ends.append(End(topic: topic.name, partition: number, offset: highWatermark))
+                let start = replica.startOffset.rawValue
+                ends.append(
+                    End(topic: topic.name, partition: number, start: start, offset: highWatermark))
             }
             guard traffic != nil else { continue }
             replicas.append(

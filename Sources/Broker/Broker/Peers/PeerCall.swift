@@ -45,6 +45,8 @@ package enum PeerChannel: Hashable, Sendable {
     case schemas
     /// The ends of transactions, in the partitions that took part.
     case markers
+    /// Batches for a damaged log.
+    case repairs
     /// The state of share groups.
     case shareState
 

@@ -64,6 +64,7 @@ final class PeerCalls {
         case .initializeShareGroupState, .readShareGroupState, .writeShareGroupState,
             .deleteShareGroupState, .readShareGroupStateSummary:
             .shareState
+        case .fetch where (message as? FetchRequest)?.isRepair == true: .repairs
         case .fetch, .listOffsets: .schemas
         default: .transactions
         }

@@ -11,15 +11,19 @@ struct LostBrokers {
     /// was restarted meanwhile.
     private static let namedFor = Duration.seconds(10)
 
-    mutating func learn(_ image: ClusterImage, at now: Instant) {
+    /// - Returns: whether a broker has just been fenced.
+    mutating func learn(_ image: ClusterImage, at now: Instant) -> Bool {
+        var hasLost = false
         for (node, broker) in image.brokers {
             if !broker.isFenced {
                 serving.insert(node)
                 fencedAt[node] = nil
             } else if serving.remove(node) != nil {
                 fencedAt[node] = now
+                hasLost = true
             }
         }
+        return hasLost
     }
 
     /// Whom to name though they are fenced.

@@ -311,7 +311,10 @@ final class ReplicaFetchers {
     func lost(_ ticket: PeerTicket, _ shard: Shard) {
         guard let (node, leader) = take(ticket) else { return }
         restart(leader)
-        if leader.losses == 0 { leader.lostAt = shard.now.instant }
+        if leader.losses == 0 {
+            leader.lostAt = shard.now.instant
+            for index in 0..<shard.identity.count { shard.post(index, .peerLost) }
+        }
         leader.losses += 1
         let delay = min(Self.refusedDelay * (1 << min(leader.losses - 1, 6)), Self.lostDelayMax)
         leader.askAt = shard.now.instant + delay
@@ -447,7 +450,8 @@ final class ReplicaFetchers {
         let taken = try shard.replicas.append(
             replica: records, to: slot, answering: asked,
             leaderHighWatermark: Offset(answer.highWatermark),
-            leaderLogStart: Offset(answer.logStartOffset), now: shard.now)
+            leaderLogStart: Offset(answer.logStartOffset),
+            deletionsKeptFrom: Offset(answer.deletionsKeptFrom), now: shard.now)
         switch taken {
         case .staged(let append, let bytes):
             shard.throttles.receiving(partition, at: asked.offset)?

@@ -38,6 +38,7 @@ extension Shard {
         runReplicasEffects()
         if !deletions.isIdle { deletions.settle(self) }
         if !fetchers.isIdle { fetchers.askAll(self) }
+        if lostBrokers.learn(update.view.image, at: now.instant) { fetches.hurryConsumers(self) }
         metadataRequests.settle(self)
         control(.metadataApplied(shard: identity.index, through: update.view.offset))
     }
@@ -82,7 +83,6 @@ extension Shard {
 
     /// Which lives of brokers count: this one's, and those that may be in an ISR (KIP-841).
     private func learnBrokers(_ view: MetadataView) {
-        lostBrokers.learn(view.image, at: now.instant)
         var lives: [NodeID: Int64] = [:]
         for (node, broker) in view.image.brokers {
             if node == identity.settings.nodeID {

@@ -22,6 +22,8 @@ package struct ShardIdentity: Sendable {
     package var version: String?
     /// Shared by all shards of the node.
     package var tiering = TieringStatus()
+    /// Shared by all shards of the node.
+    package var notices = RecordNotices()
     /// In a simulation.
     package var brokenRules = BrokenRules()
 
@@ -97,6 +99,8 @@ package final class Shard {
     let leadershipProofs = LeadershipProofs()
     let markers = TransactionMarkers()
     let admissions = TransactionAdmissions()
+    let repairs = DamageRepairs()
+    private let retention = RetentionCheck()
     private let orphans = OrphanedTransactions()
 
     let metrics: ShardMetrics
@@ -215,6 +219,7 @@ package final class Shard {
                 guard let slot = topics.slot(of: change.partition) else { continue }
                 replicas.declined(change.proposal, slot, now: now)
             }
+        case .peerLost: fetches.hurryConsumers(self)
         case .remoteDone(let ticket): tiering?.jobs.finished(ticket, self)
         case .produce(let part): produces.append(part, self)
         case .produced(let operation, let results): produces.produced(operation, results, self)
@@ -408,13 +413,16 @@ package final class Shard {
             case .fetch(let id): fetches.expire(id, self)
             case .metadata: metadataRequests.expire(self)
             case .produce: produces.expire(self)
-            case .retention: replicas.enforceRetention(now: now)
+            case .retention: retention.run(self)
             case .cleaning: replicas.tendCleaning(now: now)
             case .recoveryPoints, .startOffsets:
                 // The two intervals are equal by default, and one checkpoint serves both.
                 if !hasCheckpointed { replicas.writeCheckpoints() }
                 hasCheckpointed = true
-            case .files: if upkeep.sweepFiles(of: replicas, now: now.instant) { orphans.tick(self) }
+            case .files:
+                guard upkeep.sweepFiles(of: replicas, now: now.instant) else { break }
+                orphans.tick(self)
+                repairs.tick(self)
             case .flush(let slot): replicas.flushTimerFired(slot, now: now.instant)
             case .groups(let partition): groupCoordinators.tick(partition, self)
             case .transactions(let partition): transactions.coordinators.tick(partition, self)

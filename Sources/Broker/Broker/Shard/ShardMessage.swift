@@ -20,6 +20,8 @@ package enum ShardMessage: Sendable {
     case creationFailed([CreationFailure])
     /// A Kafka controller refused these ISR changes. Sent to every shard.
     case isrDeclined([DeclinedISR])
+    /// A connection to another broker has ended. Sent to every shard.
+    case peerLost
     /// A `RemoteJob` has ended.
     case remoteDone(ticket: UInt64)
 

@@ -9,9 +9,6 @@ internal import Settings
 final class ShareOffsetsListing {
     private typealias Group = DescribeShareGroupOffsetsResponse.Group
 
-    /// A leader that takes longer leaves the lag of its partitions unknown.
-    private static let leaderTimeout = Duration.seconds(3)
-
     private var group = Group()
     private var states: [TopicPartition: ShareStateResult] = [:]
     private var ends: [TopicPartition: Int64] = [:]
@@ -71,64 +68,14 @@ final class ShareOffsetsListing {
             wanted.formUnion(numbers.map { TopicPartition(topic: id, index: $0) })
         }
         let partitions = known.filter(wanted.contains)
-        let leaders = Dictionary(grouping: partitions) {
-            shard.topics.entry(of: $0)?.leader ?? .none
-        }
-        awaited = 1 + leaders.count
+        awaited = 2
         let calls = partitions.map { ShareStateCall(.summarize, ShareKey(asked.groupId, $0)) }
         shard.shares.state.send(all: calls, shard) { [self] shard, results in
             states = Dictionary(uniqueKeysWithValues: zip(partitions, results))
             received(shard)
         }
-        for (leader, led) in leaders.sorted(by: { $0.key < $1.key }) {
-            if leader == shard.identity.settings.nodeID {
-                findLocalEnds(led, shard)
-            } else {
-                findEnds(led, on: leader, shard)
-            }
-        }
-    }
-
-    private func findLocalEnds(_ partitions: [TopicPartition], _ shard: Shard) {
-        var questions: [Int: [OffsetQuestion]] = [:]
-        for (index, id) in partitions.enumerated() {
-            questions[shard.topics.entry(of: id)?.shard ?? 0, default: []].append(
-                OffsetQuestion(
-                    index: index, topic: id.topic, partition: id.index, timestamp: -1,
-                    isCommittedOnly: false, currentLeaderEpoch: -1))
-        }
-        shard.queries.ask(questions.mapValues { .listOffsets($0) }, shard) {
-            [self] shard, answers in
-            for case .offsets(let found) in answers {
-                for end in found where end.errorCode == 0 {
-                    ends[partitions[end.index]] = end.offset
-                }
-            }
-            received(shard)
-        }
-    }
-
-    private func findEnds(_ partitions: [TopicPartition], on leader: NodeID, _ shard: Shard) {
-        var request = ListOffsetsRequest()
-        request.replicaId = -1
-        request.topics = partitions.byTopic(\.topic).map { id, items in
-            var topic = ListOffsetsRequest.Topic()
-            topic.name = shard.topics.name(of: id) ?? ""
-            topic.partitions = items.map { item in
-                .with { ($0.partitionIndex, $0.timestamp) = (item.index, -1) }
-            }
-            return topic
-        }
-        shard.peerCalls.ask(
-            leader, request, api: .listOffsets, version: 7, timeout: Self.leaderTimeout, shard
-        ) {
-            [self] (shard, response: ListOffsetsResponse?) in
-            for topic in response?.topics ?? [] {
-                guard let id = shard.topics.id(of: topic.name, 0) else { continue }
-                for end in topic.partitions where end.errorCode == 0 {
-                    ends[TopicPartition(topic: id, index: end.partitionIndex)] = end.offset
-                }
-            }
+        LeaderOffsets.find(.latest, of: partitions, shard) { [self] shard, found in
+            ends = found
             received(shard)
         }
     }

@@ -13,7 +13,8 @@ extension ShareWindow {
     /// The most bytes of unwanted batches between the acquired ones of a response.
     private static let skippedBytesMax = 64 << 10
 
-    private var reader: LogReader { config.value.readsCommitted ? .committedOnly : .consumer }
+    var readsCommitted: Bool { config.value.readsCommitted || partition.log.config.isCommittedOnly }
+    private var reader: LogReader { readsCommitted ? .committedOnly : .consumer }
 
     func deliver(to acquisition: inout ShareAcquisition, _ shard: Shard) -> ShareDelivery {
         // Clients treat the coordinator's own error codes as fatal in a fetch.
@@ -60,7 +61,7 @@ extension ShareWindow {
         let question = OffsetQuestion(
             index: 0, topic: key.partition.topic, partition: key.partition.index,
             timestamp: timestamp,
-            isCommittedOnly: config.value.readsCommitted, currentLeaderEpoch: -1)
+            isCommittedOnly: readsCommitted, currentLeaderEpoch: -1)
         let end = partition.end(for: reader).rawValue
         shard.queries.ask([shard.identity.index: .listOffsets([question])], shard) {
             [self] shard, answers in
@@ -95,14 +96,7 @@ extension ShareWindow {
                 next = last + 1
                 let before = delivery.acquired.last
                 var continues = true
-                if header.attributes.isControl || header.recordCount == 0
-                    || header.isAborted(aborted)
-                {
-                    // No client sees this batch, so none could report that its header is damaged.
-                    guard slice.isIntact(header, at: position) else {
-                        if first == nil { delivery.code = .corruptMessage }
-                        return false
-                    }
+                if header.hasNoRecords(aborted: aborted) {
                     window.skip(base...last)
                 } else {
                     continues = window.acquire(
@@ -123,23 +117,5 @@ extension ShareWindow {
         }
         delivery.slice = first.map { slice.part($0.position..<end, baseOffset: $0.offset) }
         return delivery
-    }
-}
-
-extension RecordBatchHeader {
-    fileprivate func isAborted(_ byProducer: [Int64: [AbortedTransaction]]) -> Bool {
-        guard attributes.isTransactional, let aborted = byProducer[producerID] else { return false }
-        return aborted.contains { $0.firstOffset <= baseOffset && baseOffset <= $0.lastOffset }
-    }
-}
-
-extension LogSlice {
-    /// Whether the batch at a file position can be read, and has the right CRC.
-    fileprivate func isIntact(_ header: RecordBatchHeader, at position: Int64) -> Bool {
-        let end = position + Int64(header.byteCount)
-        guard let batch = try? part(position..<end, baseOffset: header.baseOffset).bytes(),
-            batch.count == header.byteCount
-        else { return false }
-        return batch.withUnsafeBytes { (try? header.checkCRC($0)) != nil }
     }
 }

@@ -79,7 +79,7 @@ final class ShareWindows {
         for window in visited
         where acquisition.budget.isUnused && (acquisition.canWait || window.isStarting) {
             window.waitingAt = .some(window.nextOffset)
-            window.partition.watch(request.origin, isStable: window.config.value.readsCommitted)
+            window.partition.watch(request.origin, isStable: window.readsCommitted)
         }
         shard.shares.post(request.origin.shard, .acquired(acquisition, deliveries), shard)
     }

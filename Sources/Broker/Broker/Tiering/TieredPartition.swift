@@ -166,6 +166,13 @@ final class TieredPartition {
 
     // MARK: Retention
 
+    /// When the first remote record from an offset on was uploaded; nil if the offset is local.
+    func uploadTime(at offset: Offset) -> Timestamp? {
+        guard offset < log.localStartOffset else { return nil }
+        let span = coverage.spans.first { $0.offsets.upperBound > offset }
+        return span.flatMap { listing.uploadTimes[$0.segment] }
+    }
+
     private func applyRetention(isStoreFailing: Bool, _ shard: Shard) throws(StorageError) {
         if log.discardsRemote || !log.config.tiers && log.localStartOffset == log.startOffset {
             try shard.replicas.deleteRecords(slot, before: log.localStartOffset)
@@ -173,15 +180,20 @@ final class TieredPartition {
         }
         try shard.replicas.rollIfIdle(slot, now: shard.now)
         guard partition.isLeader else { return }
+        let unread = shard.replicas.unreadOffset(of: partition)
+        func report(_ notice: RetentionNotice) { shard.replicas.report(notice, of: partition) }
+        if let notice = try log.blockage(at: shard.now.timestamp) { report(notice) }
         guard isListed || log.localStartOffset == log.startOffset else {
             guard isStoreFailing,
                 let start = try log.retainedStartWithoutListing(
-                    committed: partition.highWatermark, now: shard.now)
+                    committed: partition.highWatermark, now: shard.now, unread: unread,
+                    report: report)
             else { return }
             return try shard.replicas.deleteRecords(slot, before: start)
         }
         var start = try log.retainedStart(
-            with: coverage, committed: partition.highWatermark, now: shard.now)
+            with: coverage, committed: partition.highWatermark, now: shard.now, unread: unread,
+            uploadTimes: listing.uploadTimes, report: report)
         // An earlier leader deleted these records while this replica was away.
         if let gap, let recorded = listing.starts.last, gap < recorded {
             let next = coverage.spans.first { $0.offsets.lowerBound > gap }?.offsets.lowerBound
@@ -224,7 +236,16 @@ final class TieredPartition {
             return
         }
         run(.disk, "delete local segments", shard, { _ in job.perform() }) { [self] shard, _ in
+            let start = log.localStartOffset
             try log.settleLocalStart(now: shard.now.instant)
+            guard log.localStartOffset > start else { return }
+            shard.log.info(
+                "deleted the local copy of uploaded records",
+                [
+                    "partition": .text(partition.name), "from": LogValue(start.rawValue),
+                    "before": LogValue(log.localStartOffset.rawValue),
+                    "rule": .text("local retention"),
+                ])
         }
     }
 
@@ -269,8 +290,9 @@ final class TieredPartition {
                 chunkBytes: tiering.settings.chunkBytes, now: shard.now.timestamp,
                 nonce: { tiering.random.next() })
         else { return }
-        run(.upload, "upload", shard, { try upload.perform(to: $0) }) { [self] _, segment in
+        run(.upload, "upload", shard, { try upload.perform(to: $0) }) { [self] shard, segment in
             add([segment])
+            listing.uploadTimes[segment] = shard.now.timestamp
             tiering.uploadedBytes += segment.byteCount
         }
     }

@@ -52,6 +52,10 @@ package struct GroupCoordinator: CoordinatorMachine {
     var lastChanges: NameMap<ChangeToken> = [:]
     /// Groups whose offsets are still to be looked at, the next one last.
     var expiring: [String] = []
+    /// The log start offsets that the last expiry check has requested.
+    var logStarts: [NamedPartition: Int64] = [:]
+    /// The partitions in which the current check has kept an expired offset.
+    var wantedLogStarts: Set<NamedPartition> = []
     /// What the ages of offsets are counted by, from when the log was loaded.
     var clock: WallClockGuard?
     package private(set) var isLoaded = false
@@ -109,6 +113,7 @@ package struct GroupCoordinator: CoordinatorMachine {
             if isLoaded { forget([topic], unless: id, &effects) }
         case .environment(let environment): self.environment = environment
         case .shareStateChanged(let id, let codes): finishShareTask(of: id, codes, now, &effects)
+        case .logStarts(let starts): logStarts = starts
         case .tick: tick(now, &effects)
         }
     }

@@ -229,6 +229,8 @@ package enum GroupEvent: CoordinatorEvent {
     case environment(any GroupEnvironment)
     /// The result of each call of `GroupOrder.changeShareState`.
     case shareStateChanged(group: String, [ErrorCode])
+    /// The result of `GroupOrder.findLogStarts`, without the partitions that did not respond.
+    case logStarts([NamedPartition: Int64])
     case tick
 }
 
@@ -247,6 +249,8 @@ package enum GroupOrder: Equatable, Sendable {
     case logRemoval(group: String, member: String, client: String, MemberRemoval)
     /// Send these to the share coordinators, and report `shareStateChanged`.
     case changeShareState(group: String, [ShareStateCall])
+    /// Request the log start offsets of partitions that have expired offsets.
+    case findLogStarts([NamedPartition])
 }
 
 /// The reason why a member was removed from a consumer group.
@@ -272,6 +276,8 @@ package struct GroupSettings: Sendable {
     package var membersMax = Int(Int32.max)
     package var offsetMetadataBytesMax = 4_096
     package var offsetsRetention = Duration.seconds(7 * 86_400)
+    /// Whether an expired offset stays, for up to a year, while it is within its log.
+    package var keepsOffsetsInLog = false
     package var offsetsRetentionCheckInterval = Duration.seconds(600)
     /// How many bytes of records one append may have, until a `GroupEnvironment` sets the limit.
     package var appendBytesMax = 1_000_000

@@ -172,27 +172,66 @@ extension GroupCoordinator {
             guard let group = group(id), shareGroups[id] == nil else { continue }
             left -= 1 + offsets.count(in: id)
             let overdue = offsets.places(in: id) { place, entry in
-                !offsets.isUnstable(id, place) && isOverdue(entry, group, now)
+                !offsets.isUnstable(id, place)
+                    && isOverdue(entry, group, now, after: settings.offsetsRetention)
             }
-            let records = unread(overdue, by: group).map { forget($0, of: id) }
+            let records = unread(overdue, by: group).compactMap {
+                keepsExpired($0, of: id, group, now) ? nil : forget($0, of: id)
+            }
             if group.isEmpty, classic[id]?.pending.isEmpty ?? true, !offsets.has(id) {
                 _ = append(records + removeEmptyGroup(id), group: id, &effects)
             } else if !records.isEmpty {
                 _ = append(records, group: id, &effects)
             }
         }
-        return expiring.isEmpty
+        guard expiring.isEmpty else { return false }
+
+        if !wantedLogStarts.isEmpty {
+            effects.append(.order(.findLogStarts(wantedLogStarts.sorted())))
+        }
+        wantedLogStarts = []
+        logStarts = [:]
+        return true
     }
 
     private static let expiringMax = 5_000
+    private static let offsetInLogRetention = Duration.seconds(365 * 86_400)
+
+    /// Whether an expired offset stays because its group could still continue there. Without it,
+    /// the group would skip to the end.
+    private mutating func keepsExpired(
+        _ place: CommittedOffsets.Place, of id: String, _ group: StoredGroup, _ now: Timestamp
+    ) -> Bool {
+        let partition = NamedPartition(place.topic, place.partition)
+        guard settings.keepsOffsetsInLog, let entry = offsets.entry(id, place),
+            entry.offset >= logStarts[partition] ?? 0,
+            !isOverdue(entry, group, now, after: Self.offsetInLogRetention)
+        else { return false }
+        wantedLogStarts.insert(partition)
+        return true
+    }
+
+    /// Calls `body` with each committed offset in some topics.
+    package func forEachOffset(
+        in topics: Set<String>, _ body: (_ group: String, NamedPartition, Int64) -> Void
+    ) {
+        for id in groupIDs {
+            for place in offsets.places(in: id, where: { place, _ in topics.contains(place.topic) })
+            {
+                guard let entry = offsets.entry(id, place) else { continue }
+                body(id, NamedPartition(place.topic, place.partition), entry.offset)
+            }
+        }
+    }
 
     private func isOverdue(
-        _ entry: CommittedOffsets.Entry, _ group: StoredGroup, _ now: Timestamp
+        _ entry: CommittedOffsets.Entry, _ group: StoredGroup, _ now: Timestamp,
+        after retention: Duration
     ) -> Bool {
         let base = max(group.emptiedAt ?? entry.committed, entry.committed)
         if let expires = entry.expires { return now >= expires }
         let age = now.rawValue.subtractingReportingOverflow(base.rawValue)
-        return !age.overflow && .milliseconds(age.partialValue) >= settings.offsetsRetention
+        return !age.overflow && .milliseconds(age.partialValue) >= retention
     }
 
     /// Of a group that is at work only those go whose topics nobody reads any more.

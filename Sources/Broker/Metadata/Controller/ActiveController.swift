@@ -390,6 +390,7 @@ package struct ActiveController: Sendable {
         if now.instant >= reviewAt {
             reviewAt = now.instant + settings.reviewInterval
             relieveFullBrokers(at: now, into: &effects)
+            append(controller.defaultMinimumRecords(in: staged), at: now, into: &effects)
             var election = LeaderElection(controller: controller, image: staged)
             election.fill(restoresPreferred: settings.restoresPreferred)
             append(

@@ -6,6 +6,7 @@ internal import MillraceProtocol
 // does not hold up the others.
 extension Controller {
     static let minInSync = "min.insync.replicas"
+    package static let committedOnly = "millrace.committed.only"
     static let unclean = "unclean.leader.election.enable"
 
     static func clearElr(_ topic: String) -> MetadataRecord {
@@ -29,6 +30,12 @@ extension Controller {
                     values[config.name] = try Self.present(config.value, config.name)
                 }
                 let resource = ConfigResource(type: asked.resourceType, name: asked.resourceName)
+                // A client that replaces all settings does not know of those that Millrace adds.
+                for key in [Self.committedOnly, Self.defaultMinimumSwitch]
+                where values[key] == nil {
+                    values[key] = context.image.configs[resource]?[key]
+                }
+                noteChosenMinimum(asked.configs.map(\.name), of: resource, in: &values)
                 records += try change(resource, to: values, context)
             } catch {
                 (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.text)
@@ -56,6 +63,7 @@ extension Controller {
                     try apply(config, kind, resource, &values)
                 }
                 try checkMinInSyncStays(asked, kind, context)
+                noteChosenMinimum(asked.configs.map(\.name), of: resource, in: &values)
                 records += try change(resource, to: values, context)
             } catch {
                 (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.text)
@@ -65,6 +73,16 @@ extension Controller {
         return Decision(
             records: request.validateOnly ? [] : records,
             reply: .incrementalAlterConfigs(response))
+    }
+
+    /// A new cluster also stores a minimum ISR of 1, so one that a client sets needs a mark.
+    private func noteChosenMinimum(
+        _ names: [String], of resource: ConfigResource, in values: inout [String: String]
+    ) {
+        guard settings.hasDefaultMinInSync, resource == ConfigResource(.broker, ""),
+            names.contains(Self.minInSync), values[Self.minInSync]?.trimmed == "1"
+        else { return }
+        values[Self.defaultMinimumSwitch] = "false"
     }
 
     /// Who leaves it out in AlterConfigs keeps it; who takes it away by name is told (KIP-966).
@@ -223,6 +241,11 @@ extension Controller {
         if kind == .broker {
             try keepMinInSync(resource, former, &values, context)
             values[Takeover.setting] = values[Takeover.setting] ?? former[Takeover.setting]
+        }
+        if kind == .topic, values[Self.minInSync] == nil, former[Self.minInSync] != nil,
+            let topic = context.image.topic(named: resource.name)
+        {
+            values[Self.minInSync] = defaultMinimum(for: topic.partitions, in: context.image)
         }
         var records: [MetadataRecord] = []
         for name in Set(former.keys).union(values.keys).sorted() where former[name] != values[name]

@@ -83,7 +83,7 @@ extension Controller {
         var overrides: [String: String?] = [:]
         for config in topic.configs { overrides[config.name] = .some(config.value) }
         let resource = ConfigResource(.topic, topic.name)
-        let values = overrides.compactMapValues { $0 }
+        var values = overrides.compactMapValues { $0 }
         if let refusal = takeoverRefusal(of: values, for: resource, context)
             ?? rules.refusal(ofTopic: overrides)
         {
@@ -92,9 +92,15 @@ extension Controller {
         let partitions =
             topic.assignments.isEmpty
             ? try placed(topic, context, &random) : try assigned(topic, context)
+        values[Self.minInSync] =
+            values[Self.minInSync] ?? defaultMinimum(for: partitions, in: context.image)
         let id = TopicID(Uuid.random(using: &random))
         var record = TopicRecord()
         (record.name, record.topicId) = (topic.name, id.uuid)
+        let isChosen = topic.replicationFactor != -1 || !topic.assignments.isEmpty
+        record.keepsReplicaCount =
+            !settings.imitatesKafka
+            && (isChosen || partitions.allSatisfy { $0.replicas.count >= 3 })
         var records: [MetadataRecord] = [.topic(record)]
         for (name, value) in values.sorted(by: { $0.key < $1.key }) {
             records.append(.config(ClusterImage.config(resource, name, value)))
@@ -132,7 +138,8 @@ extension Controller {
         let factor =
             topic.replicationFactor == -1
             ? context.image.replicationDefault("default.replication.factor")
-                ?? settings.replicationFactor : topic.replicationFactor
+                ?? settings.replicationFactor ?? settings.fittingFactor(in: context.image)
+            : topic.replicationFactor
         let isForCoordinators = TopicName.isInternal(topic.name)
         let placer = ReplicaPlacer(image: context.image, usesLowDisks: isForCoordinators)
         return try placer.place(

@@ -67,6 +67,11 @@ extension Controller {
         guard let partition = topic[partition: index] else {
             throw Refusal(.unknownTopicOrPartition, nil)
         }
+        if proposal.isDamaged, !settings.imitatesKafka {
+            guard partition.replicas.contains(leader) else { throw Refusal(.invalidRequest, nil) }
+            try checkCurrent(proposal, partition, from: partition.leader)
+            return election.relieve(damaged: leader, index, of: topic, partition)
+        }
         // First whether it is current: only then is a refusal a proof that it was never granted.
         try checkCurrent(proposal, partition, from: leader)
         let members =

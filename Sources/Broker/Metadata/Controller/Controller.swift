@@ -23,8 +23,14 @@ package struct ControllerSettings: Sendable {
     package var quorumLevel: Int16 = 0
     /// `num.partitions`.
     package var partitions: Int32 = 1
-    /// `default.replication.factor`.
-    package var replicationFactor: Int16 = 1
+    /// `default.replication.factor`; nil if it is not set.
+    package var replicationFactor: Int16? = 1
+    /// How many brokers the settings announce, some of which may not have registered yet.
+    package var announcedBrokers = 0
+    /// The internal topics whose replication factor follows the number of brokers.
+    package var fittedTopics: Set<String> = []
+    /// Whether the node's settings leave the minimum ISR to the number of replicas.
+    package var hasDefaultMinInSync = false
     /// `min.insync.replicas`, where neither topic nor cluster says.
     package var minInSync = 1
     /// `delete.topic.enable`.

@@ -75,6 +75,22 @@ struct LeaderElection {
         }
     }
 
+    /// A replica's log is damaged. As the leader, it hands over. As a follower, it leaves the ISR
+    /// if enough others remain. The new leader epoch lets it copy the log again.
+    mutating func relieve(
+        damaged node: NodeID, _ index: Int32, of topic: TopicImage, _ partition: PartitionImage
+    ) -> PartitionImage {
+        var next = ISRChange(isr: partition.isr, replacesLeader: true)
+        if partition.leader != node {
+            var rest = partition
+            rest.isr.removeAll { $0 == node }
+            let minimum = configuredMinInSync(own: ownMinInSync(of: topic))
+            guard rest.hasEnoughInSync(minInSync: minimum) else { return partition }
+            next = ISRChange(isr: rest.isr, lost: node, endsTerm: true)
+        }
+        return change(index, of: topic, partition, to: next)
+    }
+
     /// Finds leaders for partitions that have none.
     ///
     /// - Parameter restoresPreferred: also gives partitions back to their first replicas.

@@ -19,6 +19,8 @@ struct ISRChange {
     var isRecovered = false
     /// A leader whose disk is full gives way to a replica that has space.
     var replacesFullLeader = false
+    /// The leader gives way to any other in-sync replica.
+    var replacesLeader = false
 }
 
 /// The rules by which a partition changes: who is in sync, who is eligible, who leads (KIP-966).
@@ -190,6 +192,12 @@ struct PartitionElection {
         if change.prefersFirst, let best, best == partition.replicas.first { return take(best) }
 
         let leader = partition.leader
+        if change.replacesLeader {
+            let others = partition.replicas.filter { $0 != leader && mayLead($0) }
+            if let other = others.first(where: { !full.contains($0) }) ?? others.first {
+                return take(other)
+            }
+        }
         let isReplaced = change.replacesFullLeader && full.contains(leader)
         if leader != .none, mayLead(leader), !isReplaced { return take(leader) }
         if let best { return take(best) }

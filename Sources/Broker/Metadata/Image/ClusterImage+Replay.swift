@@ -109,7 +109,8 @@ extension ClusterImage {
     private mutating func replay(
         _ record: TopicRecord, _ delta: inout ClusterDelta
     ) throws(MetadataError) {
-        let topic = TopicImage(id: TopicID(record.topicId), name: record.name)
+        var topic = TopicImage(id: TopicID(record.topicId), name: record.name)
+        topic.keepsReplicaCount = record.keepsReplicaCount
         guard topicIDs[record.name] == nil, topics[topic.id] == nil else {
             throw .inconsistent("topic \(record.name) is created twice")
         }

@@ -22,6 +22,7 @@ extension ClusterImage {
             var record = TopicRecord()
             record.name = topic.name
             record.topicId = id.uuid
+            record.keepsReplicaCount = topic.keepsReplicaCount
             try body(.topic(record))
             for (index, partition) in topic.partitions.enumerated() {
                 try body(.partition(partition.record(of: id, index: Int32(index))))

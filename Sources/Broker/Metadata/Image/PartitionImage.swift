@@ -112,6 +112,8 @@ package struct TopicImage: Hashable, Sendable {
     package let id: TopicID
     package let name: String
     package var partitions: [PartitionImage]
+    /// False if the topic got fewer than three replicas by default, or is from an earlier release.
+    package internal(set) var keepsReplicaCount = false
 
     init(id: TopicID, name: String) {
         (self.id, self.name, partitions) = (id, name, [])

@@ -45,6 +45,11 @@ extension SettingsLoader {
             }
         }
         var problems: [String] = []
+        if config.explicit[key] == nil {
+            problems.append(
+                "log.dirs is missing: set it to a directory that survives a reboot, and move any "
+                    + "data in \(paths.first?.path ?? "the temporary directory") there")
+        }
         for (key, path) in paths {
             do throws(ConfigError) {
                 if let warning = try PathSyntax.check(path, key: key) { warnings.append(warning) }

@@ -14,6 +14,7 @@ struct NodeParts {
     let metrics: NodeMetrics
     let sink: LogSink
     let ledger: QuotaLedger
+    let notices = RecordNotices()
     var onDecommissioned: (@Sendable () -> Void)?
     var remote: RemoteThreads?
     var version: String?
@@ -32,10 +33,10 @@ struct NodeParts {
         for listener in settings.listeners {
             let backlog = Int32(clamping: acceptBacklog)
             do throws(NetError) {
-                sockets.append(
-                    try ListeningSocket(
-                        name: listener.name, host: listener.host, port: listener.port,
-                        backlog: backlog))
+                let socket = try ListeningSocket(
+                    name: listener.name, host: listener.host, port: listener.port, backlog: backlog)
+                if listener.tls != nil, !listener.isController { socket.acceptOnlyWithData() }
+                sockets.append(socket)
             } catch {
                 throw CommandError(
                     "listener \(listener.name): \(error.description): "
@@ -189,6 +190,7 @@ struct NodeParts {
             index: index, count: count, settings: settings,
             clusterID: directory.identity.clusterID, directory: directory, quotas: ledger)
         identity.version = version
+        identity.notices = notices
         if let remote { identity.tiering = remote.status }
         identity.failingChecks = {
             health.checks().compactMap { check in check.problem.map { (check.name, $0) } }

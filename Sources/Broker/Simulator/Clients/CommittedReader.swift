@@ -3,7 +3,8 @@ internal import MillraceProtocol
 internal import MillraceRecords
 
 /// Reads as consumers do that take only what is committed (KIP-98): the ledger on and on, and
-/// compacted partitions from their start to their end.
+/// compacted partitions from their start to their end. Every second reader asks for uncommitted
+/// records of the ledger, and relies on the topic's `millrace.committed.only`.
 final class CommittedReader {
     /// A way through a compacted partition.
     private final class Scan {
@@ -81,6 +82,10 @@ final class CommittedReader {
         }
     }
 
+    private func isUnfiltered(_ partition: PartitionID) -> Bool {
+        !number.isMultiple(of: 2) && partition.topic == Ledger.topic
+    }
+
     private func fetch(
         _ partition: PartitionID, from offset: Int64,
         _ done: @escaping (FetchResponse?, [UInt8]) -> Void
@@ -90,7 +95,7 @@ final class CommittedReader {
             return done(nil, [])
         }
         var request = FetchRequest(of: partition, epoch: leader.epoch, from: offset, waitMs: 0)
-        request.isolationLevel = 1
+        request.isolationLevel = isUnfiltered(partition) ? 0 : 1
         links.ask(leader.node, request, .fetch, version: 12, as: FetchResponse.self) {
             [unowned self] answer, frame in
             guard let found = answer?.responses.first?.partitions.first, found.errorCode == 0 else {
@@ -122,7 +127,9 @@ final class CommittedReader {
                     aborted.remove(header.producerID)
                     return
                 }
-                guard !aborted.contains(header.producerID) else { return }
+                guard isUnfiltered(partition) || !aborted.contains(header.producerID) else {
+                    return
+                }
                 let payload = UnsafeRawBufferPointer(rebasing: batch[RecordBatchHeader.size...])
                 var records = RecordIterator(payload: payload, count: header.recordCount)
                 while let record = try records.next() {
@@ -135,8 +142,8 @@ final class CommittedReader {
                 }
             }
         } catch {
-            // A damaged disk: whoever reads waits for a better one.
-            world.record.detail("cannot read \(partition) from offset \(offset): \(error)")
+            world.violated(
+                "fetched records can be decoded", "\(partition) from offset \(offset): \(error)")
         }
         return next
     }

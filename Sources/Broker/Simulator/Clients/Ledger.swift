@@ -75,7 +75,7 @@ final class Ledger {
     // MARK: The run
 
     func begin() {
-        create(Self.topic, Self.partitionsCount, [])
+        create(Self.topic, Self.partitionsCount, [("millrace.committed.only", "true")])
         create(Self.words, Self.wordsCount, [("cleanup.policy", "compact")])
         readers = (0..<Self.readersCount).map { CommittedReader(world, self, number: $0) }
         turn()
@@ -89,7 +89,7 @@ final class Ledger {
             (config.name, config.value) = (name, value)
             return config
         }
-        if world.plan.tiers, name == Self.topic { topic.configs = SimulatedStore.topicSettings }
+        if world.plan.tiers, name == Self.topic { topic.configs += SimulatedStore.topicSettings }
         var request = CreateTopicsRequest()
         (request.topics, request.timeoutMs) = ([topic], 3000)
         let node = Int.random(in: world.nodes.indices, using: &world.random)

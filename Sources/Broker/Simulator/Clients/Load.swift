@@ -10,6 +10,8 @@ final class Load {
     /// Those that have been replaced end what they have begun.
     private var producers: [SimulatedProducer] = []
     private let readers: [SimulatedReader]
+    /// Readers that start at the beginning of a partition with a flipped bit.
+    private var rereaders: [(reader: SimulatedReader, partition: PartitionID)] = []
     private let committers: [SimulatedCommitter]
     private let group: SimulatedGroup
     private let voters: SimulatedOperator?
@@ -97,6 +99,7 @@ final class Load {
             let number = turns / interval % (2 * committers.count)
             if number < committers.count { committers[number].act() } else { group.act() }
         }
+        if turns % 10 == 3, world.plan.storageFaults == .flippedBits { reread(partitions) }
         if turns % 20 == 10 { voters?.act() }
         if turns % 10 == 5 { job?.act() }
         if isProducing, turns % 1000 == 0 { admin.createTopic(partitions: 2) }
@@ -124,9 +127,26 @@ final class Load {
         reader.read(partition)
     }
 
+    private func reread(_ partitions: [PartitionID]) {
+        for partition in partitions where world.flippedPartitions.contains("\(partition)") {
+            let reader = SimulatedReader(world, guide: guide, histories: histories)
+            rereaders.append((reader, partition))
+        }
+        world.flippedPartitions = []
+
+        for (reader, partition) in unfinishedRereaders { reader.read(partition) }
+    }
+
+    private var unfinishedRereaders: [(reader: SimulatedReader, partition: PartitionID)] {
+        rereaders.filter {
+            $0.reader.offset(in: $0.partition) < histories.acknowledgedEnd(of: $0.partition)
+        }
+    }
+
     /// Whether something is not acknowledged yet, or not read.
     var isBehind: Bool {
         producers.contains { !$0.waiting.isEmpty } || job?.isBehind(histories) == true
+            || !unfinishedRereaders.isEmpty
             || histories.partitions.contains { partition in
                 let end = histories.acknowledgedEnd(of: partition)
                 // A fetch of remote records returns only one small chunk.
@@ -153,6 +173,11 @@ final class Load {
                     "\(partition): \(reader.offset(in: partition)) of \(end): "
                         + world.replicas.description(of: "\(partition)"))
             }
+        }
+        if let (reader, partition) = unfinishedRereaders.first {
+            world.violated(
+                "a damaged record is read from an intact copy",
+                "\(partition) at \(reader.offset(in: partition))")
         }
         // In a short run there is no time for the last rebalance.
         if world.timeline.now - calm >= 3 * Int64(world.plan.patienceMs) * Plan.ms {

@@ -292,14 +292,7 @@ final class SimulatedOutput {
                 next = offset + 1
             }
         } catch {
-            guard world.hasDamagedDisk else {
-                return world.violated("a result can be read", "\(error)")
-            }
-            world.record.detail("cannot read \(partition) from offset \(next.rawValue): \(error)")
-            step(.spoiled(partition))
-            world.timeline.after(100 * Plan.ms) { [weak self, partition, next] in
-                self?.step(.sought(partition, .offset(next)))
-            }
+            world.violated("a result can be read", "\(partition) at \(next.rawValue): \(error)")
         }
     }
 }

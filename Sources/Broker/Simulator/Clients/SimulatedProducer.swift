@@ -134,7 +134,9 @@ final class SimulatedProducer {
             builder.append(timestamp: time, key: nil as [UInt8]?, value: mark.bytes)
         }
         var request = ProduceRequest()
-        (request.acks, request.timeoutMs) = (-1, 1000)
+        // Both values promise the same.
+        request.acks = number.isMultiple(of: 2) ? -1 : 1
+        request.timeoutMs = 1000
         var data = ProduceRequest.TopicData()
         data.name = partition.topic
         var item = ProduceRequest.TopicData.PartitionData()

@@ -49,7 +49,7 @@ final class SimulatedReader {
                 return guide.refresh()
             }
             guard found.errorCode == 0 else { return guide.refresh() }
-            if let answer { take(answer, frame, partition, of: leader.node) }
+            if let answer { take(answer, frame, partition) }
         }
     }
 
@@ -78,9 +78,7 @@ final class SimulatedReader {
         }
     }
 
-    private func take(
-        _ answer: FetchResponse, _ frame: [UInt8], _ partition: PartitionID, of node: Int
-    ) {
+    private func take(_ answer: FetchResponse, _ frame: [UInt8], _ partition: PartitionID) {
         do {
             try answer.withBatches(in: frame) { header, batch in
                 let payload = UnsafeRawBufferPointer(rebasing: batch[RecordBatchHeader.size...])
@@ -92,8 +90,6 @@ final class SimulatedReader {
                 }
             }
         } catch {
-            // Whoever reads finds it out, and waits for a better disk.
-            if world.nodes[node].isDamaged { return }
             world.violated(
                 "fetched records can be decoded",
                 "\(partition) from offset \(offset(in: partition)): \(error): "

@@ -2,6 +2,7 @@ internal import Broker
 internal import MillraceBase
 internal import MillraceRecords
 internal import Raft
+internal import Replication
 internal import Settings
 internal import Storage
 
@@ -67,6 +68,7 @@ final class SimulatedNode {
         }
         world.record.note("start \(id.rawValue)")
         startedAt = world.timeline.now
+        setFileTime()
         do {
             world.logs.forget(id)
             world.proofs.forget(id)
@@ -174,6 +176,9 @@ final class SimulatedNode {
         }
     }
 
+    /// Makes writes record the host's time, from which retention counts.
+    func setFileTime() { files.setClock(clock.moment(at: world.timeline.now).timestamp.rawValue) }
+
     /// Somebody sets the wall clock; the monotonic one goes on.
     func setClock(offsetMs: Int64) {
         world.record.note("clock \(id.rawValue)")
@@ -185,7 +190,7 @@ final class SimulatedNode {
 
     /// Whether what it has may be less than what it had.
     var isDoubtful: Bool { spoiledBy != nil && spoiledBy != .fillDisk }
-    /// Whether what it sends of its records may be damaged.
+    /// Whether its stored records may be damaged.
     var isDamaged: Bool { spoiledBy == .flipBits || world.timeline.now < damagedUntil }
 
     func spoilDisk(by fault: Fault) {
@@ -225,10 +230,15 @@ final class SimulatedNode {
         guard let log = logs.randomElement(using: &world.random),
             let bytes = try? files.contents("\(path)/\(log.name)", max: .max)
         else { return }
+        // The newest batches are served from memory, where a disk cannot damage them.
+        let replicas = (process?.shards ?? []).flatMap(\.shard.replicas.all)
+        let replica = replicas.first { $0.log.name == folder.name }
         var batches: [Range<Int>] = []
         bytes.withUnsafeBytes { bytes in
             var iterator = BatchIterator(bytes)
-            while let (header, _) = try? iterator.next() {
+            while let (header, _) = try? iterator.next(),
+                replica?.isRecent(header.lastOffset) != true
+            {
                 batches.append(iterator.position - header.byteCount..<iterator.position)
             }
         }
@@ -237,6 +247,7 @@ final class SimulatedNode {
         guard let batch = batches.randomElement(using: &world.random) else { return }
         let place = Int.random(in: batch.dropFirst(Self.unsummed), using: &world.random)
         files.flip(bit: 8 * place + Int(world.random.next() % 8), of: "\(path)/\(log.name)")
+        world.flippedPartitions.append(folder.name)
         world.record.note("flip a bit of \(folder.name) on \(id.rawValue) at \(place)")
     }
 

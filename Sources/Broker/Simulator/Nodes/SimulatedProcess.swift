@@ -94,6 +94,7 @@ final class SimulatedProcess {
     func enter(_ body: @escaping () -> Void) {
         if isDead { return }
         if pausedUntil > world.timeline.now { return deferred.append(body) }
+        node.setFileTime()
         body()
     }
 

@@ -125,6 +125,7 @@ final class CopyDisk {
 
 /// An open local copy.
 final class MemoryCopy: StateCopy {
+    var leaderEpoch: Int32 = -1
     private unowned let world: World
     private unowned let disk: CopyDisk
     private let directory: CopyDirectory

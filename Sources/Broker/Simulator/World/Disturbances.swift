@@ -74,7 +74,7 @@ final class Disturbances {
 
     private func length() -> Int64 { world.plan.faults.length(using: &world.random) }
 
-    private func inflict(_ fault: Fault, on node: SimulatedNode) {
+    func inflict(_ fault: Fault, on node: SimulatedNode) {
         let now = world.timeline.now
         switch fault {
         case .kill: kill(node, for: length())

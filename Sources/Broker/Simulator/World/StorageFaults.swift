@@ -12,6 +12,8 @@ package enum StorageFaults: String, CaseIterable, Sendable {
     case powerCuts = "power-cuts"
     /// The free space of one node, or of several, falls into the reserve for a while.
     case fullDisks = "full-disks"
+    /// Bits flip in the logs of one node at a time, and a reader starts again at their beginning.
+    case flippedBits = "flipped-bits"
 }
 
 extension Disturbances {
@@ -23,6 +25,8 @@ extension Disturbances {
             let node = world.random.pick(world.nodes)
             if faults == .powerCuts {
                 cutPower(of: world.nodes)
+            } else if faults == .flippedBits {
+                inflict(.flipBits, on: node)
             } else if faults == .fullDisks {
                 takeSpace(of: node)
             } else if world.plan.workload == .transactions, Bool.random(using: &world.random) {

@@ -31,6 +31,8 @@ final class World {
     let brokenRules: BrokenRules
     /// Whether controllers were restored from a backup, so that the metadata has two histories.
     var isRestored = false
+    /// The names of partitions with a flipped bit that no client has read again.
+    var flippedPartitions: [String] = []
     private let trace: ((String) -> Void)?
 
     init(seed: UInt64, nodes: Int?, breaking rules: BrokenRules, trace: ((String) -> Void)?) {
@@ -43,7 +45,7 @@ final class World {
     /// The host of all clients.
     var clients: Int { plan.nodes }
 
-    /// Whether a client may receive damaged batches.
+    /// Whether a fetch may fail because of a damaged batch.
     var hasDamagedDisk: Bool { nodes.contains(where: \.isDamaged) }
 
     /// The first rule that is broken ends the run.

@@ -15,6 +15,7 @@ package final class DiskReserve: Sendable {
     /// The size of the append that made the disk full; 0 while it is not full.
     private let rejectedBytes = Atomic<Int64>(0)
     private let low = Atomic<Bool>(false)
+    private let fifthFree = Atomic<Bool>(true)
     private let drillEndMs = Atomic<Int64>(0)
 
     /// The threshold during a drill, which is above the size of any disk.
@@ -30,6 +31,9 @@ package final class DiskReserve: Sendable {
     package var isLow: Bool { low.load(ordering: .relaxed) || isFull }
     /// Whether the broker rejects Produce requests.
     package var isFull: Bool { rejectedBytes.load(ordering: .relaxed) > 0 }
+
+    /// Whether retention may keep expired records for their readers.
+    package var hasRoomForUnread: Bool { fifthFree.load(ordering: .relaxed) }
 
     /// Sets `millrace.disk.min.free.bytes`, which takes effect with the next sample.
     package func configure(minFreeBytes: Int64) { setting.store(minFreeBytes, ordering: .relaxed) }
@@ -60,6 +64,7 @@ package final class DiskReserve: Sendable {
         let threshold = now < drillEndMs.load(ordering: .relaxed) ? Self.drillThreshold : configured
 
         minimum.store(threshold, ordering: .relaxed)
+        fifthFree.store(setting == 0 || space.usable >= space.total / 5, ordering: .relaxed)
         let margin = low.load(ordering: .relaxed) ? threshold / 10 : 0
         low.store(space.usable - margin < threshold, ordering: .relaxed)
         let rejected = rejectedBytes.load(ordering: .relaxed)

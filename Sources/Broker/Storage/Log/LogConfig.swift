@@ -18,6 +18,10 @@ package struct LogConfig: Hashable, Sendable {
     package var retentionMs: Int64 = 604_800_000
     /// `millrace.retention.from.write`
     package var retainsFromWrite = false
+    /// Whether `retention.ms` is unset, so that unread records stay longer.
+    package var waitsForReaders = false
+    /// `millrace.committed.only`
+    package var isCommittedOnly = false
     /// `file.delete.delay.ms`
     package var fileDeleteDelayMs: Int64 = 60_000
     /// `flush.messages`
@@ -69,7 +73,16 @@ package struct LogConfig: Hashable, Sendable {
     /// `confluent.value.schema.validation`
     package var validatesValueSchemas = false
 
+    /// How much longer than `retentionMs` a record stays if a reader needs it.
+    package static let unreadRetentionMs: Int64 = 30 * 86_400_000
+
     package init() {}
+
+    /// Whether the time limit deletes records of this age.
+    func isExpired(ageMs: Int64, isUnread: Bool) -> Bool {
+        retentionMs >= 0 && ageMs > retentionMs
+            && (!isUnread || ageMs - retentionMs > Self.unreadRetentionMs)
+    }
 
     package var validatesSchemas: Bool { validatesKeySchemas || validatesValueSchemas }
 

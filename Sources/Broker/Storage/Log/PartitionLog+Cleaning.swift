@@ -102,6 +102,9 @@ extension PartitionLog {
         folder.deferred == nil ? cleanedOffset : min(cleanedOffset, earlierCleanedOffset)
     }
 
+    /// Discards what the cleaning in progress has yet to deliver.
+    package func voidCleaning() { isCleaningVoid = true }
+
     /// All of the log counts as dirty again.
     package func forgetCleaning() { cleanedOffset = .zero }
 

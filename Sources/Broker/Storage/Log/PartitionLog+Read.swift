@@ -215,9 +215,10 @@ extension PartitionLog {
         }
     }
 
-    /// Makes a closed segment's indexes anew. The last segment's are left: appends go on in them.
+    /// Rebuilds a closed segment's indexes, unless its batches are what is damaged. Appends
+    /// continue in the last segment's indexes, so those are left.
     private func rebuildIndexes(of segment: Segment) throws(StorageError) {
-        guard segment !== active else { return }
+        guard segment !== active, try firstDamage(in: segment) == nil else { return }
         try folder.guarded { () throws(FileFault) in
             let found = try SegmentRecovery.run(segment, config: config) { _, _ in }
             segment.reset(size: max(found.validBytes, segment.written))

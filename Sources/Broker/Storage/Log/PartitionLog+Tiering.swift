@@ -63,43 +63,55 @@ extension PartitionLog {
     // MARK: Retention
 
     /// The log start offset that `retention.ms` and `retention.bytes` require for both tiers.
+    /// - Parameters:
+    ///   - unread: the first offset that a reader may still need.
+    ///   - uploadTimes: stand in for the times at which the remote segments were written.
     package func retainedStart(
-        with coverage: RemoteCoverage, committed: Offset, now: Moment
+        with coverage: RemoteCoverage, committed: Offset, now: Moment,
+        unread: Offset = Offset(.max), uploadTimes: [RemoteSegment: Timestamp] = [:],
+        report: (RetentionNotice) -> Void = { _ in }
     ) throws(StorageError) -> Offset {
         guard config.deletes else { return startOffset }
         let remote = coverage.spans(before: localStartOffset)
         var limit = RetentionLimit(
-            ms: config.retentionMs, bytes: config.retentionBytes, now: clock.trusted(now),
+            config, now: clock.trusted(now), unread: unread,
             total: remote.reduce(liveBytes) { $0 + $1.byteCount })
-        var start = startOffset
+        defer { if let notice = limit.notice(from: startOffset) { report(notice) } }
+
         for span in remote {
-            guard limit.drops(span.byteCount, span.segment.maxTimestamp) else { return start }
-            start = span.offsets.upperBound
+            let time =
+                config.retainsFromWrite
+                ? uploadTimes[span.segment] ?? now.timestamp : span.segment.maxTimestamp
+            guard limit.drops(span.byteCount, time, end: span.offsets.upperBound) else {
+                return limit.end ?? startOffset
+            }
         }
-        return try end(under: limit, upTo: committed) ?? start
+        return try end(under: &limit, upTo: committed) ?? startOffset
     }
 
     /// The log start offset that the local segments alone require; nil if they meet the limits.
     ///
     /// Remote records can have later timestamps than local ones, but they were written earlier. A
     /// segment therefore expires here only if its last write is old enough too.
-    package func retainedStartWithoutListing(committed: Offset, now: Moment) throws(StorageError)
-        -> Offset?
-    {
+    package func retainedStartWithoutListing(
+        committed: Offset, now: Moment, unread: Offset = Offset(.max),
+        report: (RetentionNotice) -> Void = { _ in }
+    ) throws(StorageError) -> Offset? {
         guard config.deletes else { return nil }
-        let limit = RetentionLimit(
-            ms: config.retentionMs, bytes: config.retentionBytes, now: clock.trusted(now),
-            total: liveBytes)
-        return try end(under: limit, upTo: committed, agesFromLastWrite: true)
+        var limit = RetentionLimit(
+            config, now: clock.trusted(now), unread: unread, total: liveBytes)
+        defer { if let notice = limit.notice(from: startOffset) { report(notice) } }
+        return try end(under: &limit, upTo: committed, agesFromLastWrite: true)
     }
 
     /// The local start offset that the local limits require, if the store has the earlier records.
     package func retainedLocalStart(committed: Offset, now: Moment) throws(StorageError) -> Offset {
         guard uploads else { return localStartOffset }
-        let limit = RetentionLimit(
-            ms: config.localRetentionMs, bytes: config.localRetentionBytes, now: clock.trusted(now),
-            total: liveBytes)
-        return try end(under: limit, upTo: min(committed, activeBaseOffset), latest: now.timestamp)
+        var local = config
+        local.retentionMs = config.localRetentionMs
+        local.retentionBytes = config.localRetentionBytes
+        var limit = RetentionLimit(local, now: clock.trusted(now), total: liveBytes)
+        return try end(under: &limit, upTo: min(committed, activeBaseOffset), latest: now.timestamp)
             ?? localStartOffset
     }
 
@@ -113,7 +125,7 @@ extension PartitionLog {
         return try lastWrite(of: segment) ?? largest
     }
 
-    private func lastWrite(of segment: Segment) throws(FileFault) -> Timestamp? {
+    func lastWrite(of segment: Segment) throws(FileFault) -> Timestamp? {
         guard segment.written > 0 || !segment.log.isDeferred else { return segment.createdAt }
         let path = segment.log.path
         return try folder.fileSystem(for: path).attributes(path).map { Timestamp($0.modifiedMs) }
@@ -121,14 +133,13 @@ extension PartitionLog {
 
     private var liveBytes: Int64 { closedBytes(from: startOffset) + active.size }
 
-    /// The end of the last local segment that a limit drops.
+    /// Applies a limit to the local segments, and returns the end of what it drops.
     private func end(
-        under limit: RetentionLimit, upTo bound: Offset, latest: Timestamp = Timestamp(.max),
-        agesFromLastWrite: Bool = false
+        under limit: inout RetentionLimit, upTo bound: Offset,
+        latest: Timestamp = Timestamp(.max), agesFromLastWrite: Bool = false
     ) throws(StorageError)
         -> Offset?
     {
-        var (limit, found) = (limit, Offset?.none)
         for index in segmentIndex(for: startOffset)..<segments.count {
             let segment = segments[index]
             let end = segment === active ? stagedEndOffset : segments[index + 1].baseOffset
@@ -137,12 +148,10 @@ extension PartitionLog {
                 guard agesFromLastWrite else { return time }
                 return max(time, try lastWrite(of: segment) ?? Timestamp(.max))
             }
-            guard end <= bound, end > segment.baseOffset,
-                limit.drops(segment.size, time)
+            guard end <= bound, end > segment.baseOffset, limit.drops(segment.size, time, end: end)
             else { break }
-            found = end
         }
-        return found
+        return limit.end
     }
 
     // MARK: The local start
@@ -222,16 +231,38 @@ extension PartitionLog {
 
 /// Applies a time limit and a size limit to segments, from the oldest on. A negative limit is off.
 private struct RetentionLimit {
-    private let oldest: Timestamp?
+    private let config: LogConfig
+    private let now: Timestamp
+    private let unread: Offset
     private var excess: Int64
+    /// The end of the dropped segments.
+    private(set) var end: Offset?
+    private var rule = RetentionNotice.Rule.time
+    private var newest = Timestamp.none
 
-    init(ms: Int64, bytes: Int64, now: Timestamp, total: @autoclosure () -> Int64) {
-        oldest = ms < 0 ? nil : Timestamp(now.rawValue &- ms)
-        excess = bytes < 0 ? -1 : total() - bytes
+    init(
+        _ config: LogConfig, now: Timestamp, unread: Offset = Offset(.max),
+        total: @autoclosure () -> Int64
+    ) {
+        self.config = config
+        self.now = now
+        self.unread = unread
+        excess = config.retentionBytes < 0 ? -1 : total() - config.retentionBytes
     }
 
-    mutating func drops(_ size: Int64, _ maxTimestamp: Timestamp) -> Bool {
+    mutating func drops(_ size: Int64, _ time: Timestamp, end: Offset) -> Bool {
         excess = max(excess, -1) - size
-        return excess >= 0 || oldest.map { maxTimestamp < $0 } ?? false
+        if !config.isExpired(ageMs: now.rawValue &- time.rawValue, isUnread: end > unread) {
+            guard excess >= 0 else { return false }
+            rule = .size
+        }
+        self.end = end
+        newest = max(newest, time)
+        return true
+    }
+
+    func notice(from start: Offset) -> RetentionNotice? {
+        guard let end, end > start else { return nil }
+        return .deleted(start..<end, rule, newest: newest, wasExpired: false)
     }
 }

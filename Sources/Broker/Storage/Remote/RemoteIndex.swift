@@ -94,7 +94,7 @@ package struct RemoteChunk: Sendable {
 
 extension LogSlice {
     /// Refers to bytes in memory. A fetch does not wait for more.
-    init(_ bytes: [UInt8], _ range: Range<Int>, at offset: Offset) {
+    package init(_ bytes: [UInt8], _ range: Range<Int>, at offset: Offset) {
         self.init(
             file: FileExcerpt(bytes), position: Int64(range.lowerBound), byteCount: range.count,
             baseOffset: offset, segmentBaseOffset: offset, endsSegment: true)

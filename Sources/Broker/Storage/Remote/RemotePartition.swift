@@ -5,6 +5,8 @@ internal import MillraceRecords
 package struct RemoteListing: Sendable {
     /// The segments that have both objects, in order of base offset.
     package var segments: [RemoteSegment] = []
+    /// When each of `segments` was uploaded.
+    package var uploadTimes: [RemoteSegment: Timestamp] = [:]
     /// The objects of interrupted uploads and deletions.
     package var leftovers: [(segment: RemoteSegment, object: StoredObject)] = []
     /// The log start offsets below which leaders have deleted segments, in order.
@@ -42,6 +44,7 @@ package struct RemotePartition {
                 listing.leftovers.append((segment, object))
             } else if object.name == "\(stem).meta" {
                 listing.segments.append(segment)
+                listing.uploadTimes[segment] = object.modified
             }
         }
         return listing

@@ -50,9 +50,10 @@ package struct BatchScanner: ~Copyable {
     }
 
     /// The next batch whole, its CRC checked. `withBytes` gives its bytes.
-    package mutating func nextBatch() throws(FileFault) -> Step {
+    /// - Parameter limit: only the header is read of a batch that ends after this position.
+    package mutating func nextBatch(upTo limit: Int64 = .max) throws(FileFault) -> Step {
         let step = try nextHeader()
-        guard case .batch(let header, let position) = step else { return step }
+        guard case .batch(let header, let position) = step, next <= limit else { return step }
         next = position
         try load(header.byteCount)
         guard memoryStart + Int64(memoryCount) >= position + Int64(header.byteCount) else {

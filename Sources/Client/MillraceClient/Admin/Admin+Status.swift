@@ -90,12 +90,18 @@ extension Admin {
         (try? await statusEntries(of: id, from: .any)) != nil
     }
 
+    /// Returns the topics that have fewer than three replicas, unless their creator chose that.
+    package func growingTopics(knownTo id: Int32) async throws(ClientError) -> [String] {
+        try await statusEntries(of: id, from: .node(NodeID(id)), key: NodeStatus.growingTopicsKey)
+            .compactMap(\.value)
+    }
+
     private func statusEntries(
-        of id: Int32, from target: RequestTarget
+        of id: Int32, from target: RequestTarget, key: String = NodeStatus.key
     ) async throws(ClientError) -> [DescribeConfigsResponse.Result.Config] {
         var resource = DescribeConfigsRequest.Resource()
         (resource.resourceType, resource.resourceName) = (4, "\(id)")
-        resource.configurationKeys = [NodeStatus.key]
+        resource.configurationKeys = [key]
         var request = DescribeConfigsRequest()
         request.resources = [resource]
         let response: DescribeConfigsResponse = try await ask(request, .describeConfigs, of: target)

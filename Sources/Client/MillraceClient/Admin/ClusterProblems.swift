@@ -15,6 +15,7 @@ package struct ClusterProblem: Hashable, Sendable {
         case belowMinimum = "partitions_below_minimum"
         case underReplicated = "partitions_under_replicated"
         case storageOffline = "storage_offline"
+        case recordsDamaged = "records_damaged"
         case diskFull = "disk_full"
         case certificateExpired = "certificate_expired"
         case hangingTransactions = "hanging_transactions"

@@ -17,7 +17,7 @@ package struct ConsumerCore {
         case assigned(
             [NamedPartition: StartPosition], topicIDs: [String: Uuid] = [:],
             epochs: [NamedPartition: LeaderEpoch] = [:])
-        case sought(NamedPartition, StartPosition)
+        case sought(NamedPartition, StartPosition, epoch: LeaderEpoch = .none)
         /// What was fetched of it cannot be read: it is stopped.
         case spoiled(NamedPartition)
         /// No new fetches are sent for these partitions; all others are resumed.
@@ -104,9 +104,9 @@ package struct ConsumerCore {
         case .assigned(let starts, let ids, let epochs):
             topicIDs = ids
             assign(starts, epochs)
-        case .sought(let partition, let start):
+        case .sought(let partition, let start, let epoch):
             guard partitions[partition] != nil else { return }
-            partitions[partition] = begin(at: start)
+            partitions[partition] = begin(at: start, epoch: epoch)
             metadata.wantAgain(partition.topic)
         case .spoiled(let partition):
             guard partitions[partition] != nil else { return }

@@ -112,6 +112,11 @@ package struct ProducerCore {
             && !(isIDDenied && isIdle)
     }
 
+    /// The epoch of the leader that it sends to; `none` if it is unknown.
+    package func leaderEpoch(of partition: NamedPartition) -> LeaderEpoch {
+        metadata.leaderEpoch(of: partition)
+    }
+
     package mutating func step(_ event: Event, at now: Instant, into effects: inout [Effect]) {
         switch event {
         case .appended(let records, let tickets, let timestamp):

@@ -14,8 +14,14 @@ package struct PartitionReader: Sendable {
     package struct Extent: Sendable {
         var offset: Int64
         var bytes: Int
+        /// The leader epoch of the record before `offset`; −1 if it is unknown.
+        var lastEpoch: Int32
 
-        package init(offset: Int64, bytes: Int) { (self.offset, self.bytes) = (offset, bytes) }
+        package init(offset: Int64, bytes: Int, lastEpoch: Int32 = -1) {
+            self.offset = offset
+            self.bytes = bytes
+            self.lastEpoch = lastEpoch
+        }
     }
 
     /// The outcome of a fetch for one partition.
@@ -100,6 +106,46 @@ package struct PartitionReader: Sendable {
         }
     }
 
+    /// Whether each log still has the records that a reader has read before an offset (KIP-320).
+    /// - Parameter positions: Each offset, with the leader epoch of the record before it.
+    package func continues(
+        _ positions: [NamedPartition: (offset: Int64, epoch: Int32)]
+    ) async -> Results<Bool> {
+        await withCheckedContinuation { continuation in
+            askLeaders(of: Array(positions.keys), .fetch) {
+                continuation.resume(returning: $0)
+            } request: { own in
+                let extents = own.compactMap { name in
+                    positions[name].map {
+                        (name, Extent(offset: $0.offset, bytes: 1, lastEpoch: $0.epoch))
+                    }
+                }
+                var request = Self.request(extents, .readCommitted)
+                request.maxWaitMs = 0
+                return request
+            } read: { (response: DetachedFetchResponse) throws(ClientError) in
+                try Admin.check(response.body.errorCode, nil)
+                return Self.continuations(in: response.body)
+            }
+        }
+    }
+
+    private static func continuations(in response: FetchResponse) -> Results<Bool> {
+        var results: Results<Bool> = [:]
+        for topic in response.responses {
+            for part in topic.partitions {
+                let code = ErrorCode(rawValue: part.errorCode)
+                results[NamedPartition(topic.topic, part.partitionIndex)] =
+                    switch code {
+                    case .none: .success(part.divergingEpoch.endOffset < 0)
+                    case .offsetOutOfRange: .success(false)
+                    default: .failure(.refused(code, ""))
+                    }
+            }
+        }
+        return results
+    }
+
     private static func request(
         _ extents: [(NamedPartition, Extent)], _ isolation: IsolationLevel
     ) -> FetchRequest {
@@ -114,6 +160,7 @@ package struct PartitionReader: Sendable {
                 var partition = FetchRequest.Topic.Partition()
                 (partition.partition, partition.fetchOffset) = (index, extent.offset)
                 partition.partitionMaxBytes = Int32(clamping: extent.bytes)
+                partition.lastFetchedEpoch = extent.lastEpoch
                 return partition
             }
             return topic

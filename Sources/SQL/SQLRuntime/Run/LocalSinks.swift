@@ -82,9 +82,8 @@ package final class LocalSinks {
                 guard try await admin.readableTopics([topic]).isEmpty else { break }
                 try await Task.sleep(for: .milliseconds(50))
             }
-            let configs = (try? await admin.describeConfigs(of: .topic(topic))) ?? []
-            let values = configs.compactMap { config in config.value.map { (config.name, $0) } }
-            limits[topic] = TopicLimits(configs: Dictionary(values) { $1 })
+            let configs = try? await OutputTopics.settings(of: topic, admin: admin)
+            limits[topic] = TopicLimits(configs: configs ?? [:])
         }
         return limits
     }

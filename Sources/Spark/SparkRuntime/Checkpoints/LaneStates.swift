@@ -1,6 +1,7 @@
 internal import Glibc
 internal import MillraceClient
 internal import MillraceClientCore
+internal import MillraceProtocol
 internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams
@@ -97,8 +98,33 @@ final class LaneStates {
     func storeCopies(of query: QueryLanes, offsets: [Int32: Int64]) throws {
         guard !query.driven.lanesWithCopies.isEmpty else { return }
         let (provider, location) = (provider, try location())
+        let epochs = offsets.isEmpty ? [:] : try leaderEpochs()
         try query.describingFailures {
-            try query.driven.storeCopies(offsets: offsets) { try provider.open(location.of($0)) }
+            try query.driven.storeCopies(offsets: offsets, epochs: epochs) {
+                try provider.open(location.of($0))
+            }
+        }
+    }
+
+    /// The current leader epoch of each lane's changelog.
+    private func leaderEpochs() throws -> [Int32: Int32] {
+        try client.describe([home.topic])
+        let partitions = client.metadata[home.topic]?.partitions ?? []
+        return Dictionary(partitions.map { ($0.partitionIndex, $0.leaderEpoch) }) { $1 }
+    }
+
+    /// Whether the changelog still has all that a copy has. An unclean election can replace it.
+    private func changelogContinues(_ copy: any StateCopy, of lane: Int32) throws -> Bool {
+        guard copy.leaderEpoch >= 0 else { return true }
+        let partition = NamedPartition(home.topic, lane)
+        let position = (offset: copy.offset, epoch: copy.leaderEpoch)
+
+        return try client.retrying {
+            try client.describe([home.topic])
+            let reader = try client.reader()
+            return try wait(unless: client.watchingResponse()) {
+                try await reader.continues([partition: position])[partition]?.get() == true
+            }
         }
     }
 
@@ -117,7 +143,9 @@ final class LaneStates {
         let ends = restore.ends(of: own)
         for (lane, offset) in provider.offsets(in: location) where offset > 0 && ends[lane] != nil {
             let copy = try provider.open(location.of(lane))
-            if !restore.accepts(copy, of: lane) { try copy.clear() }
+            if try !restore.accepts(copy, of: lane) || !changelogContinues(copy, of: lane) {
+                try copy.clear()
+            }
             if copy.offset > 0 { copies[lane] = copy }
         }
         provider.removeObsoleteCopies(in: location)

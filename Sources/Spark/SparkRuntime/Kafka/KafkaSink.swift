@@ -3,6 +3,7 @@ internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceRecords
+internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLEngine
@@ -82,7 +83,7 @@ final class KafkaSink {
     private var lastPartitions: [String: Int32] = [:]
     /// Whether the checkpoint's transaction writes the records. Otherwise they are flushed before
     /// it commits, and a restart can write them again.
-    private(set) var isTransactional = false
+    var isTransactional = false
     let options: [String: String]
     let client: TopicClient
     private let columns: KafkaSinkColumns
@@ -290,6 +291,7 @@ final class KafkaSink {
         if try client.createMissing(NewTopic(topic)) {
             client.cluster.warn("created topic \(topic)")
         }
+        if isTransactional { try client.showOnlyCommitted(topic) }
         existingTopics.insert(topic)
     }
 
@@ -319,6 +321,17 @@ final class KafkaSink {
 }
 
 extension TopicClient {
+    /// As `OutputTopics.showOnlyCommitted`.
+    fileprivate func showOnlyCommitted(_ topic: String) throws {
+        try retrying {
+            try call { admin in
+                let configs = try? await OutputTopics.settings(of: topic, admin: admin)
+                _ = try await OutputTopics.showOnlyCommitted(
+                    topic, admin: admin, configs: configs ?? [:])
+            }
+        }
+    }
+
     /// Creates a topic unless it exists, and waits until the metadata has it.
     /// - Returns: whether it was created.
     @discardableResult

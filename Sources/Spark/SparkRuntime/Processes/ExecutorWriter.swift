@@ -9,7 +9,7 @@ internal import SparkWire
 /// lanes, and its partitions of the Kafka sink.
 final class ExecutorWriter {
     let sink: KafkaSink?
-    private let isSinkTransactional: Bool
+    private var isSinkTransactional: Bool { sink?.isTransactional == true }
     private let states: LaneStates?
     /// It lives for one attempt, so no record of a failed write can reach a later transaction.
     private var borrower: Producer?
@@ -25,7 +25,6 @@ final class ExecutorWriter {
         self.states = states
         guard case .kafka(let options, let isTransactional, let bytes) = task.sink else {
             sink = nil
-            isSinkTransactional = false
             return
         }
         let client = try TopicClient(
@@ -33,7 +32,7 @@ final class ExecutorWriter {
             isCancelled: context.isCancelled)
         sink = try KafkaSink(fields, options: options, in: context.environment, client: client)
         sink?.producerOptions.batchBytes = bytes
-        isSinkTransactional = isTransactional
+        sink?.isTransactional = isTransactional
     }
 
     deinit { if let borrower { Task.detached { await borrower.close() } } }

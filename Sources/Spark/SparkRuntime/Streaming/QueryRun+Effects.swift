@@ -64,6 +64,7 @@ extension QueryRun {
         case .publish:
             try output.external?.didCommit(batchID: try running(work).work.planned.batchID)
             try withCommitGrace { try sources.commitGroups(log) }
+            reportPositions()
         case .announceCommit: loaded?.announceCommit()
         case .storeCopies: try loaded?.storeCopies(offsets: work?.copyOffsets ?? [:])
         }
@@ -75,6 +76,10 @@ extension QueryRun {
             throw SparkError(.runtime, "internal error: a trigger runs without its lanes")
         }
         return (work, query)
+    }
+
+    func reportPositions() {
+        if let location { sources.reportPositions(log, of: location.topics.job) }
     }
 
     private func publishLoads() {

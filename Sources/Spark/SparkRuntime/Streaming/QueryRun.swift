@@ -171,6 +171,7 @@ final class QueryRun {
     func runToEnd() -> SparkError? {
         defer { closeCheckpoint() }
         defer { closeConnectors() }
+        defer { sources.finishReports() }
         var failure: SparkError?
         do { try runTriggers() } catch { failure = SparkError(running: error) }
         if let failure = embeddedLog?.failure { return failure }
@@ -186,6 +187,7 @@ final class QueryRun {
     private func runTriggers() throws {
         guard !settings.returnsToSpark else { return }
 
+        reportPositions()
         try sources.refresh(log)
         warnAboutMissingTopics()
         try sources.warnAboutOpenTransactions()

@@ -25,6 +25,8 @@ final class StreamSources {
     private var limits: [ReadLimit]
     /// What each source has last committed to its consumer group.
     private var groupOffsets: [Int: Offsets] = [:]
+    /// By the address of a source's cluster.
+    private var positionGroups: [String: PositionGroup] = [:]
 
     init(
         _ sources: [KafkaSource], others: [StreamTable], trigger: StreamingQuery.Trigger,
@@ -159,6 +161,25 @@ final class StreamSources {
             if offsets != groupOffsets[index] { try source.client.commit(offsets, to: group) }
             groupOffsets[index] = offsets
         }
+    }
+
+    /// Tells the clusters of the sources where a query with a checkpoint would continue.
+    /// - Parameter job: `NAME.QUERY`, which names the group.
+    func reportPositions(_ log: TriggerLog, of job: String) {
+        let sources = zip(all, log.sources).filter { $0.0.options.group == nil }
+        for (address, own) in Dictionary(grouping: sources, by: \.0.client.cluster.address) {
+            if positionGroups[address] == nil,
+                let admin = try? own[0].0.client.cluster.connect().admin
+            {
+                positionGroups[address] = PositionGroup(job, admin: admin)
+            }
+            positionGroups[address]?.update(
+                own.reduce(into: Offsets()) { $0.merge($1.1.offsets, uniquingKeysWith: min) })
+        }
+    }
+
+    func finishReports() {
+        for group in positionGroups.values { group.finish() }
     }
 
     /// As in `StreamSource.isDrained`. Every source is asked, so that their waits overlap.

@@ -154,9 +154,11 @@ package final class DrivenLanes {
     /// - Parameters:
     ///   - offsets: For each of `lanesWithCopies`, a changelog offset that follows its last change.
     ///     Nil keeps the copy's offset.
+    ///   - epochs: The leader epoch of each lane's changelog.
     ///   - open: Opens the copy of a lane that has none. Its contents are discarded.
     package func storeCopies(
-        offsets: [Int32: Int64], open: (_ lane: Int32) throws -> any StateCopy
+        offsets: [Int32: Int64], epochs: [Int32: Int32] = [:],
+        open: (_ lane: Int32) throws -> any StateCopy
     ) throws {
         let used = Set(lanesWithCopies)
         guard !used.isEmpty else { return }
@@ -169,6 +171,7 @@ package final class DrivenLanes {
             do {
                 let copy = try lane.copy ?? open(number)
                 if lane.copy == nil { try copy.clear() }
+                copy.leaderEpoch = epochs[number] ?? -1
                 try lane.store(in: copy, offset: offsets[number] ?? copy.offset)
             } catch { throw LaneFailure(storage: error) }
         }

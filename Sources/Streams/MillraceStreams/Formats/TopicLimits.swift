@@ -12,6 +12,8 @@ package struct TopicLimits: Hashable, Sendable {
     package var retentionMs: Int64?
 
     package static let retentionFromWriteKey = "millrace.retention.from.write"
+    package static let committedOnlyKey = "millrace.committed.only"
+    private static let defaultRetentionMs: Int64 = 604_800_000
 
     /// No limits.
     package init() {}
@@ -29,6 +31,11 @@ package struct TopicLimits: Hashable, Sendable {
         aheadMs = min(number("message.timestamp.after.max.ms") ?? .max, difference)
         behindMs = min(number("message.timestamp.before.max.ms") ?? .max, difference)
         guard configs[Self.retentionFromWriteKey] != "true" else { return }
+        // A broker that knows this key counts the default retention from the write.
+        if configs[Self.committedOnlyKey] != nil, number("retention.ms") == Self.defaultRetentionMs
+        {
+            return
+        }
         if policies.contains("delete"), let retention = number("retention.ms"), retention >= 0 {
             retentionMs = retention
         }

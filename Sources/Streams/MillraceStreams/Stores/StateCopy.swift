@@ -3,6 +3,9 @@
 package protocol StateCopy: AnyObject {
     /// The changelog offset from which the copy must be replayed; 0 if it is empty.
     var offset: Int64 { get }
+    /// The leader epoch of the changelog just before `offset`; −1 if it is unknown. It shows
+    /// whether an unclean election has replaced records that the copy has. Set it before a write.
+    var leaderEpoch: Int32 { get set }
     /// The memory that the lane may use for decoded and uncommitted entries.
     var cacheBytes: Int { get }
     /// An estimate of the size of its files.

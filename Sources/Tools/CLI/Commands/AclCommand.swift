@@ -210,6 +210,7 @@ enum AclCommand {
         let name = submitter.description
         return Grants.manager(submitter, ofJob: job) + [
             Acl(.allow, name, .create, on: .topic("\(job)."), pattern: .prefixed),
+            Acl(.allow, name, .delete, on: .group("\(job)."), pattern: .prefixed),
             Acl(.allow, name, .write, on: .transactionalID("\(job)."), pattern: .prefixed),
         ]
     }

@@ -11,8 +11,9 @@ enum ClusterGrowCommand {
         details: """
             Run this command after starting new nodes. It makes static voters dynamic, which cannot
             be undone, and adds each caught-up controller as a voter. It raises the default
-            replication factors and the internal topics to as many as three replicas. With three
-            brokers, it then raises the minimum ISR to 2. Other topics keep their replicas.
+            replication factors, the internal topics and the topics that got their replicas by
+            default to as many as three replicas. With three brokers, it then raises the minimum ISR
+            to 2. A topic that was created with a replication factor keeps it.
 
             \(MoveFlow.help)
             """, flags: MoveFlow.flags, isClient: true, run: run)

@@ -57,7 +57,8 @@ enum ConsumeCommand {
                 "commit-start",
                 "With --group, also commit the start of partitions from which nothing was read"),
             ShareConsumeRun.groupFlag, ShareConsumeRun.ackFlag,
-            Flag("committed", "Read only committed records (read_committed)"),
+            Flag("committed", "Read only committed records (read_committed, the default)"),
+            Flag("uncommitted", "Also read open and aborted transactions (read_uncommitted)"),
             Flag("exit", short: "e", "Exit at the end offsets that the topics had at startup"),
             Flag("count", short: "c", .integer(1...Int.max), "Exit after N records"),
             Flag("idle-exit", .duration, "Exit when no record has arrived for this long"),
@@ -72,6 +73,9 @@ enum ConsumeCommand {
             invocation.text("format") ?? "%v\\n", null: invocation.text("null-text"))
         let offset = invocation.text("offset") ?? defaultOffset(invocation)
         let range = try perform { () throws(OperationError) in try OffsetRange(offset) }
+        if invocation.has("committed"), invocation.has("uncommitted") {
+            throw .usage("--committed cannot be used with --uncommitted; omit one")
+        }
         if invocation.has("group"), !invocation.all("partition").isEmpty {
             throw .usage("--partition cannot be used with --group, which assigns the partitions")
         }
@@ -192,7 +196,7 @@ struct ConsumeRun {
 
     private var topics: [String] { invocation.arguments }
     private var isolation: IsolationLevel {
-        invocation.has("committed") ? .readCommitted : .readUncommitted
+        invocation.has("uncommitted") ? .readUncommitted : .readCommitted
     }
 
     private func partitions() throws(CLIError) -> [NamedPartition] {

@@ -344,6 +344,10 @@ enum JobStateCommands {
                 } catch .refused(.unknownTopicOrPartition, _) {}
             }
         }
+        // Retention waits for the positions in these groups. If they stay, they expire later.
+        for group in Set([job] + topics.compactMap { QueryTopics(owning: $0)?.job }) {
+            try? blocking { () async throws(ClientError) in try await admin.deleteGroup(group) }
+        }
         let pool = try JobPoolCommand.pool(invocation)
         // The entry also expires by itself.
         try? blocking { () async throws(ClientError) in try await pool.forgetCancelled(job) }

@@ -34,8 +34,8 @@ struct ShareConsumeRun {
             ("idle-exit", "use --exit"),
             ("offset", "run millrace group reset-offsets NAME --share --topic TOPIC --to POSITION"),
             (
-                "committed",
-                "run millrace config set group NAME share.isolation.level=read_committed"
+                "uncommitted",
+                "run millrace config set group NAME share.isolation.level=read_uncommitted"
             ),
         ]
         for (flag, remedy) in remedies where invocation.has(flag) {

@@ -25,10 +25,12 @@ enum SimulateCommand {
             Flag("tiered", "Use tiered topics and a faulty remote store"),
             Flag("reassignments", "Include partition reassignments, and self-repair on even seeds"),
             Flag(
-                "storage-faults", .choice(["lost-writes", "power-cuts", "full-disks"]),
+                "storage-faults",
+                .choice(["lost-writes", "power-cuts", "full-disks", "flipped-bits"]),
                 "Add storage faults: lost-writes (syncs are off, and volumes lose writes), "
-                    + "power-cuts (all hosts lose power often) or "
-                    + "full-disks (nodes run out of space for a while)"),
+                    + "power-cuts (all hosts lose power often), "
+                    + "full-disks (nodes run out of space for a while) or "
+                    + "flipped-bits (stored batches are damaged)"),
             Flag(
                 "controller-restore",
                 "Restore the controllers from a backup while brokers keep their newer metadata"),

@@ -118,9 +118,15 @@ extension ClusterOperations {
         plan.factors = raised.filter { $0.0.hasSuffix(".factor") }
         plan.minimums = raised.filter { !$0.0.hasSuffix(".factor") }
         let topics = Set(layout.partitions.map(\.name.topic))
+        var growing = topics.filter(Self.isInternal)
+        for id in plan.brokers {
+            let names = try await retrying("topics") { () async throws(ClientError) in
+                try await admin.growingTopics(knownTo: id)
+            }
+            growing.formUnion(topics.intersection(names))
+        }
         plan.moves = try layout.planReplicationFactor(
-            target("offsets.topic.replication.factor"),
-            topics: topics.filter(Self.isRaisedByGrowth).sorted(), onlyRaising: true)
+            target("offsets.topic.replication.factor"), topics: growing.sorted(), onlyRaising: true)
         let minimum = target("transaction.state.log.min.isr")
         if topics.contains(Self.transactionTopic),
             try await numbers(of: .topic(Self.transactionTopic))[Self.minimumKey] ?? 1 < minimum
@@ -128,15 +134,13 @@ extension ClusterOperations {
             plan.transactionMinimum = "\(minimum)"
         }
         let single = layout.partitions.filter { $0.replicas.count < min(2, plan.brokers.count) }
-        plan.unreplicatedTopics = Set(single.map(\.name.topic))
-            .filter { !Self.isRaisedByGrowth($0) }.sorted()
+        plan.unreplicatedTopics = Set(single.map(\.name.topic)).subtracting(growing).sorted()
         let pairs = layout.partitions.filter { $0.replicas.count == 2 && plan.brokers.count > 2 }
-        plan.twoReplicaTopics = Set(pairs.map(\.name.topic))
-            .filter { !Self.isRaisedByGrowth($0) }.sorted()
+        plan.twoReplicaTopics = Set(pairs.map(\.name.topic)).subtracting(growing).sorted()
         return plan
     }
 
-    private static func isRaisedByGrowth(_ topic: String) -> Bool {
+    private static func isInternal(_ topic: String) -> Bool {
         topic == "__consumer_offsets" || topic == transactionTopic || topic.hasPrefix("__millrace_")
             || topic == "__share_group_state"
     }

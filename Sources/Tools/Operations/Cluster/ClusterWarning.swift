@@ -12,6 +12,7 @@ package struct ClusterWarning: Sendable {
         case unreplicatedTopics = "topics_unreplicated"
         case certificateExpiring = "certificate_expiring"
         case recordsLost = "records_may_be_lost"
+        case readerBehind = "reader_behind"
         case diskLow = "disk_low"
         case tombstonesKept = "tombstones_kept"
         case strayDirectories = "stray_directories"

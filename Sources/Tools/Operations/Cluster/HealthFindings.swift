@@ -44,6 +44,7 @@ package struct HealthFindings: Sendable {
             checkDisks(of: broker, in: state)
             checkOwnHealth(of: broker, in: state)
             checkStatus(of: broker, now: now)
+            checkRecords(of: broker)
         }
         let down = state.down
         let unchecked = brokers.filter {
@@ -143,6 +144,21 @@ package struct HealthFindings: Sendable {
                 + "last 24 hours: \(partitions.joined(separator: ", "))\(more)",
             "produce the missing records again. If flush.messages or log.flush.interval.messages "
                 + "is above 1, remove it, so that records survive a power cut")
+    }
+
+    private mutating func checkRecords(of broker: Broker) {
+        for text in broker.status?.heldRecords ?? [] {
+            warn(
+                .readerBehind, text,
+                "start the reader, or raise retention.ms of the topic; if the reader is no longer "
+                    + "used, run millrace group delete", nodes: [broker.id])
+        }
+        for text in broker.status?.damagedRecords ?? [] {
+            fail(
+                .recordsDamaged, "node \(broker.id) has damaged records in \(text)",
+                "start all replicas, so that the node repairs itself; if no replica is intact, see "
+                    + "\"A damaged record\" in docs/cluster/recovery.md", node: broker.id)
+        }
     }
 
     /// Reports the node's failing checks, except those that another finding describes.

@@ -120,8 +120,7 @@ private struct PythonSnippet {
     static func kafkaPython(_ settings: SnippetSettings) -> String {
         var snippet = Self("kafka-python: KafkaProducer(**config) or KafkaConsumer(**config)")
         snippet.notes.append(
-            "To survive failed nodes, use kafka-python==3.0.13 with the recipe in "
-                + "docs/reference/compatibility.md.")
+            "Use kafka-python==3.0.13. Give a consumer without a group metadata_max_age_ms=5000.")
 
         let servers = settings.servers.map(SourceLiteral.python).joined(separator: ", ")
         snippet.set("bootstrap_servers", expression: "[\(servers)]")

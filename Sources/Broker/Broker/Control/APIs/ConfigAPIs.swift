@@ -30,7 +30,7 @@ enum ConfigAPIs {
         rule: ControllerRule<IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse>
             .custom { request, access in
                 Screening(request, \.resources, \.responses) {
-                    denial(of: $0, access).map(result(for: $0))
+                    isMarkOfWriter($0, access) ? nil : denial(of: $0, access).map(result(for: $0))
                 }
             },
         prepare: { request, preparation in
@@ -42,6 +42,20 @@ enum ConfigAPIs {
         decision: { request, _, _ in .incrementalAlterConfigs(request) },
         errorCode: { $0.responses.firstError(\.errorCode) },
         changes: { $0.validateOnly ? [] : $1.responses.map(change) })
+
+    /// Write on a topic suffices to turn on `millrace.committed.only` where it is not set.
+    private static func isMarkOfWriter(
+        _ item: IncrementalAlterConfigsRequest.Resource, _ access: ControllerAccess
+    ) -> Bool {
+        let key = Controller.committedOnly
+        guard ConfigResourceType(rawValue: item.resourceType) == .topic, item.configs.count == 1,
+            let change = item.configs.first, change.name == key, change.value == "true",
+            change.configOperation == 0
+        else { return false }
+
+        let stored = access.image.configs(of: ConfigResource(.topic, item.resourceName))[key]
+        return stored ?? "true" == "true" && access.allows(.write, on: .topic(item.resourceName))
+    }
 
     /// Needs AlterConfigs on the topic or group, or on the cluster for all other resources.
     private static func denial(

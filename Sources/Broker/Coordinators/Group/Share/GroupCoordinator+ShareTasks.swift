@@ -20,10 +20,13 @@ extension GroupCoordinator {
     /// Starts the initializations and deletions that the group has recorded.
     mutating func resumeShareTask(of id: String, _ effects: inout [GroupEffect]) {
         guard shareTasks[id] == nil, let group = shareGroups[id] else { return }
+        let grown = group.progress.initializing.isEmpty ? [] : group.topicsWithNewPartitions
         let calls =
             deletions(of: group)
             + group.progress.initializing.sorted().map {
-                ShareStateCall(.initialize, ShareKey(id, $0), ShareState(stateEpoch: group.epoch))
+                let state = ShareState(
+                    stateEpoch: group.epoch, startOffset: grown.contains($0.topic) ? 0 : -1)
+                return ShareStateCall(.initialize, ShareKey(id, $0), state)
             }
         if !calls.isEmpty { start(ShareTask(calls: calls), of: id, &effects) }
     }

@@ -49,6 +49,10 @@ struct ShareGroup {
     var progress = StateProgress()
     /// The `GroupEnvironment.version` of the last `review`. Not stored.
     private var reviewedVersion: Int64?
+    /// The id that each subscribed topic had at the last `review`, if it existed. Not stored.
+    private var reviewedTopics: [String: TopicID?] = [:]
+    /// The topics that were created during the subscription, until their state exists. Not stored.
+    private var createdTopics: Set<TopicID> = []
 
     init(id: String) { self.id = id }
 
@@ -101,6 +105,7 @@ struct ShareGroup {
     mutating func review(_ environment: any GroupEnvironment, startsEpoch: Bool = false) {
         reviewedVersion = environment.version
         progress.forget(progress.topics.filter { environment.name(of: $0) == nil })
+        noteCreatedTopics(environment)
         var assignable: [AssignableTopic] = []
         for (topic, count) in subscribedTopics.compactMap(environment.topic(named:))
         where !progress.deleting.contains(topic) {
@@ -114,6 +119,24 @@ struct ShareGroup {
         guard startsEpoch || hash != metadataHash else { return }
         metadataHash = hash
         if epoch < .max { epoch += 1 }
+    }
+
+    private mutating func noteCreatedTopics(_ environment: any GroupEnvironment) {
+        let former = reviewedTopics
+        reviewedTopics = [:]
+        for name in subscribedTopics {
+            let id = environment.topic(named: name)?.id
+            reviewedTopics[name] = .some(id)
+            if let id, let known = former[name], known != id { createdTopics.insert(id) }
+        }
+        guard !createdTopics.isEmpty else { return }
+        createdTopics.subtract(progress.initialized.map(\.topic))
+    }
+
+    /// The topics whose partitions without state are newer than the group, and are read from
+    /// their start.
+    var topicsWithNewPartitions: Set<TopicID> {
+        createdTopics.union(progress.initialized.map(\.topic))
     }
 
     /// Gives a member its target assignment. One without partitions does not wait for the
