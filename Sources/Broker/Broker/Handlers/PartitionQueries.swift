@@ -32,6 +32,10 @@ package struct OffsetQuestion: Sendable {
     package var currentLeaderEpoch: Int32
     /// How long the client waits, if its request says so.
     package var timeout: Duration?
+
+    func reader(of partition: Partition) -> LogReader {
+        isCommittedOnly || partition.log.config.isCommittedOnly ? .committedOnly : .consumer
+    }
 }
 
 /// Where a replica's log ends, led or followed; with the place of the answer in a response.
@@ -196,8 +200,7 @@ final class PartitionQueries {
         case .success(let partition):
             do throws(StorageError) {
                 let (timestamp, offset, epoch) = try Self.offset(
-                    question.timestamp, partition,
-                    for: question.isCommittedOnly ? .committedOnly : .consumer)
+                    question.timestamp, partition, for: question.reader(of: partition))
                 // What the last leader told may lie beyond what is known yet (KIP-207).
                 let isAtEnd = question.timestamp == -1 || question.timestamp >= 0 && offset < 0
                 guard partition.isProved || !isAtEnd else {

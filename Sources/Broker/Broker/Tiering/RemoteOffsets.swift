@@ -58,7 +58,7 @@ final class RemoteOffsets {
         then: @escaping (Shard, Answer) -> Void
     ) {
         let (partition, known, id) = (tiered.partition, tiered.coverage, tiered.partition.id)
-        let visible = partition.end(for: question.isCommittedOnly ? .committedOnly : .consumer)
+        let visible = partition.end(for: question.reader(of: partition))
         let end = min(partition.log.localStartOffset, visible)
         let isCovered = known.end(from: known.start) >= end
         let time = Timestamp(
