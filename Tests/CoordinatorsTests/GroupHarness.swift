@@ -24,6 +24,7 @@ final class GroupHarness {
     private(set) var warnings: [String] = []
     /// The members whose regex was reported as too expensive to refresh.
     private(set) var skippedRegexes: [String] = []
+    private(set) var wantedLogStarts: [NamedPartition] = []
     /// The logged removals from consumer groups, by member id.
     private(set) var removals: [String: MemberRemoval] = [:]
     private var asked: Set<RequestToken> = []
@@ -54,6 +55,7 @@ final class GroupHarness {
             case .order(.warnTooLarge(let group, _, _)): warnings.append(group)
             case .order(.warnRegexSkipped(_, let member)): skippedRegexes.append(member)
             case .order(.logRemoval(_, let member, _, let reason)): removals[member] = reason
+            case .order(.findLogStarts(let partitions)): wantedLogStarts = partitions
             case .order(.changeShareState): Issue.record("the harness has no share coordinator")
             case .reply(let token, let response):
                 #expect(asked.contains(token), "an answer belongs to a request")

@@ -95,6 +95,28 @@ import Testing
         #expect(group.groupIDs() == [])
     }
 
+    @Test func offsetStaysForAYearWhileItIsInItsLog() throws {
+        var settings = GroupSettings.quick
+        settings.keepsOffsetsInLog = true
+        let group = GroupHarness(settings)
+        group.commit(4, group: "behind")
+        group.commit(5, group: "g")
+        func pass(days: Int) {
+            for _ in 0..<days {
+                let starts = group.wantedLogStarts.map { ($0, Int64(5)) }
+                group.step(.logStarts(Dictionary(uniqueKeysWithValues: starts)))
+                group.pass(.seconds(86_400))
+            }
+        }
+
+        pass(days: 6)
+        #expect(group.groupIDs() == ["behind", "g"])
+        pass(days: 358)
+        #expect(group.groupIDs() == ["g"])
+        pass(days: 2)
+        #expect(group.groupIDs() == [])
+    }
+
     @Test func offsetsOfOldClientsExpireWhenTheySaid() {
         var settings = GroupSettings.quick
         settings.offsetsRetentionCheckInterval = .seconds(1)

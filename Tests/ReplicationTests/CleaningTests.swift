@@ -57,4 +57,45 @@ struct CleaningTests {
         try clean()
         #expect(try leader.lastWords(below: leader.end).keys.contains(1) == (change == 2))
     }
+
+    /// The first leader still has a key and its tombstone. The second has removed both.
+    @Test(arguments: [true, false])
+    func replicaThatCopiesFromTwoLeadersKeepsNoDeletedKey(reportsDeletions: Bool) throws {
+        var config = LogConfig()
+        config.compacts = true
+        config.deletes = false
+        config.minCleanableRatio = 0
+        config.segmentBytes = 100
+        let first = try TestReplica(1, config: config)
+        let second = try TestReplica(2, config: config)
+        second.reportsDeletions = reportsDeletions
+        for replica in [first, second] {
+            try replica.assign(leader: 1, epoch: 0, change: 0, replicas: [1, 2], isr: [1, 2])
+        }
+        try first.written(try first.append(of: 1))
+        try first.written(try first.append(of: 1, isDeletion: true))
+        for _ in 0..<3 {
+            for _ in 0..<3 {
+                try first.written(try first.append(of: 2))
+                while try second.fetch(from: first) == .appended {}
+            }
+            try second.flush()
+            try second.clean(known: second.now.instant)
+            for replica in [first, second] { replica.pass(100_000) }
+        }
+        try #require(try second.lastWords(below: second.end)[1] == nil)
+
+        let added = try TestReplica(3, config: config)
+        for replica in [first, second, added] {
+            try replica.assign(leader: 1, epoch: 0, change: 1, isr: [1, 2])
+        }
+        try added.fetch(from: first, bytesMax: 1)
+        for replica in [second, added] {
+            try replica.assign(leader: 2, epoch: 1, change: 2, isr: [2])
+        }
+        while try added.fetch(from: second) != .nothing {}
+
+        #expect(added.end == second.end)
+        #expect(try added.lastWords(below: added.end).keys.contains(1) == !reportsDeletions)
+    }
 }

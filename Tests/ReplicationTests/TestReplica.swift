@@ -9,6 +9,8 @@ final class TestReplica {
     let node: NodeID
     let partition: Partition
     var now = Moment(instant: .zero + .seconds(1), timestamp: Timestamp(1_795_000_000_000))
+    /// False for a leader that, like Kafka, does not say where it has removed tombstones.
+    var reportsDeletions = true
     private var effects: [PartitionEffect] = []
     private let contexts = CodecContexts()
 
@@ -158,7 +160,7 @@ final class TestReplica {
         case refused
         case diverging(LeaderEpoch, end: Offset)
         case begins(at: Offset)
-        case records([UInt8], highWatermark: Offset, logStart: Offset)
+        case records([UInt8], highWatermark: Offset, logStart: Offset, keptFrom: Offset?)
     }
 
     /// Asks the leader once and takes up the answer.
@@ -185,7 +187,8 @@ final class TestReplica {
             from: position.offset, maxBytes: bytesMax, upTo: log.endOffset, minOneBatch: true)
         return .records(
             try slice?.bytes() ?? [], highWatermark: partition.highWatermark,
-            logStart: log.startOffset)
+            logStart: log.startOffset,
+            keptFrom: reportsDeletions ? partition.deletionsKept(after: position.offset) : nil)
     }
 
     func take(_ answer: Answer, answering position: FetchPosition) throws -> Fetched {
@@ -199,11 +202,12 @@ final class TestReplica {
             let isTaken = try partition.restart(
                 at: start, answering: position, now: now, into: &effects)
             return isTaken ? .restarted : .stale
-        case .records(let bytes, let mark, let start):
+        case .records(let bytes, let mark, let start, let keptFrom):
             return try bytes.withUnsafeBytes { records in
                 let outcome = try partition.append(
                     replica: records, answering: position, leaderHighWatermark: mark,
-                    leaderLogStart: start, now: now, into: &effects)
+                    leaderLogStart: start, deletionsKeptFrom: keptFrom ?? .none, now: now,
+                    into: &effects)
                 switch outcome {
                 case .staged(let append, let part):
                     try append.perform(part)
@@ -223,7 +227,7 @@ final class TestReplica {
     ) throws -> Fetched {
         let answer = Answer.records(
             bytes, highWatermark: leader.partition.highWatermark,
-            logStart: leader.partition.log.startOffset)
+            logStart: leader.partition.log.startOffset, keptFrom: nil)
         return try take(answer, answering: position)
     }
 

@@ -10,7 +10,6 @@ import subprocess
 import sys
 
 from confluent_kafka.admin import AdminClient
-from harness import kafka_python_manual
 from harness.java import java_command
 from harness.waiting import wait_for_value
 
@@ -52,8 +51,9 @@ class Clients:
     def kafka_python(self, **more):
         settings = {"bootstrap_servers": self.bootstrap.split(","), "reconnect_backoff_max_ms": 200}
         if self.ca:
-            context = kafka_python_manual.recipe().tls_context(self.ca, *self.identity or ())
-            settings.update({"security_protocol": "SSL", "ssl_context": context})
+            settings.update({"security_protocol": "SSL", "ssl_cafile": self.ca})
+        if self.identity:
+            settings.update({"ssl_certfile": self.identity[0], "ssl_keyfile": self.identity[1]})
         return {**settings, **more}
 
     def aiokafka(self, **more):

@@ -1,6 +1,6 @@
-"""A job with RocksDB state counts exactly through a kill and a damaged directory, or through a full disk.
+"""A job with RocksDB state counts exactly through a kill and a damaged directory, a full disk, or a truncated changelog.
 
-    rocksdb_state.py --millrace PATH --dir DIR [--full-disk]
+    rocksdb_state.py --millrace PATH --dir DIR [--full-disk | --diverged]
 
 The job is Benchmarks/state/StateBench on two lanes. --full-disk mounts a tmpfs, so it needs its own mount and network namespaces.
 """
@@ -8,6 +8,7 @@ import argparse
 import atexit
 import collections
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -21,6 +22,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("--millrace", required=True)
 parser.add_argument("--dir", required=True, type=Path)
 parser.add_argument("--full-disk", action="store_true")
+parser.add_argument("--diverged", action="store_true")
 options = parser.parse_args()
 if options.full_disk:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
@@ -75,8 +77,8 @@ def wait_until(what, holds):
     waiting.wait_until(what, holds, 90, step=receive, details=lambda: check(False, f"timed out waiting until {what}"))
 
 
-def send(keys=2000):
-    for number in range(keys):
+def send(keys=2000, first=0):
+    for number in range(first, keys):
         key = f"key{number:06}"
         producer.produce("keys", key, partition=number // 100 % 2)
         if key.endswith("00"):
@@ -139,6 +141,42 @@ def full_disk():
     last.stop()
 
 
-(full_disk if options.full_disk else failover_and_damage)()
+def diverged_changelog():
+    """The log loses records that a stopped host has in its copy, and then grows past that copy in a later epoch."""
+    global producer, consumer
+    data, saved = Path(cluster.description["nodes"][0]["data_dir"]), options.dir / "saved"
+
+    def run_on(host, *keys):
+        process = Process(host)
+        count(*keys)
+        process.stop()
+
+    run_on("a")
+    consumer.close()
+    cluster.local("stop")
+    shutil.copytree(data, saved)
+    cluster.local("start")
+    settings = cluster.librdkafka(group_id="check", auto_offset_reset="earliest")
+    consumer = Consumer(settings)
+    consumer.subscribe(["counts"])
+    run_on("a")
+    consumer.close()
+
+    cluster.local("stop")
+    shutil.rmtree(data)
+    saved.rename(data)
+    for verb in "start", "stop", "start":
+        cluster.local(verb)
+    for key in sent:
+        sent[key] = counted[key] = 1
+    producer = Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=60_000))
+    consumer = Consumer(settings)
+    consumer.subscribe(["counts"])
+    # Only new keys change, so the later changelog does not overwrite the wrong counts.
+    run_on("b", 30_000, 2000)
+    run_on("a")
+
+
+(full_disk if options.full_disk else diverged_changelog if options.diverged else failover_and_damage)()
 consumer.close()
 print("rocksdb_state: ok")

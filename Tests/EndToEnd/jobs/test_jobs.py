@@ -55,6 +55,10 @@ def test_standby_takes_over_and_damaged_state_copy_is_rebuilt(script):
     script("rocksdb_state.py", timeout=300)
 
 
+def test_state_copy_that_diverges_from_its_changelog_is_rebuilt(script):
+    script("rocksdb_state.py", "--diverged", timeout=300)
+
+
 @pytest.mark.needs("namespaces")
 def test_full_state_disk_stops_lanes_and_loses_nothing(script):
     script("rocksdb_state.py", "--full-disk", timeout=300, private_host=True)
