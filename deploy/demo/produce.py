@@ -10,13 +10,12 @@ import time
 from kafka import KafkaProducer
 
 import flights
-from kafka_recipe import tls_context
 
 bootstrap, ca, millrace, folder = sys.argv[1:5]
 duration = float(sys.argv[5])
 rows = flights.load()
 
-producer = KafkaProducer(bootstrap_servers=bootstrap.split(","), security_protocol="SSL", ssl_context=tls_context(ca), acks="all",
+producer = KafkaProducer(bootstrap_servers=bootstrap.split(","), security_protocol="SSL", ssl_cafile=ca,
                          compression_type="zstd", linger_ms=100, batch_size=262144, reconnect_backoff_max_ms=200)
 times, failed, events = [], [], []
 

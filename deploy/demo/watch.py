@@ -7,8 +7,9 @@ import sys
 import time
 import urllib.request
 
+from kafka import KafkaConsumer
+
 import flights
-from kafka_recipe import KafkaConsumer, tls_context
 
 bootstrap, ca, console = sys.argv[1:4]
 # A week closes after about a fiftieth of the duration that the producer is given.
@@ -16,8 +17,8 @@ STALL_SECONDS = 180 + int(sys.argv[4]) / 50
 rows = flights.load()
 expected = collections.Counter((flights.week(row), flights.route(row)) for row in rows)
 
-consumer = KafkaConsumer("routes-by-week", bootstrap_servers=bootstrap.split(","), security_protocol="SSL", ssl_context=tls_context(ca),
-                         auto_offset_reset="earliest", isolation_level="read_committed", reconnect_backoff_max_ms=200)
+consumer = KafkaConsumer("routes-by-week", bootstrap_servers=bootstrap.split(","), security_protocol="SSL", ssl_cafile=ca,
+                         auto_offset_reset="earliest", metadata_max_age_ms=5000, reconnect_backoff_max_ms=200)
 found, twice = collections.Counter(), 0
 routes = collections.Counter()
 is_terminal, lines, shown = sys.stdout.isatty(), 0, 0
