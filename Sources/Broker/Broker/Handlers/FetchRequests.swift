@@ -257,12 +257,7 @@ final class FetchRequests {
             return outcome
         }
         guard item.offset >= partition.startOffset, item.offset <= partition.endOffset else {
-            var outcome = FetchOutcome(errorCode: ErrorCode.offsetOutOfRange.rawValue)
-            // A follower that is behind the log's start begins anew there.
-            if replica != nil { outcome.logStartOffset = partition.startOffset.rawValue }
-            outcome.needsConfirmation =
-                replica == nil && partition.isLeader && item.offset > partition.endOffset
-            return outcome
+            return Self.outOfRange(item.offset, of: partition, isReplica: replica != nil)
         }
         guard item.bytesMax >= 0, bytesMax >= 0 else {
             return FetchOutcome(errorCode: ErrorCode.invalidRequest.rawValue)
@@ -282,14 +277,22 @@ final class FetchRequests {
             partition: partition, offset: item.offset, bytesMax: min(item.bytesMax, bytesMax),
             minOneBatch: minOneBatch, reader: reader, follower: replica?.node,
             canWait: canWait || session != nil, isRepair: isRepair)
-        let hasRead =
-            filters
-            ? CommittedRead(read: read, hidesMarkers: item.isOldVersion).perform(
-                into: &outcome, shard) : read.perform(into: &outcome, shard)
+        let filter = filters ? CommittedRead(read: read, hidesMarkers: item.isOldVersion) : nil
+        let hasRead = filter?.perform(into: &outcome, shard) ?? read.perform(into: &outcome, shard)
         if !hasRead, let session {
             partition.watch(session)
             outcome.isWatched = true
         }
+        return outcome
+    }
+
+    private static func outOfRange(_ offset: Offset, of partition: Partition, isReplica: Bool)
+        -> FetchOutcome
+    {
+        var outcome = FetchOutcome(errorCode: ErrorCode.offsetOutOfRange.rawValue)
+        // A follower that is behind the log's start begins anew there.
+        if isReplica { outcome.logStartOffset = partition.startOffset.rawValue }
+        outcome.needsConfirmation = !isReplica && partition.isLeader && offset > partition.endOffset
         return outcome
     }
 

@@ -9,7 +9,7 @@ final class RetentionCheck {
     /// The readers are requested, and reported, this long before their records expire.
     private static let leadMs: Int64 = 86_400_000
     /// How far beyond a reader's position the markers and aborted records are skipped.
-    private static let skippedBytesMax = 64 << 10
+    private static let skipBytesMax = 64 << 10
 
     private var isAsking = false
 
@@ -67,7 +67,7 @@ final class RetentionCheck {
         let offset = max(position, partition.startOffset)
         guard
             let slice = try? partition.read(
-                from: offset, maxBytes: Self.skippedBytesMax, minOneBatch: true, as: .committedOnly),
+                from: offset, maxBytes: Self.skipBytesMax, minOneBatch: true, as: .committedOnly),
             let aborted = try? partition.abortedTransactions(in: slice, from: offset),
             let batches = try? CommittedBatches(slice, aborted)
         else { return offset }
