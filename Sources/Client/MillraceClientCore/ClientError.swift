@@ -28,6 +28,14 @@ public enum ClientError: Error, Hashable, Sendable, CustomStringConvertible {
         .timedOut(cause.map { "\(what): \($0)" } ?? what)
     }
 
+    /// The failure of a fetch that gets CORRUPT_MESSAGE.
+    package static func damaged(_ partition: NamedPartition, at offset: Offset) -> ClientError {
+        .refused(
+            .corruptMessage,
+            "\(partition) is damaged at offset \(offset.rawValue); see \"A damaged record\" in "
+                + "docs/cluster/recovery.md")
+    }
+
     /// Whether the same request may succeed later.
     public var isRetriable: Bool {
         switch self {

@@ -35,7 +35,7 @@ enum Millrace {
             commands: PartitionCommand.all + ReassignCommands.partition),
         Noun(name: "broker", summary: "Drain and remove brokers", commands: BrokerCommand.all),
         Noun(
-            name: "log", summary: "Inspect the log files of a partition",
+            name: "log", summary: "Inspect and repair the log files of a partition",
             commands: LogCommand.all),
         Noun(
             name: "group",

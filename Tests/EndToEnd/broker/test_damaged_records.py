@@ -74,19 +74,35 @@ def test_replicas_with_different_damage_repair_each_other(cluster):
     assert read(nodes, "one", 0, len(VALUES)) == VALUES
 
 
-@pytest.mark.core
-def test_reader_gets_an_error_without_an_intact_copy(cluster):
+def command(nodes, *words):
+    servers = [] if words[0] == "log" else ["-b", nodes.bootstrap]
+    return subprocess.run([nodes.program, *words, *servers], capture_output=True, timeout=TIMEOUT)
+
+
+@pytest.mark.parametrize(("number", "place"), [(20, -3), (20, 7), (20, 10), (0, -3), (49, -3)])
+def test_reader_gets_an_error_until_the_damaged_record_is_dropped(cluster, number, place):
     node = cluster()
     create(node, "one")
-    flip(segment(node, 1, "one"), 20, -3)
+    path = segment(node, 1, "one")
+    flip(path, number, place)
 
-    def command(*words):
-        return subprocess.run([node.program, *words, "-b", node.bootstrap], capture_output=True, timeout=TIMEOUT)
+    consumed = command(node, "consume", "one", "--offset", "earliest")
+    assert consumed.returncode != 0 and f"one-0 is damaged at offset {number}".encode() in consumed.stderr
+    assert consumed.stdout.split() == VALUES[:number]
+    [problem] = json.loads(command(node, "cluster", "health", "-o", "json").stdout)["problems"]
+    assert problem["kind"] == "records_damaged" and f"one-0, from offset {number} before" in json.dumps(problem)
 
-    consumed = command("consume", "one", "--offset", "earliest", "--exit")
-    assert consumed.returncode != 0 and b"corrupt" in consumed.stderr.lower()
-    assert consumed.stdout.split() == VALUES[:20]
+    assert b"stop the node" in command(node, "log", "drop-damaged", path.parent, "--yes").stderr
+    node.local("stop")
+    assert f"offsets {number} to {number}\n".encode() in command(node, "log", "drop-damaged", path.parent, "--yes").stderr
+    node.local("start")
 
-    [problem] = json.loads(command("cluster", "health", "-o", "json").stdout)["problems"]
-    assert problem["kind"] == "records_damaged" and "one-0, from offset 20 before 21" in json.dumps(problem)
-    assert read(node, "one", 21, 29) == VALUES[21:]
+    rest = VALUES[:number] + VALUES[number + 1:]
+    assert read(node, "one", 0, len(rest)) == rest
+    assert command(node, "consume", "one", "--offset", "earliest", "--exit").stdout.split() == rest
+    assert command(node, "cluster", "health").returncode == 0
+
+    node.local("add")
+    assert command(node, "topic", "alter", "one", "--replication-factor", "2", "--yes").returncode == 0
+    node.wait_until_in_sync("one", 2)
+    assert segment(node, 1, "one").read_bytes() == (Path(node.folder) / f"node-2/data/one-0/{0:020}.log").read_bytes()

@@ -1,4 +1,5 @@
 """Conversations recorded from Apache Kafka 4.3.1 (Tests/Golden), replayed against Millrace."""
+import json
 import re
 import sys
 from pathlib import Path
@@ -54,6 +55,17 @@ def separate_controller(cluster, replay):
 @pytest.mark.parametrize("shards", [3, slow(1)])
 def test_one_node(cluster, replay, shards):
     replay(cluster(settings=[*settings(), f"millrace.shards={shards}"]), "plain", 255)
+
+
+def test_share_fetch_that_needs_records_without_a_wait_gets_those_that_it_releases(cluster, replay, directory):
+    """In the recording, the request accepts an empty response, and the next one gets the released record."""
+    scenario = json.loads((GOLDEN / "scenarios/share-delivery-limit.json").read_text())
+    *before, release, following = scenario["steps"][:12]
+    release["send"]["body"]["MinBytes"] = 1
+    release["expect"] = following["expect"]
+    (directory / "release.json").write_text(json.dumps({**scenario, "steps": [*before, release]}))
+
+    replay(cluster(settings=settings()), "plain", 1, file=directory / "release.json")
 
 
 @pytest.mark.core

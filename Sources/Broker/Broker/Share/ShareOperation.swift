@@ -40,7 +40,7 @@ final class ShareOperation {
     private var wasWoken = false
     private var nextRound = Instant.zero
     private var awaitedAcknowledgements = 0
-    /// Records that a request releases return in its response only if it does not wait.
+    /// Records that a request releases return in its response only with `takesReleased`.
     private var releasing: Set<TopicPartition> = []
     private var route: [(shard: Int, partitions: [TopicPartition])] = []
     private var watched: [Int: Set<TopicPartition>] = [:]
@@ -66,7 +66,7 @@ final class ShareOperation {
                     .get()
                 parts[owner, default: []].append((id, items))
                 awaitedAcknowledgements += 1
-                if deadline > shard.now.instant, items.contains(where: { $0.kind == .release }) {
+                if fetch?.takesReleased != true, items.contains(where: { $0.kind == .release }) {
                     releasing.insert(id)
                 }
             } catch {

@@ -17,6 +17,8 @@ struct ShareRequest: Sendable {
         let budget: SharePartition.Budget
         let bytesMax: Int
         let wait: Duration
+        /// Whether it needs records but cannot wait, so it takes those that its request releases.
+        let takesReleased: Bool
     }
 
     static let openingEpoch: Int32 = 0
@@ -89,7 +91,8 @@ struct ShareRequest: Sendable {
         fetch = Fetch(
             budget: .init(records: body.maxRecords, isStrict: body.shareAcquireMode == 1),
             bytesMax: max(1, shard.quotas.fetchLimit(bytesMax, on: token.connection, shard)),
-            wait: .milliseconds(body.minBytes > 0 ? max(0, body.maxWaitMs) : 0))
+            wait: .milliseconds(body.minBytes > 0 ? max(0, body.maxWaitMs) : 0),
+            takesReleased: body.minBytes > 0 && body.maxWaitMs <= 0)
     }
 
     /// The response to a request that must not reach a session.

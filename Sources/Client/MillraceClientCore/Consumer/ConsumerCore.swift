@@ -587,6 +587,9 @@ package struct ConsumerCore {
             partitions[name] = begin(at: reset)
             return
         }
+        if code == .corruptMessage, case .at(let offset)? = partitions[name]?.position {
+            return stop(name, .damaged(name, at: offset), into: &effects)
+        }
         fail(name, .refused(code, "\(name)"), at: now, into: &effects)
     }
 

@@ -96,6 +96,9 @@ struct RangeReader {
             case .success(.empty): try checkBounds(of: partition, wasEmpty: true)
             case .failure(.refused(.offsetOutOfRange, _)):
                 try checkBounds(of: partition, wasEmpty: false)
+            case .failure(.refused(.corruptMessage, "")):
+                let offset = Offset(open[partition]?.lowerBound ?? end)
+                throw SparkError(.runtime, "\(ClientError.damaged(partition, at: offset))")
             case .failure(let error)
             where client.metadata[partition.topic] == nil && error.isRetriable:
                 try checkBounds(of: partition, wasEmpty: false)

@@ -19,8 +19,48 @@ enum LogCommand {
             flags: [
                 Flag("records", "Include the records of each batch"),
                 Flag("indexes", "Include index entries"),
-            ], run: dump)
+            ], run: dump),
+        Command(
+            path: ["log", "drop-damaged"],
+            summary: "Give up the damaged records of a partition on a stopped node",
+            details: """
+                Use it only if no replica has an intact copy, and run it as the node's user. The
+                other records keep their offsets, and readers continue after the lost ones. It
+                needs twice the size of a segment in memory.
+
+                  millrace log drop-damaged /var/lib/millrace/clicks-0
+                """,
+            arguments: [Argument("path", "Partition directory")],
+            flags: [TopicCommand.yes], run: dropDamaged),
     ]
+
+    private static func dropDamaged(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        var path = invocation.argument(0) ?? ""
+        while path.count > 1, path.hasSuffix("/") { path.removeLast() }
+        let found: DamageRemoval?
+        do {
+            found = try DamageRemoval(of: path, fileSystem: PosixFileSystem())
+        } catch {
+            throw CLIError("\(error)")
+        }
+        guard let removal = found else {
+            throw CLIError(
+                "\(path) is not a partition directory of a node that has stopped cleanly: "
+                    + "stop the node with SIGTERM")
+        }
+
+        let offsets = removal.offsets
+            .map { "\($0.lowerBound.rawValue) to \($0.upperBound.rawValue - 1)" }
+            .joined(separator: ", ")
+        guard !offsets.isEmpty else {
+            Terminal.note("\(path) has no damaged records")
+            return .done
+        }
+        try invocation.confirm("Give up the records at offsets \(offsets)?")
+        do throws(FileFault) { try removal.perform() } catch { throw CLIError(error.description) }
+        Terminal.note("dropped the records at offsets \(offsets)")
+        return .done
+    }
 
     private static func dump(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         var path = invocation.argument(0) ?? ""
