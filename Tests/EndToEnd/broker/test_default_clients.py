@@ -1,4 +1,5 @@
 """Clients and nodes that keep their default settings get every record once."""
+import re
 import shutil
 import socket
 import subprocess
@@ -63,9 +64,9 @@ def remove_replication_settings(nodes):
     for node in nodes.description["nodes"]:
         shutil.rmtree(node["data_dir"])
         file = Path(node["config_file"])
-        lines = file.read_text().splitlines()
-        file.write_text("".join(f"{line}\n" for line in lines if not any(
-            word in line for word in ("replication.factor", "min.isr", "min.insync"))))
+        text = re.sub(r"(?m)^.*(replication\.factor|min\.isr|min\.insync).*\n", "", file.read_text())
+        # Only static voters form a quorum from empty directories.
+        file.write_text(re.sub(r"bootstrap\.servers=(.*),(.*),(.*)", r"voters=1@\1,2@\2,3@\3", text))
     nodes.local("start")
     nodes.admin = AdminClient(nodes.librdkafka())
 

@@ -4,6 +4,7 @@ internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceStreamCore
 internal import SQLRuntime
+internal import SparkWire
 
 /// The offsets to read in each partition.
 typealias OffsetRanges = [NamedPartition: Range<Int64>]
