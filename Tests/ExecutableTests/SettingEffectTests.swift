@@ -91,9 +91,11 @@ struct SettingEffectTests {
                 expected.allSatisfy { text.contains($0) }
             }
             for line in expected { #expect(text.contains(line)) }
-            // Consumer lag needs the end offsets of every topic.
+            // Consumer lag needs the start and end offsets of every topic.
             let unlisted = text.split(separator: "\n").filter { $0.contains("other\"") }
-            #expect(unlisted.allSatisfy { $0.hasPrefix("millrace_leader_end_offset{") })
+            let names = Set(unlisted.map { $0.prefix { $0 != "{" } })
+            #expect(
+                names.isSubset(of: ["millrace_leader_start_offset", "millrace_leader_end_offset"]))
             try await millrace(node, "topic", "delete", "orders", "-y")
             let later = try await eventually(metrics) { !$0.contains("orders") }
             #expect(!later.contains("orders"))

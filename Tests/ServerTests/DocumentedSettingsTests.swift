@@ -60,6 +60,7 @@ struct DocumentedSettingsTests {
     private static let aliases = [
         "config.validatesKeySchemas": "if config.validatesKeySchemas",
         "config.validatesValueSchemas": "if config.validatesValueSchemas",
+        "config.isCommittedOnly": "log.config.isCommittedOnly",
         ".samples": "sampleLength * samples", "config.segmentMs": "config.rollMs",
         "replication.fetchBytesMax": "partitionMaxBytes = Int32(clamping: settings.fetchBytesMax)",
     ]
@@ -159,6 +160,7 @@ struct DocumentedSettingsTests {
 
     private func isUsed(_ key: String) -> Bool {
         if node.contains("config.int(\"\(key)\")") { return true }
+        if key == "millrace.default.min.isr" { return node.contains("config.boolean(\"\(key)\")") }
         if key.hasPrefix("group.share.") { return changesShareGroups(key) }
         let isLogin = key.hasPrefix("sasl.") || key == "connections.max.reauth.ms"
         let base =

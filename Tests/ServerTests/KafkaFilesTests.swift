@@ -21,7 +21,7 @@ final class KafkaFilesTests {
 
     private func load(_ text: String, _ environment: [String: String] = [:]) throws -> NodeSettings
     {
-        try write("node.id=1\n" + text, to: "f")
+        try write("node.id=1\n\(text)\nlog.dir=\(folder)/data", to: "f")
         return try SettingsLoader.load(path: "\(folder)/f", environment: environment, overrides: [])
     }
 

@@ -35,7 +35,8 @@ final class SettingsLoaderTests {
         for encoding in [
             String.Encoding.utf8, .utf16, .utf16BigEndian, .utf16LittleEndian, .isoLatin1,
         ] {
-            let settings = try load("# Zürich\r\nnode.id=1\r\nbroker.rack=Zürich\r\n", encoding)
+            let settings = try load(
+                "# Zürich\r\nnode.id=1\r\nlog.dirs=/data\r\nbroker.rack=Zürich\r\n", encoding)
             #expect(settings.rack == "Zürich", "\(encoding)")
         }
     }

@@ -34,7 +34,7 @@ import Testing
             }
         }
         #expect(ConfigTable.broker.keys.count > 370)
-        #expect(ConfigTable.topic.keys.count == 38 && ConfigTable.group.keys.count == 17)
+        #expect(ConfigTable.topic.keys.count == 39 && ConfigTable.group.keys.count == 17)
         #expect(
             ConfigTable.broker["remote.log.metadata.manager.class.name"]?.defaultValue?.hasSuffix(
                 "storage.TopicBasedRemoteLogMetadataManager") == true)

@@ -25,17 +25,12 @@ import Testing
         #expect(counts.repeatedSinkCalls > 0, "\(counts)")
     }
 
-    /// Near these seeds, a flipped bit on a broker's disk reaches the query.
     @Test(arguments: Cases.divided([(1025, true), (1040, false)], quick: 1))
-    func queryRecoversFromADamagedBatch(first: UInt64, hasExecutors: Bool) throws {
-        let found = try (first..<first + 150).first { seed in
-            let summary = try Simulation(seed: seed, hasTriggers: true, hasExecutors: hasExecutors)
-                .run(seconds: 60)
-            #expect(summary.violation == nil, "\(summary)")
-            return try #require(summary.triggers).damagedBatches > 0
-        }
-        let seed = try #require(found)
-        if seed != first { print("To save time, replace \(first) with \(seed).") }
+    func flippedBitsOfOneReplicaDoNotReachTheQuery(seed: UInt64, hasExecutors: Bool) throws {
+        let summary = try Simulation(
+            seed: seed, storageFaults: .flippedBits, hasTriggers: true, hasExecutors: hasExecutors
+        ).run(seconds: 60)
+        #expect(summary.violation == nil && summary.commits > 5, "\(summary)")
     }
 
     /// Those that a replaced run breaks by a commit.

@@ -28,6 +28,7 @@ extension Partition {
     /// What a follower at `offset` must know: this log may lack tombstones and markers between
     /// there and the result. Nil if it has all of them.
     package func deletionsKept(after offset: Offset) -> Offset? {
+        guard !limits.mutations.contains(.dropDeletionsAlone) else { return nil }
         let keptFrom = min(deletionsKeptFrom, highWatermark)
         return log.config.compacts && offset < keptFrom ? keptFrom : nil
     }

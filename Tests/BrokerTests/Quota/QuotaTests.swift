@@ -151,7 +151,7 @@ import Testing
     }
 
     @Test func nodesAndFollowersAreExempt() throws {
-        let harness = try ShardHarness()
+        let harness = try ShardHarness(settings: ["millrace.acks.leader.only=true"])
         try harness.addBroker(2)
         let topic = harness.makeTopic("t", replicas: [1, 2])
         for key in [QuotaKey.producerByteRate, .consumerByteRate] {

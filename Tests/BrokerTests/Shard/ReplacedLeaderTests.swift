@@ -30,8 +30,8 @@ extension ShardHarness {
     private let shares = InternalTopic.shareGroupState
 
     /// Node 2 is out of sync at first, so writes commit at once.
-    private func makeNode(shards: Int = 1) throws -> SecuredNode {
-        let node = try SecuredNode(shards: shards)
+    private func makeNode(shards: Int = 1, settings: [String] = []) throws -> SecuredNode {
+        let node = try SecuredNode(shards: shards, settings: settings)
         try node.harness.addBroker(
             2, features: [ConsumerProtocolFeature.name, ShareGroupFeature.name])
         for feature in ["group.version", "share.version"] { node.harness.setFeature(feature, 1) }
@@ -208,7 +208,7 @@ extension ShardHarness {
     }
 
     @Test func successesNeedNoConfirmation() throws {
-        let node = try makeNode()
+        let node = try makeNode(settings: ["millrace.acks.leader.only=true"])
         let producer = try initialize(node)
         var join = Sample.consumerJoin(group: "g")
         let joined: ConsumerGroupHeartbeatResponse = try node.call(join, 1)

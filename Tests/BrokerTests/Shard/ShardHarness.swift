@@ -26,6 +26,9 @@ final class ShardHarness {
     private(set) var shards: [Shard] = []
     var now = Moment(
         instant: .zero + .seconds(1), timestamp: Timestamp(1_795_000_000_000))
+    {
+        didSet { fileSystem.setClock(now.timestamp.rawValue) }
+    }
     /// Answer frames without their size, in order of sending.
     var answers: [[UInt8]] = []
     var closed: [String] = []
@@ -82,6 +85,7 @@ final class ShardHarness {
             clusterID: "AAAAAAAAAAAAAAAAAAAAAA", nodeID: NodeID(1),
             directoryID: Uuid(high: 1, low: 1))
         fileSystem = files ?? MemoryFileSystem()
+        fileSystem.setClock(1_795_000_000_000)
         if files == nil {
             try LogDirectory.format("/data", fileSystem: fileSystem, identity: identity, files: [])
         }

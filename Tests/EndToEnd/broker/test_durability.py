@@ -70,7 +70,7 @@ def leader(nodes):
 
 
 def test_acks_all_waits_for_the_sync_of_a_follower(cluster, directory, monkeypatch):
-    """While one follower's sync is blocked, acks=1 is acknowledged and acks=all is not."""
+    """While one follower's sync is blocked, neither acks=all nor acks=1 is acknowledged."""
     library, faults = directory / "faults.so", directory / "faults"
     subprocess.run(["gcc", "-O1", "-shared", "-fPIC", "-o", library, FAULTS_SOURCE], check=True)
     monkeypatch.setenv("LD_PRELOAD", str(library))
@@ -87,11 +87,11 @@ def test_acks_all_waits_for_the_sync_of_a_follower(cluster, directory, monkeypat
         file.write(f"fdatasync {data_dir(nodes, 3)}/millrace-journal delay 4000\n")
     for producer in producers.values():
         producer.produce("t", b"record", key="1")
-    assert producers["1"].flush(30) == 0
-    assert producers["all"].flush(0.5) == 1, "acks=all did not wait for the follower's sync"
+    for acks, producer in producers.items():
+        assert producer.flush(0.5) == 1, f"acks={acks} did not wait for the follower's sync"
 
     os.remove(faults)
-    assert producers["all"].flush(30) == 0
+    assert [producer.flush(30) for producer in producers.values()] == [0, 0]
 
 
 def test_replica_without_its_tail_does_not_lead(cluster):

@@ -106,7 +106,8 @@ def problems(host, *arguments, status):
 def test_server_lists_all_problems(host):
     file = host.write("bad", "broker.id=1", "zookeeper.connect=127.0.0.1:2181", "port=9092")
     found = problems(host, "server", "-c", file, status=1)
-    assert len(found) == 2
+    assert len(found) == 3
+    assert "log.dirs" in found[2]
     assert "cluster init" in found[0]
     assert "listeners" in found[1]
 

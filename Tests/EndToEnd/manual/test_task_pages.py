@@ -21,10 +21,10 @@ def test_topics_page(millrace, cluster, run):
     def shell(code):
         return run("bash", "-ec", code, env=environment).stdout
 
-    create, read, configure, reset, grow, delete, queue, drop_queue = examples("cluster/topics.md", "sh")
+    create, read, reset, grow, delete, queue, drop_queue = examples("cluster/topics.md", "sh")
     shell(create)
     assert sorted(shell(read).splitlines()) == ["ada paid 12", "bao paid 7"]
-    assert re.search(r"retention\.ms\s+86400000", shell(configure))
+    assert re.search(r"retention\.ms\s+86400000", shell(examples("cluster/retention.md", "sh")[0]))
     shell(reset)
     assert sorted(shell(read).splitlines()) == ["ada paid 12", "ada paid 12", "bao paid 7", "bao paid 7"]
     shell(grow + "millrace consume orders --partition 5 --exit")

@@ -1,4 +1,5 @@
 """A batch whose damaged header looks like a transaction marker is reported, and is read after its repair."""
+import re
 import sqlite3
 import subprocess
 from contextlib import closing
@@ -12,6 +13,8 @@ ROWS = [{"n": 1}, {"n": 2}, {"n": 3}]
 # The position of the low byte of a batch's attributes, and the bit that marks a control batch.
 ATTRIBUTES = 22
 CONTROL = 0x20
+# The reader finds the damage in a batch of the last two seconds, and the broker in an older one.
+DAMAGE = re.compile("CRC mismatch|is damaged at offset 0")
 
 
 def flip_control_bit(cluster, topic):
@@ -27,7 +30,7 @@ def flip_control_bit(cluster, topic):
 def check_query(sql, script, cluster, topic):
     flip_control_bit(cluster, topic)
     result = sql.run(script, "--bounded")
-    assert result.returncode == 1 and "CRC mismatch" in result.stderr, result
+    assert result.returncode == 1 and DAMAGE.search(result.stderr), result
 
     flip_control_bit(cluster, topic)
     assert sql.rows(script) == ROWS
@@ -84,7 +87,7 @@ def test_sink_reports_a_damaged_batch_of_its_outbox(cluster, directory):
                details=lambda: job("logs", "copy"))
     flip_control_bit(sql.cluster, "copy.out.copies")
     staged.rename(database.parent)
-    wait_for_value("the sink's error", lambda: job("logs", "copy"), lambda text: "CRC mismatch" in text, interval=0.3)
+    wait_for_value("the sink's error", lambda: job("logs", "copy"), DAMAGE.search, interval=0.3)
 
     flip_control_bit(sql.cluster, "copy.out.copies")
     wait_for_value("the rows", stored, lambda rows: rows == ROWS, details=lambda: job("logs", "copy"))

@@ -97,6 +97,11 @@ extension ShareWindow {
                 let before = delivery.acquired.last
                 var continues = true
                 if header.hasNoRecords(aborted: aborted) {
+                    // No client sees this batch, so none could report that its header is damaged.
+                    guard slice.isIntact(header, at: position) else {
+                        if first == nil { delivery.code = .corruptMessage }
+                        return false
+                    }
                     window.skip(base...last)
                 } else {
                     continues = window.acquire(
@@ -117,5 +122,16 @@ extension ShareWindow {
         }
         delivery.slice = first.map { slice.part($0.position..<end, baseOffset: $0.offset) }
         return delivery
+    }
+}
+
+extension LogSlice {
+    /// Whether the batch at a file position can be read, and has the right CRC.
+    fileprivate func isIntact(_ header: RecordBatchHeader, at position: Int64) -> Bool {
+        let end = position + Int64(header.byteCount)
+        guard let batch = try? part(position..<end, baseOffset: header.baseOffset).bytes(),
+            batch.count == header.byteCount
+        else { return false }
+        return batch.withUnsafeBytes { (try? header.checkCRC($0)) != nil }
     }
 }

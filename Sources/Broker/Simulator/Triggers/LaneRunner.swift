@@ -77,8 +77,7 @@ class LaneRunner {
             job.history.counts.damagedCopies += 1
             return report(failure: DamagedCopy(error))
         case LaneFailure.storage, is ClientError, is MemorySpillSpace.Failure, is AttemptLost: break
-        case LaneFailure.client(.refused(.corruptMessage, _)) where world.hasDamagedDisk:
-            job.history.counts.damagedBatches += 1
+        case LaneFailure.client(.refused(.corruptMessage, _)) where world.hasDamagedDisk: break
         default: world.violated("a query fails only by a fault", "\(error)")
         }
         report(failure: error)

@@ -40,8 +40,6 @@ package struct TriggerCounts: Equatable, Sendable, CustomStringConvertible {
     /// Lanes that continued from a local copy.
     package var continuedCopies = 0
     package var damagedCopies = 0
-    /// Reads that have found a damaged batch in a broker's log.
-    package var damagedBatches = 0
     package var repeatedSinkCalls = 0
     /// Attempts with at least one executor.
     package var attempts = 0

@@ -10,7 +10,11 @@ struct FileBytes {
 
     init() {}
 
-    init(durable bytes: [UInt8]) { (now, durableCount) = (bytes, bytes.count) }
+    init(durable bytes: [UInt8], modifiedMs: Int64) {
+        now = bytes
+        durableCount = bytes.count
+        self.modifiedMs = modifiedMs
+    }
 
     var durable: [UInt8] {
         var bytes = Array(now.prefix(durableCount))

@@ -109,7 +109,9 @@ package final class MemoryFileSystem: FileSystem {
     /// boot memory stay, and locks are released.
     package func loseUnsyncedWrites(of isChosen: (_ path: String) -> Bool) {
         for (path, content) in state.withLock({ $0.names }) where isChosen(path) {
-            content.bytes.withLock { $0 = FileBytes(durable: $0.durable) }
+            content.bytes.withLock {
+                $0 = FileBytes(durable: $0.durable, modifiedMs: $0.modifiedMs)
+            }
         }
         killProcess()
     }
@@ -140,7 +142,7 @@ package final class MemoryFileSystem: FileSystem {
             let end = min(start + sector, size, source.count)
             if start < end { result.replaceSubrange(start..<end, with: source[start..<end]) }
         }
-        bytes = FileBytes(durable: result)
+        bytes = FileBytes(durable: result, modifiedMs: bytes.modifiedMs)
     }
 
     /// A bit of a file turns over on the disk.

@@ -28,6 +28,7 @@ package final class Journal: Sendable {
     let mutation: JournalMutation?
     /// An append of this size syncs its own segment, so that bulk data is written once.
     private let largeAppendBytes: Int
+    private let reserve: DiskReserve
     private let queue: Mutex<JournalQueue>
     /// Locked for the whole of a commit.
     private let writer: Mutex<JournalWriter>
@@ -44,6 +45,7 @@ package final class Journal: Sendable {
     ) {
         let last = replay?.lastFrame ?? 0
         mutation = options.mutation
+        self.reserve = reserve
         largeAppendBytes = Int(min(256 << 10, options.fileBytes / 4))
         queue = Mutex(JournalQueue(frame: last + 1, logs: replay?.logs ?? [:]))
         writer = Mutex(JournalWriter(files: files, reserve: reserve, options: options))
@@ -59,8 +61,11 @@ package final class Journal: Sendable {
 
     /// Whether an append of this size is to be copied to the journal.
     func admits(_ bytes: Int) -> Bool {
-        bytes < largeAppendBytes
-            && queuedBytes.load(ordering: .relaxed) < Self.queuedBytesMax
+        // The copies must not use up a small reserve, or what is left of any.
+        let threshold = reserve.minFreeBytes
+        let queuedMax = threshold > 0 ? Int(threshold / 32) : .max
+        return bytes < largeAppendBytes && (threshold == 0 || reserve.freeBytes >= threshold)
+            && queuedBytes.load(ordering: .relaxed) < min(queuedMax, Self.queuedBytesMax)
             && unretiredFiles.load(ordering: .relaxed) < Self.unretiredFilesMax
     }
 

@@ -76,6 +76,7 @@ struct JournalWriter: ~Copyable {
         let free = full.prefix { $0.lastFrame < firstNeeded }
         full.removeFirst(free.count)
         try files.remove(salts: free.dropLast().map(\.salt))
+        for file in free.dropLast() { reserve.wrote(-Int(file.size)) }
         if var reused = free.last {
             reused.position = 0
             return reused
