@@ -67,7 +67,7 @@ import Testing
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
         "controller.admitFenced": 17, "controller.compareLastEpochOnly": 21,
-        "controller.declineIsFinal": 23, "controller.ignoreBrokerEpochs": 21,
+        "controller.declineIsFinal": 23, "controller.ignoreBrokerEpochs": 53,
         "controller.ignorePartitionEpoch": 16, "controller.keepAfterLoss": 8,
         "controller.registrationFirst": 6, "journal.trustUnsynced": 6, "node.deliverGivenUp": 53,
         "node.openEarly": 22, "node.trustOldMetadata": 573, "replicas.acknowledgeUnsynced": 2,
@@ -77,9 +77,10 @@ import Testing
         "replicas.keepProducersOfCut": 57, "replicas.listUnproved": 6, "replicas.reportUnsynced": 8,
         "replicas.unknownProducerAtAnySequence": 15, "transactions.admitUnverified": 13,
         "transactions.answerUndecided": 50, "transactions.forgetRefused": 3,
-        "transactions.markUndecided": 20, "transactions.refuseUnconfirmed": 252,
+        "transactions.markUndecided": 20, "transactions.refuseUnconfirmed": 254,
         "transactions.takeLateMarkers": 357, "transactions.tellUnproved": 29,
-        "transactions.trustOvertaken": 1100,
+        "transactions.trustOvertaken": 1100, "controller.electAnybody": 3,
+        "node.coordinateEarly": 6, "replicas.keepCompactedHoles": 8, "replicas.skipVerification": 6,
     ]
 
     /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole

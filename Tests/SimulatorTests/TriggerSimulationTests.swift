@@ -28,7 +28,7 @@ import Testing
     @Test(arguments: Cases.divided([(1025, true), (1040, false)], quick: 1))
     func flippedBitsOfOneReplicaDoNotReachTheQuery(seed: UInt64, hasExecutors: Bool) throws {
         let summary = try Simulation(
-            seed: seed, storageFaults: .flippedBits, hasTriggers: true, hasExecutors: hasExecutors
+            seed: seed, hasTriggers: true, hasExecutors: hasExecutors, storageFaults: .flippedBits
         ).run(seconds: 60)
         #expect(summary.violation == nil && summary.commits > 5, "\(summary)")
     }
