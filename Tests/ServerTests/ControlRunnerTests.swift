@@ -144,6 +144,11 @@ import Testing
             ])
         try StorageCommand.formatIfEmpty(settings)
         try StorageCommand.formatIfEmpty(settings)
+        func snapshotCount() throws -> Int {
+            try FileManager.default.contentsOfDirectory(
+                atPath: path + "/" + MetadataLogStore.folderName
+            ).count { $0.hasSuffix(".checkpoint") }
+        }
         for run in 0..<3 {
             let directory = try LogDirectory.open(
                 path, fileSystem: PosixFileSystem(), nodeID: settings.nodeID)
@@ -153,12 +158,13 @@ import Testing
             let view = try #require(shards.state.withLock { $0.updates.last?.view })
             let names = view.seen(through: "PLAINTEXT").topicNames()
             #expect(names == (0...run).map { "t\($0)" })
+            // Old snapshots are removed only when a new one is saved, which a stop can precede.
+            let deadline = ContinuousClock.now + .seconds(60)
+            while try snapshotCount() > 3, .now < deadline { Thread.sleep(forTimeInterval: 0.01) }
             runner.stop()
             try directory.close(brokerEpoch: runner.brokerEpoch)
-            let files = try FileManager.default.contentsOfDirectory(
-                atPath: path + "/" + MetadataLogStore.folderName)
             // The last two, and maybe one each that was written as this life and the last stopped.
-            #expect((1...4).contains(files.count { $0.hasSuffix(".checkpoint") }))
+            #expect((1...4).contains(try snapshotCount()))
         }
     }
 

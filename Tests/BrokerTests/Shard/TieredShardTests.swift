@@ -206,8 +206,8 @@ struct TieredShardTests {
         node.configure(["retention.ms": "60000"], epoch: 1)
         // A backfill writes old timestamps.
         let now = node.harness.now.timestamp
-        node.harness.fileSystem.setClock(now.rawValue)
         node.harness.now.timestamp = Timestamp(now.rawValue - 3_600_000)
+        node.harness.fileSystem.setClock(now.rawValue)
         try node.harness.sendProduce("t", ["old"])
         node.harness.now.timestamp = now
         for _ in 0..<4 { node.pass(.seconds(10)) }

@@ -33,7 +33,8 @@ final class SimulatedProcess {
 
     /// Reports the disk's free space, as the thread that samples it does in a real node.
     func sampleSpace(usable: Int64) {
-        directory.reserve.sample { DiskSpace(total: .max, usable: usable) }
+        let total: Int64 = 1 << 50
+        directory.reserve.sample { DiskSpace(total: total, usable: min(usable, total)) }
     }
 
     func start(bootID: String) throws {
