@@ -71,7 +71,9 @@ final class SimulatedWriter {
         var settings = ProducerSettings()
         if let transactionalID { TransactionMachine.configure(&settings, id: transactionalID) }
         settings.transactionTimeoutMs = Int32(4 * world.plan.patienceMs)
-        settings.batchBytes = world.random.pick([1 << 10, 16 << 10])
+        // On a slow network, a large trigger in small batches outlasts its transaction's timeout.
+        let batchBytes = world.random.pick([1 << 10, 16 << 10])
+        settings.batchBytes = world.plan.isCalm ? 16 << 10 : batchBytes
         machine = ProducerCore(settings, seed: world.random.next())
     }
 

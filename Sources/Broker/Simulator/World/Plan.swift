@@ -30,6 +30,8 @@ struct Plan {
     var faults: FaultPlan
     var workload = Workload.records
     var storageFaults: StorageFaults?
+    /// Whether the faults have ended.
+    private(set) var isCalm = false
     /// Whether some transaction markers are delayed beyond their request timeout.
     var delaysMarkers = false
     /// Whether some coordinator responses to partition leaders arrive after the transaction ended.
@@ -102,6 +104,7 @@ struct Plan {
     /// From now on every frame arrives, and writes are quick.
     mutating func calm() {
         (stallsPerMillion, breaksPerMillion, slowWritesPerMille) = (0, 0, 0)
+        isCalm = true
         (delaysMarkers, delaysVerifications) = (false, false)
     }
 
