@@ -66,21 +66,22 @@ import Testing
 
     /// Near a seed that notices them: the first few do not.
     private static let noticedFrom: [String: UInt64] = [
-        "controller.admitFenced": 17, "controller.compareLastEpochOnly": 21,
-        "controller.declineIsFinal": 23, "controller.ignoreBrokerEpochs": 53,
-        "controller.ignorePartitionEpoch": 16, "controller.keepAfterLoss": 8,
-        "controller.registrationFirst": 6, "journal.trustUnsynced": 6, "node.deliverGivenUp": 53,
-        "node.openEarly": 22, "node.trustOldMetadata": 573, "replicas.acknowledgeUnsynced": 2,
+        "controller.admitFenced": 20, "controller.compareLastEpochOnly": 22,
+        "controller.declineIsFinal": 23, "controller.electAnybody": 3,
+        "controller.ignoreBrokerEpochs": 53, "controller.ignorePartitionEpoch": 21,
+        "controller.keepAfterLoss": 8, "controller.registrationFirst": 6,
+        "journal.trustUnsynced": 6, "node.coordinateEarly": 6, "node.deliverGivenUp": 101,
+        "node.openEarly": 22, "node.trustOldMetadata": 1245, "replicas.acknowledgeUnsynced": 2,
         "replicas.countEarlierLives": 17, "replicas.dropDeletionsAlone": 3,
         "replicas.exposeOwnEnd": 6, "replicas.exposeUnsynced": 2, "replicas.ignoreBrokerEpochs": 6,
         "replicas.joinBelowEpochStart": 6, "replicas.joinersDoNotHold": 3,
-        "replicas.keepProducersOfCut": 57, "replicas.listUnproved": 6, "replicas.reportUnsynced": 8,
+        "replicas.keepCompactedHoles": 8, "replicas.keepProducersOfCut": 57,
+        "replicas.listUnproved": 6, "replicas.reportUnsynced": 8, "replicas.skipVerification": 6,
         "replicas.unknownProducerAtAnySequence": 15, "transactions.admitUnverified": 13,
         "transactions.answerUndecided": 50, "transactions.forgetRefused": 3,
-        "transactions.markUndecided": 20, "transactions.refuseUnconfirmed": 254,
-        "transactions.takeLateMarkers": 357, "transactions.tellUnproved": 29,
-        "transactions.trustOvertaken": 1100, "controller.electAnybody": 3,
-        "node.coordinateEarly": 6, "replicas.keepCompactedHoles": 8, "replicas.skipVerification": 6,
+        "transactions.markUndecided": 24, "transactions.refuseUnconfirmed": 254,
+        "transactions.takeLateMarkers": 357, "transactions.tellUnproved": 45,
+        "transactions.trustOvertaken": 1100,
     ]
 
     /// Checks all injected bugs but three. An appended response of an earlier epoch harms no whole

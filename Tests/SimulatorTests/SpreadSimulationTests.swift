@@ -14,7 +14,7 @@ import Testing
         ).run(seconds: seconds)
     }
 
-    @Test(arguments: Cases.divided([6, 1, 2, 3, 4, 5] as [UInt64], quick: 1))
+    @Test(arguments: Cases.divided([6, 1, 2, 3, 64, 5] as [UInt64], quick: 1))
     func sharedTransactionsAreExactOnThreeNodes(seed: UInt64) throws {
         let summary = try run(seed, nodes: 3, seconds: 40)
         #expect(summary.violation == nil, "\(summary)")

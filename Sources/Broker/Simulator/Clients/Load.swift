@@ -149,10 +149,9 @@ final class Load {
             || !unfinishedRereaders.isEmpty
             || histories.partitions.contains { partition in
                 let end = histories.acknowledgedEnd(of: partition)
-                // A fetch of remote records returns only one small chunk.
-                let isGroupSlow = world.plan.tiers && partition.topic == SimulatedGroup.topic
+                let hasGroup = partition.topic == SimulatedGroup.topic
                 return readers.contains { $0.offset(in: partition) < end }
-                    || isGroupSlow && group.history.readEnd(of: partition) < end
+                    || hasGroup && group.history.readEnd(of: partition) < end
             }
     }
 
