@@ -159,7 +159,7 @@ def test_health_and_doctor_name_mismatched_heartbeat_settings(cluster, millrace)
 def test_health_reports_a_cluster_that_has_not_finished_growing(cluster, millrace):
     local = cluster()
     command = Commands(millrace, local.bootstrap)
-    command("topic create t")
+    command("topic create t --replication-factor 1")
     command("produce t", stdin="a\n")
     command("consume t -G g -c 1")
     local.local("add")
