@@ -256,6 +256,8 @@ def main():
     try:
         scenario.run()
     except AssertionError as error:
+        for words in ("group describe load --members -o wide", "group describe load", "transaction list"):
+            subprocess.run([options.millrace, *words.split(), "-b", scenario.cluster.bootstrap], check=False, timeout=60)
         raise SystemExit(f"seed {options.seed}: {error}\n{scenario.log.read_text()[-3000:]}") from error
 
 
