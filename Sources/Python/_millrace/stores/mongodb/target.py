@@ -20,6 +20,8 @@ PREFIXES = {"read": ("spark.mongodb.", "spark.mongodb.input.", "spark.mongodb.re
             "write": ("spark.mongodb.", "spark.mongodb.output.", "spark.mongodb.write.", "")}
 PREFIX = re.compile(r"(spark\.mongodb\.(?:input\.|output\.|read\.|write\.)?)?(.*)", re.DOTALL)
 URI = re.compile(r"mongodb(?:\+srv)?://[^/?]*(?:/([^?]*))?(?:\?(.*))?")
+HOSTS = re.compile(r"(?<=[/@])[^/?@]+(?=[/?])")
+FINAL_DOT = re.compile(r"\.(?=[:,]|$)")
 JSON_TOKEN = re.compile(r""""(?:[^"\\]|\\.)*"|'((?:[^'\\]|\\.)*)'|([$\w.]+)(?=\s*:)"""
                         r"""|(?:new\s+)?(ObjectId|ISODate|Date|NumberLong|NumberInt|NumberDecimal|UUID)"""
                         r"""\(\s*["']?([^"')]*)["']?\s*\)|/((?:[^/\\\n]|\\.)+)/([imsxu]*)""")
@@ -73,6 +75,9 @@ class Target:
             raise StoreError("the option connection.uri is not valid; use mongodb://USER:PASSWORD@HOST:PORT/?NAME=VALUE, and "
                              "percent-encode the user and the password", "argument")
         self.parameters = {name.lower() for name, _ in urllib.parse.parse_qsl(match[2] or "")}
+        if any(name.startswith(("tls", "ssl")) for name in self.parameters):
+            # PyMongo would look for a final dot in the certificate.
+            self.uri = HOSTS.sub(lambda hosts: FINAL_DOT.sub("", hosts[0]), self.uri, 1)
         self.database = options.required("database", example="shop")
         self.name = options.required("collection", example="orders")
         if self.name == "*" or "," in self.name:

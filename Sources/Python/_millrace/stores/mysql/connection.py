@@ -11,7 +11,7 @@ from typing import Any
 from _millrace.stores.base import require
 from _millrace.stores.errors import StoreError
 from _millrace.stores.mysql.address import Address
-from _millrace.stores.servers.network import TLS, attempts
+from _millrace.stores.servers.network import TLS, attempts, server_name
 
 pymysql = require("pymysql", "mysql")
 
@@ -67,6 +67,11 @@ class Link(pymysql.Connection):  # type: ignore[name-defined, misc]
 
     def _create_ssl_ctx(self, given: object) -> ssl.SSLContext:
         return given if isinstance(given, ssl.SSLContext) else TLS(verifies=False, checks_host=False).context()
+
+    def _request_authentication(self) -> None:
+        # The socket is connected by now, so only TLS uses the host's name.
+        self.host: str = server_name(self.host)
+        super()._request_authentication()
 
 
 class Connection:

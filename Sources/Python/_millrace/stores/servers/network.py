@@ -27,6 +27,11 @@ def pem_file(location: str | None) -> str | None:
     return location.removeprefix("file://").removeprefix("file:") if location else None
 
 
+def server_name(host: str) -> str:
+    """The name by which TLS knows a host. Only DNS uses a final dot (RFC 6066, section 3)."""
+    return host.removesuffix(".")
+
+
 @dataclasses.dataclass
 class TLS:
     verifies: bool
