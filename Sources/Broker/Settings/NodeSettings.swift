@@ -44,6 +44,9 @@ package struct NodeSettings: Sendable {
         package var timeoutCheckInterval: Duration
         package var idExpiration: Duration
         package var expiryCheckInterval: Duration
+        /// How long the record of a completed transaction waits for the id's next one, with which
+        /// it then shares a sync.
+        package var completionDelay = Duration.seconds(2)
     }
 
     /// Work that the logs have done from time to time.

@@ -10,8 +10,6 @@ extension TransactionCoordinator: ShardCoordinator {
     static func maker(for shard: Shard) -> () -> TransactionCoordinator {
         var settings = TransactionSettings(shard.identity.settings.transactions)
         settings.mutations = shard.identity.brokenRules.transactions
-        // A job commits at least this often, so its completions need no sync of their own.
-        settings.completionDelay = .milliseconds(100)
         return { [settings] in TransactionCoordinator(settings: settings) }
     }
 
@@ -44,6 +42,7 @@ extension TransactionSettings {
         timeoutCheckInterval = transactions.timeoutCheckInterval
         idExpiration = transactions.idExpiration
         expiryCheckInterval = transactions.expiryCheckInterval
+        completionDelay = transactions.completionDelay
     }
 }
 

@@ -43,7 +43,10 @@ final class SimulatedNode {
         id = NodeID(Int32(host + 1))
         directoryID = Uuid.random(using: &world.random)
         clock = world.plan.clock(bootedAt: 0, using: &world.random)
-        settings = try NodeSettings(ServerConfig(overrides: world.plan.settings(of: host)))
+        var settings = try NodeSettings(ServerConfig(overrides: world.plan.settings(of: host)))
+        // Short enough that some completions are stored alone.
+        settings.transactions.completionDelay = .milliseconds(100)
+        self.settings = settings
     }
 
     static func name(_ host: Int) -> String { "node-\(host + 1)" }
