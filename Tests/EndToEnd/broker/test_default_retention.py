@@ -1,6 +1,7 @@
 """The default retention deletes nothing that a reader still needs. The tests age a log through its files' times."""
 import json
 import os
+import shutil
 import subprocess
 import time
 from contextlib import closing
@@ -57,7 +58,7 @@ def assert_kept(nodes, topic):
     create(nodes, witness)
     age(nodes, witness, 8)
     wait_for_deletion(nodes, witness)
-    assert len(segments(nodes, topic)) == 3
+    assert len(segments(nodes, topic)) == len(nodes.ids)
 
 
 def logged(nodes, text, topic):
@@ -111,6 +112,30 @@ def test_unread_records_are_deleted_after_30_more_days(nodes):
 
     wait_for_deletion(nodes, "abandoned")
     wait_until("the warning", lambda: logged(nodes, "retention.unread", "abandoned"))
+
+
+@pytest.mark.needs("mount")
+@pytest.mark.private_host
+def test_unread_records_are_deleted_when_less_than_a_fifth_of_the_disk_is_free(cluster, directory):
+    disk = directory / "cluster-0"
+    disk.mkdir()
+    subprocess.run(["mount", "-t", "tmpfs", "-o", "size=400m", "tmpfs", disk], check=True)
+    node = cluster(settings=[each for each in SETTINGS if "disk" not in each])
+
+    def leave_free(share):
+        usage = shutil.disk_usage(disk)
+        with open(disk / f"filler-{share}", "wb") as filler:
+            os.posix_fallocate(filler.fileno(), 0, int(usage.free - share * usage.total))
+
+    create(node, "orders")
+    commit(node, "billing", "orders", 4)
+    leave_free(0.25)
+    age(node, "orders", 8)
+    assert_kept(node, "orders")
+
+    leave_free(0.15)
+    wait_for_deletion(node, "orders")
+    wait_until("the warning", lambda: any("disk space" in line for line in logged(node, "retention.unread", "orders")))
 
 
 def test_future_timestamp_that_blocks_retention_is_logged(nodes):

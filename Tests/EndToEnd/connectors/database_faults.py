@@ -258,7 +258,9 @@ def main():
     except AssertionError as error:
         for words in ("group describe load --members -o wide", "group describe load", "transaction list"):
             subprocess.run([options.millrace, *words.split(), "-b", scenario.cluster.bootstrap], check=False, timeout=60)
-        raise SystemExit(f"seed {options.seed}: {error}\n{scenario.log.read_text()[-3000:]}") from error
+        stored = scenario.database.execute("SELECT count(*) FROM sales")[0][0]
+        raise SystemExit(f"seed {options.seed}: {error}\n{stored} of {len(scenario.sales.rows) - scenario.sales.files} rows are "
+                         f"stored\n{scenario.log.read_text()[-3000:]}\n{scenario.cluster.logs(8)}") from error
 
 
 if __name__ == "__main__":

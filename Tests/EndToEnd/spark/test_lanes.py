@@ -92,6 +92,35 @@ def test_deleted_copy_is_rebuilt(counts, state_directory):
     assert list(copy.rglob("*.sst"))
 
 
+@pytest.mark.slow
+def test_copy_that_diverges_from_its_changelog_is_rebuilt(counts, state_directory, directory):
+    """The log loses a batch that the copy has, and then grows past the copy in a later epoch."""
+    data = Path(counts.node.description["nodes"][0]["data_dir"])
+    counts.advance()
+    counts.node.local("stop")
+    shutil.copytree(data, directory / "data")
+    counts.node.local("start")
+    expected = counts.expected.copy()
+    counts.advance()
+
+    counts.node.local("stop")
+    shutil.rmtree(data)
+    (directory / "data").rename(data)
+    for verb in "start", "stop", "start":
+        counts.node.local(verb)
+    copy, = state_directory.glob("*.state")
+    shutil.move(copy, directory / "copy")
+    # Only new keys change, so the later changelog does not overwrite the wrong counts.
+    (directory / "input/2").unlink()
+    (directory / "input/other").write_text("\n".join(f"other-{number}" for number in range(10_000)))
+    counts.run(*counts.command, cwd=directory)
+
+    shutil.rmtree(copy)
+    shutil.move(directory / "copy", copy)
+    counts.expected = expected
+    counts.advance()
+
+
 def open_files(pid):
     for link in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
