@@ -1,6 +1,7 @@
 internal import CMillraceHTTP
 internal import CMillraceTLS
 internal import Glibc
+internal import MillraceBase
 package import MillraceNet
 internal import Synchronization
 
@@ -88,6 +89,7 @@ final class HTTPCore: @unchecked Sendable {
     private let tls: TLSContextHolder?
     private let handler: HTTPServer.Responder
     private let protocolCheck: HTTPProtocolCheck
+    private let log: Log?
     private var exchanges: HTTPExchanges?
     private var connections: HTTPConnections?
 
@@ -103,7 +105,7 @@ final class HTTPCore: @unchecked Sendable {
             throw .system("evhttp_new", ENOMEM)
         }
         (self.base, self.http, self.tls, self.handler) = (base, http, tls, handler)
-        protocolCheck = HTTPProtocolCheck(log: limit.log)
+        (protocolCheck, log) = (HTTPProtocolCheck(log: limit.log), limit.log)
         evhttp_set_max_headers_size(http, Self.headersBytesMax)
         evhttp_set_max_body_size(http, bodyBytesMax)
         evhttp_set_timeout(http, Self.silenceSeconds)
@@ -194,6 +196,11 @@ final class HTTPCore: @unchecked Sendable {
     private func answer(_ request: OpaquePointer) {
         if let connection = evhttp_request_get_connection(request) {
             connections?.markUsed(connection)
+            let socket = bufferevent_getfd(evhttp_connection_get_bufferevent(connection))
+            if OwnerCheck.ofProcess?.admits(socket, log: log) == false {
+                let text = "this local cluster belongs to another user; start your own\n"
+                return Self.send(HTTPResponse(status: 403, text: text), to: request)
+            }
         }
         switch handler {
         case .immediate(let handler): Self.send(handler(self.request(request)), to: request)

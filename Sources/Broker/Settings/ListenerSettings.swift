@@ -126,7 +126,10 @@ extension ListenerSettings {
         }
         var listeners: [ListenerSettings] = []
         for text in config.list("listeners") {
-            let endpoint = try Endpoint(text, key: "listeners")
+            var endpoint = try Endpoint(text, key: "listeners")
+            if config.explicit["listeners"] == nil, config.list("advertised.listeners").isEmpty {
+                endpoint.host = "127.0.0.1"
+            }
             guard let securityProtocol = protocols[endpoint.name] else {
                 throw ConfigError(
                     "listeners: no security protocol defined for listener \(endpoint.name); "

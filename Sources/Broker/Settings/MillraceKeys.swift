@@ -8,6 +8,9 @@ enum MillraceKeys {
         millrace.http.listener|string|:9644|read-only|-|medium
           Address of the HTTP endpoints for health and metrics, as `host:port`. An empty value
           disables them.
+        millrace.http.token.file|string|/etc/millrace/metrics.token|read-only|-|medium
+          File with the bearer token that `/metrics` requires outside loopback. It is read for each
+          request.
         millrace.storage.format|boolean|false|read-only|-|medium
           Whether an empty data directory is formatted at startup. A single node creates a new
           cluster. A node of a larger cluster requires `millrace.cluster.id`. The nodes in

@@ -25,7 +25,8 @@ enum NetworkKeys {
         controller.performance.always.log.threshold.ms|long|2000|read-only|[0,...]|internal
         listeners|list|PLAINTEXT://:9092|per-broker|-|high
           Addresses to listen on, as `NAME://host:port`. An empty host means all interfaces, and
-          port 0 means any free port.
+          port 0 means any free port. Without this setting and `advertised.listeners`, the node
+          listens only on 127.0.0.1.
         advertised.listeners|list|null|read-only|-|high
           Addresses that clients and other nodes connect to, if they differ from `listeners`.
         listener.security.protocol.map|string|SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,\#

@@ -44,7 +44,8 @@ extension NodeSettings {
         guard isSole, quorum.voters.isEmpty, quorum.bootstrap.isEmpty else { return nil }
         // The nodes of `millrace local up` state their roles and are unreachable from other hosts.
         let isLocal = listeners.allSatisfy { ["127.0.0.1", "::1", "localhost"].contains($0.host) }
-        if isLocal, config.explicit["process.roles"] != nil { return nil }
+        let isStated = ["process.roles", "listeners"].allSatisfy { config.explicit[$0] != nil }
+        if isLocal, isStated { return nil }
         return "node \(nodeID.rawValue) forms a cluster of its own, because neither "
             + "controller.quorum.bootstrap.servers nor controller.quorum.voters is set; for a "
             + "cluster of several nodes, \(RemovedKeys.quorumAdvice)"

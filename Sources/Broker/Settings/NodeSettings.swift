@@ -86,6 +86,7 @@ package struct NodeSettings: Sendable {
     package var journalFileBytes: Int64
     /// nil: no HTTP.
     package var http: (host: String, port: UInt16)?
+    package var metricsTokenFile: String
     package var logLevel: LogLevel
     /// nil: as the descriptor is.
     package var logFormat: LogFormat?
@@ -151,6 +152,7 @@ package struct NodeSettings: Sendable {
         journalFileBytes = Int64(config.int("millrace.journal.file.bytes"))
         diskThreads = config.int("millrace.disk.threads")
         http = try Self.http(config)
+        metricsTokenFile = config.text("millrace.http.token.file") ?? ""
         logLevel = config.text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         switch config.text("millrace.log.format") {
         case "text": logFormat = .text

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceNet
 package import Server
 internal import Storage
 
@@ -13,7 +14,8 @@ extension LocalCluster {
         let deadline = ContinuousClock.now + timeout
         let program = try DetachedProcess.ownProgram()
         // Settings by environment are for one node, these of a client are for none.
-        let environment = SettingsLoader.providerEnvironment()
+        var environment = SettingsLoader.providerEnvironment()
+        environment[OwnerCheck.variable] = directory
         let wanted = try chosen(only).filter { !only.isEmpty || !$0.isDecommissioned }
         // A node that has acknowledged records must find its settings after a power cut.
         try? Self.syncFiles(in: directory, depth: 2)
@@ -23,10 +25,11 @@ extension LocalCluster {
                 running.append(node.id)
                 continue
             }
+            PrivateFiles.close(node.folder)
             let started = try DetachedProcess.start(
                 program, ["server", "--config", node.configFile], environment: environment,
                 log: node.logFile)
-            try LocalFiles.write("\(started)\n", to: node.pidFile)
+            try LocalFiles.write("\(started)\n", to: node.pidFile, isSecret: true)
         }
         for node in wanted where !node.isPaused {
             do throws(CommandError) {

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceBase
+internal import MillraceNet
 package import Server
 
 /// The optional HTTP services of a local cluster. Each is a `millrace NAME` process with files in
@@ -54,6 +55,7 @@ extension LocalCluster {
     package func start(_ service: Service, timeout: Duration) throws(CommandError) {
         guard describeServices()[service]?.processID == nil else { return }
         try LocalFiles.makeDirectory("\(directory)/\(service)")
+        PrivateFiles.close("\(directory)/\(service)")
         let log = logFile(service)
         rename(log, "\(log).previous")
         let deadline = ContinuousClock.now + timeout
@@ -61,7 +63,7 @@ extension LocalCluster {
         let ports = (preferred.map { [$0] } ?? []) + (try FreePorts.take(2))
         // Only binding shows that a port is free: two clusters may start at the same time.
         for port in ports where try launch(service, port: port, deadline: deadline) { return }
-        try LocalFiles.write("\(ports[0])\n", to: portFile(service))
+        try LocalFiles.write("\(ports[0])\n", to: portFile(service), isSecret: true)
         let cause = LocalFiles.lastLine(of: log) ?? "its log is empty"
         throw CommandError("the \(service) exited: \(cause) (\(log))")
     }
@@ -92,18 +94,20 @@ extension LocalCluster {
         var environment = SettingsLoader.environment().filter {
             !$0.key.hasPrefix("MILLRACE_") || $0.key == "MILLRACE_CONSOLE_ASSETS"
         }
+        // The console acts as the administrator, so it admits no job.
+        environment[OwnerCheck.variable] = service == .console ? "" : directory
         if service == .console, let registry = cluster.services[.registry] {
             environment["MILLRACE_SCHEMA_REGISTRY"] = registry.url
             environment["MILLRACE_SCHEMA_REGISTRY_LOGIN"] = cluster.security
                 .flatMap { LocalFiles.text(of: $0.users[0].passwordFile) }
                 .map { "admin:\($0.trimmed)" }
         }
-        try LocalFiles.write("\(port)\n", to: portFile(service))
+        try LocalFiles.write("\(port)\n", to: portFile(service), isSecret: true)
         let started = try DetachedProcess.start(
             try DetachedProcess.ownProgram(),
             ["\(service)", process.argument, "--output=json"] + connectionFlags(service, cluster),
             environment: environment, log: log)
-        try LocalFiles.write("\(started)\n", to: process.file)
+        try LocalFiles.write("\(started)\n", to: process.file, isSecret: true)
         while LocalFiles.text(of: log)?.contains("{\"url\"") != true {
             guard process.id != nil || process.isStarting else { return false }
             guard ContinuousClock.now < deadline else {

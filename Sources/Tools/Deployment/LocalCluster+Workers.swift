@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceNet
 package import Server
 
 /// Workers of a local cluster. They live and die beside its nodes, and are named `worker-N`.
@@ -43,12 +44,17 @@ extension LocalCluster {
         let deadline = ContinuousClock.now + timeout
         let program = try DetachedProcess.ownProgram()
         var environment = SettingsLoader.environment().filter {
-            $0.key == "MILLRACE_PYTHON_ASSETS"
+            ["MILLRACE_PYTHON_ASSETS", "MILLRACE_UNVERIFIED_DATABASES"].contains($0.key)
                 || (!$0.key.hasPrefix("MILLRACE_") && !$0.key.hasPrefix("KAFKA_"))
         }
+        environment[OwnerCheck.variable] = directory
 
         var starting: [(LocalWorker, ReadinessSocket)] = []
         for worker in try chosen(only) where worker.process.id == nil {
+            // Jobs must pass through the worker's directory.
+            for path in [worker.logFile, worker.configFile, "\(directory)/secrets"] {
+                PrivateFiles.close(path)
+            }
             let readiness = try ReadinessSocket()
             environment["NOTIFY_SOCKET"] = readiness.name
             let started = try DetachedProcess.start(

@@ -122,6 +122,11 @@ final class AcceptorList {
 
     private func adopt(_ arrival: LoopPresence.Arrival, _ acceptor: Acceptor) {
         let settings = acceptor.profile.settings
+        if OwnerCheck.ofProcess?.admits(arrival.descriptor, log: loop.log) == false {
+            presence.connections.add(-1)
+            close(arrival.descriptor)
+            return
+        }
         if let delay = settings.rateLimit?.throttle(arrival.peer.ip, at: loop.now) {
             presence.connections.add(-1)
             return reject(arrival, after: delay, acceptor)

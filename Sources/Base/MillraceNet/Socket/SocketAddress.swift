@@ -125,11 +125,22 @@ package struct SocketAddress: Hashable, Sendable {
 
     /// Our address of a connected or bound socket.
     static func local(of descriptor: Int32) -> SocketAddress {
+        reported { getsockname(descriptor, $0, $1) }
+    }
+
+    /// The other end of a connected socket.
+    static func peer(of descriptor: Int32) -> SocketAddress {
+        reported { getpeername(descriptor, $0, $1) }
+    }
+
+    private static func reported(
+        by call: (UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> Int32
+    ) -> SocketAddress {
         var storage = sockaddr_storage()
         var length = socklen_t(MemoryLayout<sockaddr_storage>.size)
         let status = withUnsafeMutablePointer(to: &storage) { pointer in
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                getsockname(descriptor, $0, &length)
+                call($0, &length)
             }
         }
         return status == 0 ? SocketAddress(storage) : .unknown

@@ -1,19 +1,21 @@
 package import MillraceBase
 package import MillraceHTTP
 
-/// The pages of a node's HTTP port: health for supervisors, metrics for Prometheus. They hold no
-/// secret and change nothing.
+/// The pages of a node's HTTP port: health for supervisors, metrics for Prometheus. They change
+/// nothing, and name nothing without the token.
 package struct NodePages: Sendable {
     private let health: NodeHealth
     private let registry: MetricsRegistry
+    private let token: MetricsToken
     private let sampled: @Sendable () -> String
 
     /// - Parameter sampled: returns the metrics that are not in the registry.
     package init(
-        health: NodeHealth, registry: MetricsRegistry,
+        health: NodeHealth, registry: MetricsRegistry, tokenFile: String = "",
         sampled: @escaping @Sendable () -> String = { "" }
     ) {
         (self.health, self.registry, self.sampled) = (health, registry, sampled)
+        token = MetricsToken(file: tokenFile)
     }
 
     /// Answers a request; on the HTTP thread.
@@ -24,8 +26,10 @@ package struct NodePages: Sendable {
         switch request.path {
         case "/livez": return status(health.isAlive, good: "alive", bad: "event loop stalled")
         case "/readyz": return status(health.isReady, good: "ready", bad: "not ready")
-        case "/healthz": return healthz(verbose: request.queryValue("verbose") != nil)
+        case "/healthz":
+            return healthz(verbose: request.queryValue("verbose") != nil && token.admits(request))
         case "/metrics":
+            guard token.admits(request) else { return MetricsToken.refusal }
             return HTTPResponse(
                 contentType: "text/plain; version=0.0.4; charset=utf-8",
                 text: registry.prometheusText() + sampled())

@@ -328,7 +328,9 @@ struct NodeParts {
         _ health: NodeHealth, _ sampler: ShardSampler
     ) throws(CommandError) -> HTTPServer? {
         guard let (host, port) = settings.http else { return nil }
-        let pages = NodePages(health: health, registry: metrics.registry) { sampler.text() }
+        let pages = NodePages(
+            health: health, registry: metrics.registry, tokenFile: settings.metricsTokenFile
+        ) { sampler.text() }
         do throws(NetError) {
             let limit = HTTPConnectionLimit(log: sink.logger("net"), metrics: metrics.registry)
             return try HTTPServer(host: host, port: port, limit: limit) { pages.answer($0) }

@@ -43,6 +43,10 @@ enum ServerCommand {
         ServiceSignals.surviveHangup()
         let settings = try load(invocation)
         QuickBuild.warnInTerminal()
+        umask(0o077)
+        for path in settings.logDirectories + [settings.metadataDirectory] {
+            PrivateFiles.excludeOthers(from: path)
+        }
         let (path, overrides) = (invocation.text("config"), invocation.all("override"))
         let environment = SettingsLoader.environment()
         let status = try LocalCommand.command { () throws(CommandError) in
