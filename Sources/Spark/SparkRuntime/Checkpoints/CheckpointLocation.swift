@@ -72,6 +72,7 @@ struct CheckpointLocation {
             return
         }
         if let existing = try Self.read(in: path) {
+            Self.makePrivate(path)
             self = Self(name: path, file: existing)
             return
         }
@@ -152,13 +153,13 @@ struct CheckpointLocation {
         _ file: some StatusRecord, in directory: String, replaces: Bool
     ) throws(SparkError) {
         for end in directory.indices.dropFirst() where directory[end] == "/" {
-            _ = create(String(directory[..<end]))
+            _ = create(String(directory[..<end]), mode: 0o777)
         }
-        guard create(directory) else { throw failure("create", directory) }
+        guard create(directory, mode: 0o700) else { throw failure("create", directory) }
 
         let path = "\(directory)/\(CheckpointFile.fileName)"
         let (draft, bytes) = ("\(path).\(Uuid.random().low.paddedHexText)", (try? file.json) ?? [])
-        let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o666)
+        let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw failure("write", path) }
         defer { _ = (close(descriptor), unlink(draft)) }
         guard Glibc.write(descriptor, bytes + [10], bytes.count + 1) > bytes.count,
@@ -170,9 +171,27 @@ struct CheckpointLocation {
         sync(directory)
     }
 
+    /// Closes an existing checkpoint to other users. A directory with other contents, such as a
+    /// program's output, keeps its mode.
+    private static func makePrivate(_ directory: String) {
+        var status = stat()
+        let file = "\(directory)/\(CheckpointFile.fileName)"
+        guard lstat(file, &status) == 0, status.st_uid == geteuid(), status.st_mode & 0o077 != 0,
+            chmod(file, 0o600) == 0, let listing = opendir(directory)
+        else { return }
+        defer { closedir(listing) }
+        while let entry = readdir(listing) {
+            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
+                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
+            }
+            guard name == "." || name == ".." || name.contains("millrace-") else { return }
+        }
+        chmod(directory, 0o700)
+    }
+
     /// Creates a directory that survives a power cut, unless it exists.
-    private static func create(_ directory: String) -> Bool {
-        guard mkdir(directory, 0o777) == 0 else { return errno == EEXIST }
+    private static func create(_ directory: String, mode: mode_t) -> Bool {
+        guard mkdir(directory, mode) == 0 else { return errno == EEXIST }
         sync("\(directory)/..")
         return true
     }

@@ -158,11 +158,14 @@ extension QueryRun {
     private func requireFirstTakeover(of found: SparkCheckpoint, at location: CheckpointLocation)
         throws
     {
-        guard let entry = try found.store.entry(CheckpointFile.fileName),
-            let bytes = try found.store.read(entry, at: 0, count: Int(entry.size)),
-            let file = try? CheckpointFile.read(bytes),
-            file.cluster != nil, file.query != location.file.query
-        else { return }
+        guard let entry = try found.store.entry(CheckpointFile.fileName) else { return }
+        // Only the user whose program has written the file can read it.
+        if access("\(found.name)/\(CheckpointFile.fileName)", R_OK) == 0 || errno != EACCES {
+            guard let bytes = try found.store.read(entry, at: 0, count: Int(entry.size)),
+                let file = try? CheckpointFile.read(bytes),
+                file.cluster != nil, file.query != location.file.query
+            else { return }
+        }
 
         throw SparkError(
             .runtime,
