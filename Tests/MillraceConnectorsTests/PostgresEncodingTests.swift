@@ -120,7 +120,8 @@ import Testing
         ("/d?host=/run/postgresql", "prefer"), ("db.example/d", "verify-full"),
         ("127.0.0.1.example/d", "verify-full"), ("localhost,db.example/d", "verify-full"),
         ("localhost/d?hostaddr=192.0.2.1", "verify-full"), ("/d", "verify-full"),
-        ("db.example/d?sslmode=disable", "disable"),
+        ("db.example/d?sslmode=disable", "disable"), ("db.example/d?ssl=true", "verify-full"),
+        ("localhost/d?ssl=true", "require"), ("db.example?sslmode=verify-ca&ssl=true", "verify-ca"),
     ])
     func onlyLocalServersAreTrustedWithoutACertificate(location: String, mode: String) throws {
         #expect(try PostgresAddress("postgresql://\(location)").parameters["sslmode"] == mode)

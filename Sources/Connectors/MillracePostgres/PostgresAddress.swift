@@ -11,6 +11,8 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
 
     /// The libpq parameters in the URL.
     private var given: [String: String] = [:]
+    /// Whether the URL has JDBC's `ssl=true`, which libpq would take for `sslmode=require`.
+    private let requiresTLS: Bool
 
     /// - Throws: an error that does not quote the URL, which may contain a password.
     package init(_ url: String) throws(ConnectorError) {
@@ -28,7 +30,11 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         if let end = location.lastIndex(of: "@"), location[..<end].contains(":") {
             throw hasPassword
         }
-        guard let options = PQconninfoParse(url, nil) else { throw invalid }
+        let parts = url.split(separator: "?", maxSplits: 1)
+        let query = parts.dropFirst().flatMap { $0.split(separator: "&") }
+        let others = query.filter { $0 != "ssl=true" }.joined(separator: "&")
+        requiresTLS = query.contains("ssl=true")
+        guard let options = PQconninfoParse("\(parts[0])?\(others)", nil) else { throw invalid }
         defer { PQconninfoFree(options) }
         var option = options
         while let keyword = option.pointee.keyword {
@@ -58,7 +64,7 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
     /// The URL's parameters with the sink's defaults.
     package var parameters: [String: String] {
         var all = given.merging([
-            "sslmode": isLocal ? "prefer" : "verify-full",
+            "sslmode": chosenMode ?? (isLocal ? unverifiedMode : "verify-full"),
             "tcp_user_timeout": "\(Self.tcpTimeoutSeconds * 1000)", "keepalives_idle": "10",
             "keepalives_interval": "5", "keepalives_count": "4",
             "fallback_application_name": "millrace",
@@ -78,10 +84,18 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
         return all
     }
 
-    /// Whether the URL or the environment names a root certificate, or a service that can have one.
-    package var hasRootCertificate: Bool {
-        given["sslrootcert"] != nil || Self.userHasCertificates || given["service"] != nil
-            || getenv("PGSERVICE") != nil
+    /// The `sslmode` of the URL or of the environment.
+    private var chosenMode: String? {
+        let inherited = getenv("PGSSLMODE").map { String(cString: $0) }
+        return given["sslmode"] ?? (requiresTLS || inherited == "" ? nil : inherited)
+    }
+
+    private var unverifiedMode: String { requiresTLS ? "require" : "prefer" }
+
+    /// How to connect without an edit of the URL; empty if the user has chosen a mode.
+    var exemptionAdvice: String {
+        guard chosenMode == nil, !isLocal else { return "" }
+        return "; or, to accept an unverified server, " + UnverifiedHosts.advice(for: hosts)
     }
 
     /// The same address for a logical replication session.
@@ -100,6 +114,28 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
     /// The parameters for each attempt to connect, with one host in each. libpq would wait for a
     /// silent host without a limit.
     package var attempts: [[String: String]] {
+        guard chosenMode == nil else { return parametersByHost }
+        return parametersByHost.map { parameters in
+            let host = parameters["hostaddr"] ?? parameters["host"] ?? Self.inheritedHost
+            var relaxed = parameters
+            if !UnverifiedHosts.includes(host) {
+                guard let address = UnverifiedHosts.loopbackAddress(of: host) else {
+                    return parameters
+                }
+                // A second lookup could give another address.
+                if host.lowercased() != "localhost" { relaxed["hostaddr"] = address }
+            }
+            relaxed["sslmode"] = unverifiedMode
+            relaxed["sslrootcert"] = given["sslrootcert"]
+            return relaxed
+        }
+    }
+
+    private static var inheritedHost: String {
+        (getenv("PGHOSTADDR") ?? getenv("PGHOST")).map { String(cString: $0) } ?? ""
+    }
+
+    private var parametersByHost: [[String: String]] {
         let all = parameters
         guard hosts.count > 1 else { return [all] }
         let wanted = all["target_session_attrs"]
@@ -120,7 +156,7 @@ package struct PostgresAddress: Sendable, CustomStringConvertible {
 
     /// Without a host in the URL, the environment can name a remote one. That default is safe for
     /// Unix sockets too, because libpq ignores `sslmode` for them.
-    package var isLocal: Bool {
+    private var isLocal: Bool {
         !hosts.isEmpty
             && (list("host") + list("hostaddr")).allSatisfy { host in
                 var address = in_addr()

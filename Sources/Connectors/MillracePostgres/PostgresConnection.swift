@@ -246,9 +246,12 @@ final class PostgresConnection {
         } else if message.contains("certificate") {
             advice =
                 "use a host name in the server's certificate, and add sslrootcert=CA_FILE "
-                + "to the URL if the CA is private"
+                + "to the URL if the CA is private; sslmode=require skips the check"
+                + address.exemptionAdvice
         } else if message.contains("does not support SSL") {
-            advice = "enable TLS on the server, or add sslmode=disable to the URL"
+            advice =
+                "enable TLS on the server, or add sslmode=disable to the URL"
+                + address.exemptionAdvice
         }
         return ConnectorError(
             "cannot connect to \(address): \(message)\(advice.map { "; \($0)" } ?? "")",

@@ -207,18 +207,16 @@ def test_streams_write_to_tables(spark, url, load, save):
     assert rows(load(dbtable="batches").selectExpr("value", "unix_millis(timestamp)")) == [(0, 0), (1, 0), (2, 10), (3, 10)]
 
 
-def test_a_remote_server_is_verified_only_on_request(url, load, spark_server):
+def test_a_remote_server_is_verified_unless_a_mode_is_chosen(url, load):
     remote = url.replace("127.0.0.1", "0.0.0.0")
-    for options in {"url": url}, {"url": remote, "sslmode": "prefer"}:
+    # The resolver takes 127.1 for 127.0.0.1.
+    for options in {"url": url}, {"url": url.replace("127.0.0.1", "127.1")}, {"url": remote, "sslmode": "prefer"}:
         assert rows(load(query="SELECT 1", **options)) == [(1,)]
     for name, value in ("sslrootcert", "ca.pem"), ("sslmode", "verify-full"), ("ssl", "true"):
         for options in {"url": f"{remote}?{name}={value}"}, {"url": remote, name: value}:
             refused(lambda options=options: load(query="SELECT 1", **options).collect(), "SSL was required")
-    assert "is not verified" not in spark_server.output()
-
-    for number in 1, 2:
-        assert rows(load(url=remote, query=f"SELECT {number}")) == [(number,)]
-    assert spark_server.output().count("is not verified") == 1
+    for advice in "sslmode=disable", "MILLRACE_UNVERIFIED_DATABASES=0.0.0.0":
+        refused(lambda: load(url=remote, query="SELECT 1").collect(), advice)
 
 
 def test_a_server_without_tls_and_a_lock_are_reported(directory, postgres, submit):
@@ -231,9 +229,11 @@ def test_a_server_without_tls_and_a_lock_are_reported(directory, postgres, submi
     command = submit(program, f"jdbc:postgresql://0.0.0.0:{postgres.port}/postgres?user=millrace&password={quote(PASSWORD)}")
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PG")}
     result = subprocess.run(command, env={**variables, "PGSSLROOTCERT": "ca.pem"}, capture_output=True, text=True, check=False)
-    assert "SSL was required" in result.stdout and "not verified" not in result.stderr, result
+    assert "SSL was required" in result.stdout, result
 
     postgres.execute("CREATE TABLE locked AS SELECT 1")
+    listed = {**variables, "MILLRACE_UNVERIFIED_DATABASES": "other, 0.0.0.0"}
+    assert subprocess.run(command, env=listed, capture_output=True, text=True, check=False).stdout == "1\n"
     with postgres.connect() as holder:
         holder.execute("BEGIN; LOCK locked")
         with subprocess.Popen(command, env={**variables, "PGSSLMODE": "prefer"}, stdout=subprocess.PIPE, stderr=subprocess.PIPE,

@@ -29,12 +29,8 @@ package enum DatabaseOptions {
 
     /// PySpark passes them on as parameters of a PostgreSQL URL.
     package static let connection = [
-        ("ssl", "`true` means `sslmode=require`."),
-        (
-            "sslmode",
-            "As in libpq. The default is `prefer`, or `verify-full` for a remote host with a "
-                + "root certificate or in a job on a secure cluster."
-        ),
+        ("ssl", "`true` requires TLS, also on loopback."),
+        ("sslmode", "As in libpq. The default is `verify-full`, and `prefer` on loopback."),
         ("sslrootcert", "A PEM file with the server's CA."),
         ("sslcert", "A PEM file with the client's certificate."),
         ("sslkey", "A PEM file with the client's key."),

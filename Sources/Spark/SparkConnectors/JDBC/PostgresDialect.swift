@@ -67,15 +67,6 @@ struct PostgresDialect: JDBCDialect {
             throw SparkError(.illegalArgument, "the jdbc option password has a NUL character")
         }
 
-        var isUnverified = false
-        if !parameters.contains(where: { $0.hasPrefix("sslmode=") || $0 == "ssl=true" }) {
-            if let mode = try Self.sslModeOfEnvironment() {
-                parameters.append("sslmode=\(mode)")
-            } else if try Self.skipsVerification(of: Self.url(parts[0], parameters), cluster) {
-                parameters.append("sslmode=prefer")
-                isUnverified = true
-            }
-        }
         url = try Self.url(parts[0], parameters)
 
         timeoutSeconds = values.number(DatabaseOptions.queryTimeout) ?? 0
@@ -84,11 +75,6 @@ struct PostgresDialect: JDBCDialect {
         for value in hidden + [password ?? ""] {
             _ = try? redactor.valueIfPresent(of: Secret(value))
         }
-
-        guard isUnverified else { return }
-        cluster.warn(
-            "the server \(server) is not verified, and the connection may be unencrypted; set the "
-                + "option sslmode to verify-full, or to prefer to accept that")
     }
 
     private static func url(_ base: Substring, _ parameters: [String]) throws(SparkError) -> String
@@ -100,27 +86,6 @@ struct PostgresDialect: JDBCDialect {
                 "invalid jdbc options: "
                     + cause.replacing("'password' = '${secret:NAME}'", with: "the option password"))
         }
-    }
-
-    /// Whether the JDBC driver's default, `prefer`, replaces `verify-full` for a remote server.
-    private static func skipsVerification(
-        of url: String, _ cluster: SparkCluster
-    ) throws(SparkError) -> Bool {
-        do {
-            let address = try PostgresAddress(url)
-            return try !address.isLocal && !address.hasRootCertificate && !cluster.runsSecureJob()
-        } catch { throw SparkError(running: error) }
-    }
-
-    private static func sslModeOfEnvironment() throws(SparkError) -> String? {
-        guard let mode = environmentVariable("PGSSLMODE"), !mode.isEmpty else { return nil }
-        guard PostgresAddress.sslModes.contains(mode) else {
-            throw SparkError(
-                .illegalArgument,
-                "PGSSLMODE must be one of \(PostgresAddress.sslModes.joined(separator: ", ")), not "
-                    + "'\(mode.escapedForDisplay())'")
-        }
-        return mode
     }
 
     private static func escaped(_ text: String) -> String {

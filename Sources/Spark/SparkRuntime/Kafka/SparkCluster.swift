@@ -57,13 +57,6 @@ package final class SparkCluster: Sendable {
             : "pass another address with -b or MILLRACE_BOOTSTRAP_SERVER"
     }
 
-    /// Whether a worker runs the program, and it logs in with SASL or a certificate.
-    package func runsSecureJob() throws -> Bool {
-        guard job != nil else { return false }
-        let settings = try loadSettings()
-        return settings.sasl != nil || settings.tls?.certificateChain != nil
-    }
-
     /// Reports a wait, unless it has just been reported.
     package func notice(_ text: String) {
         let isDue = state.withLock { state in

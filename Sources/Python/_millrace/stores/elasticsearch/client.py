@@ -12,7 +12,7 @@ from typing import Any
 from _millrace.stores.base import require
 from _millrace.stores.elasticsearch.settings import Settings
 from _millrace.stores.errors import StoreError
-from _millrace.stores.servers.network import RESTART_SECONDS, TLS, attempts
+from _millrace.stores.servers.network import RESTART_SECONDS, TLS, attempts, exemption_advice, unverified_address
 
 urllib3 = require("urllib3", "elasticsearch")
 
@@ -47,11 +47,15 @@ class Client:
         self.login = (settings.text("es.net.http.auth.user"), settings.text("es.net.http.auth.pass") or "")
         scheme, port = "https" if settings.flag("es.net.ssl") else "http", settings.number("es.port", 9200, 1)
         prefix = (settings.text("es.nodes.path.prefix") or "").strip("/")
-        self.nodes = [self.node(text, scheme, port, prefix, "es.port" in settings)
-                      for text in settings.listed("es.nodes") or ["localhost"]]
+        listed = settings.listed("es.nodes") or ["localhost"]
+        self.nodes = [self.node(text, scheme, port, prefix, "es.port" in settings) for text in listed]
         self.headers = {name[len(HEADER):]: (settings.text(name) or "").strip() for name in settings if name.startswith(HEADER)}
         if self.login[0]:
             self.headers.setdefault("authorization", "Basic " + base64.b64encode("{}:{}".format(*self.login).encode()).decode())
+        # The hosts that get TLS because of the login, although the options do not ask for it.
+        self.guarded: list[str] = []
+        if "es.net.ssl" not in settings and any(name.lower() == "authorization" for name in self.headers):
+            self.nodes = [node if "://" in listed[index] else self.guard(node) for index, node in enumerate(self.nodes)]
         if not all(value.isascii() and value.isprintable() for value in self.headers.values()):
             raise StoreError(f"the value of an option {HEADER}NAME must be one line of ASCII", "argument")
         self.tls = TLS(not settings.flag("es.net.ssl.cert.allow.self.signed"), True,
@@ -77,6 +81,13 @@ class Client:
         path = "".join(f"/{part}" for part in (url.path.strip("/"), prefix) if part)
         return f"{'https' if scheme == 'https' else url.scheme}://{host}:{port}{path}"
 
+    def guard(self, node: str) -> str:
+        url = urllib.parse.urlsplit(node)
+        if address := unverified_address(url.hostname or ""):
+            return url._replace(netloc=f"[{address}]:{url.port}" if ":" in address else f"{address}:{url.port}").geturl()
+        self.guarded.append(url.hostname or "")
+        return url._replace(scheme="https").geturl()
+
     def send(self, method: str, path: str, body: bytes | None) -> Any:
         if self.pool is None:
             has_tls = any(node.startswith("https") for node in self.nodes)
@@ -94,6 +105,7 @@ class Client:
         """The response's JSON; None for an allowed status. `was_repeated` then tells whether an attempt has failed."""
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
         action = re.sub(r"\?.*", "", f"{method} {path}")
+        advice = "; " + exemption_advice("es.net.ssl=false", self.guarded) if self.guarded else ""
         self.was_repeated = False
         for is_last in attempts(self.wait_seconds if repeats else 0):
             for _ in self.nodes if repeats else [None]:
@@ -106,8 +118,9 @@ class Client:
                 except urllib3.exceptions.HTTPError as error:
                     if isinstance(error, urllib3.exceptions.SSLError) and "EOF" not in str(error):
                         raise StoreError(f"TLS with {self.nodes[0]} failed: {error}; check es.net.ssl, and set "
-                                         "es.net.ssl.truststore.location to the CA's PEM file", "analysis") from None
-                    cause = f"{error.__cause__ or error}; check that the server runs, and es.nodes, es.port and es.net.ssl"
+                                         f"es.net.ssl.truststore.location to the CA's PEM file{advice}", "analysis") from None
+                    cause = (f"{error.__cause__ or error}; check that the server runs, and es.nodes, es.port and es.net.ssl"
+                             + advice)
                 cause, self.was_repeated = f"{action} failed at {self.nodes[0]}: {cause}", True
                 self.nodes = self.nodes[1:] + self.nodes[:1]
             if is_last:

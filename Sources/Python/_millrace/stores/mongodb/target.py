@@ -10,6 +10,7 @@ from typing import Any
 
 from _millrace.stores.base import Context, Options, require
 from _millrace.stores.errors import StoreError
+from _millrace.stores.servers.network import exemption_advice, unverified_address
 
 pymongo = require("pymongo", "mongodb")
 bson = require("bson", "mongodb")
@@ -21,6 +22,9 @@ PREFIXES = {"read": ("spark.mongodb.", "spark.mongodb.input.", "spark.mongodb.re
 PREFIX = re.compile(r"(spark\.mongodb\.(?:input\.|output\.|read\.|write\.)?)?(.*)", re.DOTALL)
 URI = re.compile(r"mongodb(?:\+srv)?://[^/?]*(?:/([^?]*))?(?:\?(.*))?")
 HOSTS = re.compile(r"(?<=[/@])[^/?@]+(?=[/?])")
+# A URI with a password, without `+srv`, which verifies the server by default.
+LOGIN = re.compile(r"(mongodb://[^/?@:]*:[^/?@]+@)([^/?]*)(.*)", re.DOTALL)
+SEED = re.compile(r"(?:^|(?<=,))(?:\[([^]]*)\]|([^:,]+))")
 FINAL_DOT = re.compile(r"\.(?=[:,]|$)")
 JSON_TOKEN = re.compile(r""""(?:[^"\\]|\\.)*"|'((?:[^'\\]|\\.)*)'|([$\w.]+)(?=\s*:)"""
                         r"""|(?:new\s+)?(ObjectId|ISODate|Date|NumberLong|NumberInt|NumberDecimal|UUID)"""
@@ -75,7 +79,12 @@ class Target:
             raise StoreError("the option connection.uri is not valid; use mongodb://USER:PASSWORD@HOST:PORT/?NAME=VALUE, and "
                              "percent-encode the user and the password", "argument")
         self.parameters = {name.lower() for name, _ in urllib.parse.parse_qsl(match[2] or "")}
-        if any(name.startswith(("tls", "ssl")) for name in self.parameters):
+        has_mode = any(name.startswith(("tls", "ssl")) for name in self.parameters)
+        # The hosts that must be verified, because the URI has a password and no TLS option.
+        self.guarded: list[str] = []
+        if not has_mode and (login := LOGIN.fullmatch(self.uri)):
+            self.uri = login[1] + SEED.sub(self.guard, login[2]) + (login[3] or "/")
+        if has_mode or self.guarded:
             # PyMongo would look for a final dot in the certificate.
             self.uri = HOSTS.sub(lambda hosts: FINAL_DOT.sub("", hosts[0]), self.uri, 1)
         self.database = options.required("database", example="shop")
@@ -87,12 +96,19 @@ class Target:
         options.refuse("mongoClientFactory", "put the connection's settings into connection.uri")
         options.accept("localThreshold", "keep_alive_ms")
 
+    def guard(self, seed: re.Match[str]) -> str:
+        host = seed[1] or seed[2]
+        address = host if host.endswith(".sock") and "%" in host else unverified_address(host)
+        if address is None:
+            self.guarded.append(host)
+        return seed[0] if address in (None, host) else f"[{address}]" if ":" in str(address) else str(address)
+
     def __str__(self) -> str:
         return f"{self.database}.{self.name}"
 
     def connect(self) -> Any:
         """The collection. Its client must be closed. As in Spark, a UUID is binary, whatever the URI says."""
-        defaults = {"serverSelectionTimeoutMS": 10_000, "appName": "millrace"}
+        defaults = {"serverSelectionTimeoutMS": 10_000, "appName": "millrace", **({"tls": True} if self.guarded else {})}
         client = pymongo.MongoClient(self.uri, datetime_conversion="DATETIME_AUTO", unicode_decode_error_handler="replace",
                                      uuidRepresentation="unspecified",
                                      **{name: value for name, value in defaults.items() if name.lower() not in self.parameters})
@@ -110,7 +126,8 @@ class Target:
             raise StoreError(f"{action}: {cause}; {advice}", "argument" if rejected else "runtime") from None
         except errors.ConnectionFailure as error:
             cause = re.split(r" \(configured timeouts|, Timeout:", str(error))[0]
-            raise StoreError(f"{action}: {cause}; check that the server runs, and connection.uri") from None
+            advice = "; " + exemption_advice("tls=false in the URI", self.guarded) if self.guarded else ""
+            raise StoreError(f"{action}: {cause}; check that the server runs, and connection.uri{advice}") from None
         except errors.OperationFailure as error:
             is_denied = error.code in (UNAUTHORIZED, AUTHENTICATION_FAILED)
             advice = "; check the user, the password and authSource in connection.uri, and the user's roles" * is_denied

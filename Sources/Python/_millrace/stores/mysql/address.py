@@ -1,13 +1,14 @@
 """Reads a JDBC URL and the connection options of MySQL's and MariaDB's drivers."""
 from __future__ import annotations
 
+import dataclasses
 import datetime
 import re
 import urllib.parse
 
 from _millrace.stores.base import Context, Options
 from _millrace.stores.errors import StoreError
-from _millrace.stores.servers.network import TLS
+from _millrace.stores.servers.network import TLS, unverified_address
 from _millrace.stores.servers.zones import machine_zone, time_zone
 
 URL = re.compile(r"jdbc:(?:mysql|mariadb):(?:(?:sequential|failover|loadbalance|replication|aurora):)?//"
@@ -92,6 +93,15 @@ class Address:
                        options.text("clientCertificateKeyStorePassword", "keyStorePassword"))
         if self.tls.identity and self.ssl_mode == "PREFERRED":
             self.ssl_mode = "REQUIRED"
+        modes = ("sslMode", "useSSL", "requireSSL", "verifyServerCertificate", "trustServerCertificate")
+        self.guards_password = bool(self.password) and not any(name in options for name in modes)
+
+    def route(self, host: str) -> tuple[str, TLS | None]:
+        """Where to connect, and the TLS that the server must offer."""
+        required = None if self.ssl_mode in ("DISABLED", "PREFERRED") else self.tls
+        if address := unverified_address(host) if self.guards_password else host:
+            return address, required
+        return host, dataclasses.replace(self.tls, verifies=True, checks_host=True)
 
     def __str__(self) -> str:
         return ",".join(f"{host}:{port}" for host, port in self.hosts)

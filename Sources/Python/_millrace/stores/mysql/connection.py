@@ -11,7 +11,7 @@ from typing import Any
 from _millrace.stores.base import require
 from _millrace.stores.errors import StoreError
 from _millrace.stores.mysql.address import Address
-from _millrace.stores.servers.network import TLS, attempts, server_name
+from _millrace.stores.servers.network import TLS, attempts, exemption_advice, server_name
 
 pymysql = require("pymysql", "mysql")
 
@@ -50,7 +50,7 @@ def error_number(error: Exception) -> int:
 
 
 @contextlib.contextmanager
-def reporting(action: str) -> Iterator[None]:
+def reporting(action: str, tls_advice: str = "") -> Iterator[None]:
     try:
         yield
     except pymysql.MySQLError as error:
@@ -58,6 +58,8 @@ def reporting(action: str) -> Iterator[None]:
         kind, advice = next((entry[1:] for entry in ADVICE if number in entry[0]), ("runtime", ""))
         if "CERTIFICATE_VERIFY_FAILED" in str(error):
             kind, advice = "analysis", "set serverSslCert to the CA's PEM file, and use a host name of the certificate"
+        if tls_advice and (number == 2026 or "CERTIFICATE_VERIFY_FAILED" in str(error)):
+            advice += f"; {tls_advice}"
         cause = f"{error.args[-1]} (error {number})" if number else str(error)
         raise StoreError(f"{action}: {cause}" + (f"; {advice}" if advice else ""), kind) from None
 
@@ -80,7 +82,8 @@ class Connection:
     def __init__(self, address: Address, wait_seconds: float = 0, writes: bool = False) -> None:
         self.address = address
         self.writes = writes
-        with reporting(f"cannot connect to MySQL at {address}"):
+        advice = exemption_advice("sslMode=PREFERRED", (host for host, _ in address.hosts)) if address.guards_password else ""
+        with reporting(f"cannot connect to MySQL at {address}", advice):
             self.connect(wait_seconds)
             if address.database and address.creates_database:
                 with contextlib.suppress(pymysql.OperationalError):
@@ -112,11 +115,11 @@ class Connection:
 
     def open(self, host: str, port: int) -> Any:
         address = self.address
-        is_required = address.ssl_mode not in ("DISABLED", "PREFERRED")
+        host, tls = address.route(host)
         link = Link(
             host=host, port=port, user=address.user, password=address.password.encode(), charset="utf8mb4", autocommit=True,
             database=None if address.creates_database else address.database, conv=pymysql.converters.encoders,
-            ssl=address.tls.context() if is_required else None, ssl_disabled=address.ssl_mode == "DISABLED",
+            ssl=tls.context() if tls else None, ssl_disabled=address.ssl_mode == "DISABLED",
             connect_timeout=address.connect_seconds, read_timeout=address.connect_seconds, program_name="millrace")
         # PyMySQL has one timeout for the handshake and for statements, and no settings for keepalives.
         link._read_timeout = address.silent_seconds

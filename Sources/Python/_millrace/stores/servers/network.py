@@ -2,14 +2,18 @@
 from __future__ import annotations
 
 import dataclasses
+import ipaddress
+import os
+import socket
 import ssl
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from _millrace.stores.errors import StoreError
 
 # How long a writer waits for a server that it has reached before.
 RESTART_SECONDS = 120
+UNVERIFIED = "MILLRACE_UNVERIFIED_DATABASES"
 
 
 def attempts(seconds: float, longest_pause: float = 2) -> Iterator[bool]:
@@ -30,6 +34,26 @@ def pem_file(location: str | None) -> str | None:
 def server_name(host: str) -> str:
     """The name by which TLS knows a host. Only DNS uses a final dot (RFC 6066, section 3)."""
     return host.removesuffix(".")
+
+
+def unverified_address(host: str) -> str | None:
+    """Where a host may get a password without verification, or None. UnverifiedHosts.swift has the same rule.
+
+    A name on loopback gives its address, because a second lookup could give another one.
+    """
+    listed = {server_name(name) for name in os.environ.get(UNVERIFIED, "").lower().replace(",", " ").split()}
+    if listed & {"*", server_name(host.lower())} or host.lower() == "localhost":
+        return host
+    try:
+        addresses = sorted(str(found[4][0]) for found in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
+    except (OSError, UnicodeError):
+        return None
+    return addresses[0] if all(ipaddress.ip_address(address).is_loopback for address in addresses) else None
+
+
+def exemption_advice(option: str, hosts: Iterable[str]) -> str:
+    return (f"a password goes only to a verified server; to accept another, set {option}, or the variable "
+            f"{UNVERIFIED}={','.join(hosts)} (for a job, as a secret of that name)")
 
 
 @dataclasses.dataclass
