@@ -59,7 +59,7 @@ services:
 
   worker:
     <<: *service
-    # The worker runs as root only to start jobs as the user millrace-job.
+    # The worker runs as root only to give each job its own user.
     user: root
     # Its first start creates the pool key. A second worker needs a copy of that file.
     entrypoint: [sh, -ec]

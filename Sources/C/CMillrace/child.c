@@ -95,7 +95,8 @@ static enum step become(const millrace_child *child, int report, int kept, pid_t
     // asked for behind it; a parent that died before that is seen by its id.
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_PDEATHSIG, SIGKILL)) return USER;
     if (getppid() != parent) _exit(1);
-    umask(077);
+    // Jobs with their own users share files through their group.
+    umask(child->user >= 0 ? 007 : 077);
     if (chdir(child->directory)) return DIRECTORY;
     execve(child->program, child->arguments, child->environment);
     return EXECUTE;

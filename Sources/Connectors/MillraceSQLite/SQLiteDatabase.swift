@@ -55,6 +55,8 @@ final class SQLiteDatabase {
         if !creates && access(path, F_OK) != 0 && errno == ENOENT {
             throw SQLiteError(code: SQLITE_CANTOPEN, message: "the file does not exist")
         }
+        // SQLite's own mode of 644 would keep the other jobs of a shared directory from writing.
+        if creates, access(path, F_OK) != 0 { mknod(path, S_IFREG | 0o666, 0) }
         // The prefix keeps SQLite from reading a name such as "file:x" as a URI.
         let file = path.hasPrefix("/") ? path : "./" + path
         let flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | (creates ? SQLITE_OPEN_CREATE : 0)

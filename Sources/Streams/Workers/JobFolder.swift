@@ -8,16 +8,24 @@ struct JobFolder: Sendable {
     /// For files that the process writes and reads back.
     var scratch: String { "\(path)/scratch" }
 
+    /// The job's executable or bundle, at a path that the process can read.
+    let executable: String
+
     /// Makes a new one, which is the process's own.
-    init(_ path: String, for user: JobUser?) throws(PoolError) {
+    /// - Parameter stored: The worker's copy of the executable, which other users cannot reach.
+    init(_ path: String, for user: JobUser?, executable stored: String) throws(PoolError) {
         self.path = path
+        let (links, name) = ("\(path)/executables", stored.split(separator: "/").last ?? "")
+        executable = user == nil ? stored : "\(links)/\(name)"
         // What an earlier run of the worker has left.
         Self.remove(path)
         // The user gets the folder last, and so cannot replace `scratch` by a link before.
         func give(_ path: String) -> Bool {
             user.map { chown(path, $0.user, $0.group) == 0 } ?? true
         }
-        guard mkdir(path, 0o700) == 0, mkdir(scratch, 0o700) == 0, give(scratch), give(path)
+        guard mkdir(path, 0o700) == 0, mkdir(scratch, 0o700) == 0,
+            user == nil || mkdir(links, 0o700) == 0 && link(stored, executable) == 0 && give(links),
+            give(scratch), give(path)
         else { throw PoolError("cannot create \(path): \(NetError.text(of: errno))") }
     }
 

@@ -14,10 +14,14 @@ extension JobLauncher {
     func prepare(_ number: Int, _ record: JobRecord, output tail: LogTail) -> ChildProcess? {
         let folder: JobFolder
         let program: String
+        let cache: String
+        let user: JobUser?
         do throws(PoolError) {
             try requireDiskSpace()
             program = try sqlProgram()
-            folder = try JobFolder("\(settings.directory)/run/\(record.key)-\(number)", for: user)
+            user = try users?.user(of: record.name)
+            cache = try environments.prepare(record.name, for: user)
+            folder = try self.folder(number, record, for: user)
         } catch {
             post(.prepared(number, environment: nil, failure: "\(error)"))
             return nil
@@ -25,13 +29,12 @@ extension JobLauncher {
         let plan = ChildPlan(
             program: program,
             arguments: [
-                "job-prepare", executables.file(record.executable),
-                record.isProgram ? "spark" : "sql", environments.path,
+                "job-prepare", folder.executable, record.isProgram ? "spark" : "sql", cache,
             ], environment: pipVariables.merging(variables(in: folder)) { $1 },
             directory: folder.path, user: user, memory: memory,
             processors: settings.processors, firstProcessor: number * settings.processors)
         let output = LogTail(bytesPerLine: LogTail.longLineBytesMax)
-        let (environments, user, post) = (environments, user, post)
+        let (environments, post) = (environments, post)
         return ChildProcess(plan, lines: { output.add($0, of: number) }) { exit in
             let how = output.end(of: number, exit, in: ExitCause.Context())
             let lines = (output.takeChanged()?.last ?? []).dropLast()
@@ -45,10 +48,13 @@ extension JobLauncher {
                 }
             }
             do throws(PoolError) {
-                if let name { try environments.adopt(name, from: folder.path, builtBy: user) }
+                if let name {
+                    try environments.adopt(name, of: record.name, from: folder.path, builtBy: user)
+                }
             } catch { failure = "\(error)" }
             folder.remove()
-            post(.prepared(number, environment: name, failure: failure))
+            let environment = name.map { "\(record.name)/\($0)" }
+            post(.prepared(number, environment: environment, failure: failure))
         }
     }
 
@@ -58,7 +64,7 @@ extension JobLauncher {
             $0.key.hasPrefix("PIP_") || Self.networkVariables.contains($0.key.uppercased())
         }
         // Another user could not read the worker's ~/.config/pip.
-        if user == nil {
+        if users == nil {
             variables["XDG_CONFIG_HOME"] =
                 own["XDG_CONFIG_HOME"] ?? own["HOME"].map { "\($0)/.config" }
         }

@@ -46,7 +46,8 @@ struct JobLauncher {
     /// The worker's own connection settings.
     let client: ClientSettings
     let jobLogin: JobLogin?
-    let user: JobUser?
+    /// Nil if jobs run as the worker's user.
+    let users: JobUsers?
     let poolKey: PoolKey?
     let memory: MemoryWatch?
     let executables: ExecutableFolder
@@ -64,21 +65,27 @@ struct JobLauncher {
         let folder: JobFolder
         let secrets: SecretCopies?
         var state: String?
-        var command = [executables.file(record.executable)]
-        let owner = user.map { (user: $0.user, group: $0.group) }
-        let path = "\(settings.directory)/run/\(record.key)-\(number)"
+        var command: [String] = []
+        let user: JobUser?
+        let path = runPath(number, record)
         do throws(PoolError) {
             try requireDiskSpace()
             if record.isBundle {
-                command = [try sqlProgram(), record.isProgram ? "spark-job" : "job-run"] + command
+                command = [try sqlProgram(), record.isProgram ? "spark-job" : "job-run"]
             }
-            folder = try JobFolder(path, for: user)
+            user = try users?.user(of: record.name)
+            let owner = user.map { (user: $0.user, group: $0.group) }
+            folder = try self.folder(number, record, for: user)
             if record.check == nil { state = try states.prepare(record.name, owner: owner) }
             // The check of an upgrade needs secrets too, because it connects to the job's tables.
             let source = "\(settings.secretsDirectory)/\(record.name)"
-            secrets = try SecretCopies(of: source, at: "\(path)/secrets", owner: owner)
+            secrets = try SecretCopies(of: source, at: "\(path)/secrets", owner: owner) {
+                if $0 != Self.unverifiedVariable { tail.hide($1) }
+            }
             if let token {
-                let copy = try SecretCopies(of: nil, at: "\(path)/login", owner: owner)
+                let copy = try SecretCopies(of: nil, at: "\(path)/login", owner: owner) {
+                    tail.hide($1)
+                }
                 try copy.put(token.fileContents, as: LaunchedProcess.tokenFileName)
                 login = (token, copy)
             }
@@ -91,7 +98,8 @@ struct JobLauncher {
             return nil
         }
         log.info("starting job process", ["job": "\(record.key)", "process": LogValue(number)])
-        var plan = plan(number, record, folder, command: command)
+        var plan = plan(number, record, folder, command: command + [folder.executable])
+        plan.user = user
         // Executables of older versions reject flags that they do not know.
         plan.environment["MILLRACE_STATE_DIR"] = state
         plan.environment["MILLRACE_JOB_ENVIRONMENT"] = environment.map {
@@ -105,26 +113,60 @@ struct JobLauncher {
             plan.environment.merge(jobLogin.environment(tokenFile: file)) { $1 }
         }
         LaunchedProcess.refresh(secrets, of: record.key, log: log)
+        plan.environment[Self.unverifiedVariable] = unverifiedDatabases(secrets)
+        let process = run(plan, as: number, of: record, output: tail) {
+            token?.revoke()
+            secrets?.remove()
+            folder.remove()
+        }
+        return LaunchedProcess(
+            job: record.key, process: process, environment: environment, secrets: secrets,
+            login: login)
+    }
+
+    /// - Parameter cleanUp: Runs before the exit is posted.
+    private func run(
+        _ plan: ChildPlan, as number: Int, of record: JobRecord, output tail: LogTail,
+        cleanUp: @escaping @Sendable () -> Void
+    ) -> ChildProcess {
         let kernelKills = ExitCause.kernelKills()
-        let process = ChildProcess(plan, lines: { tail.add($0, of: number) }) {
+        return ChildProcess(plan, lines: { tail.add($0, of: number) }) {
             [log, post, settings] exit in
             var context = ExitCause.Context(
                 memoryMax: settings.memoryMax, isProgram: record.isProgram,
                 hasKernelKilled: ExitCause.kernelKills() > kernelKills)
             if !exit.isOrderly { context.diskProblem = Self.diskProblem(of: settings) }
 
-            token?.revoke()
-            secrets?.remove()
-            folder.remove()
+            cleanUp()
             let how = tail.end(of: number, exit, in: context)
             log.info(
                 "job process exited",
                 ["job": "\(record.key)", "process": LogValue(number), "how": "\(how)"])
             post(Self.event(for: exit, how, of: number, record))
         }
-        return LaunchedProcess(
-            job: record.key, process: process, environment: environment, secrets: secrets,
-            login: login)
+    }
+
+    private func runPath(_ number: Int, _ record: JobRecord) -> String {
+        "\(settings.directory)/run/\(record.key)-\(number)"
+    }
+
+    func folder(
+        _ number: Int, _ record: JobRecord, for user: JobUser?
+    ) throws(PoolError) -> JobFolder {
+        try JobFolder(
+            runPath(number, record), for: user, executable: executables.file(record.executable))
+    }
+
+    private static let unverifiedVariable = "MILLRACE_UNVERIFIED_DATABASES"
+
+    /// The hosts that the worker lists, and those in the job's secret of the variable's name.
+    private func unverifiedDatabases(_ secrets: SecretCopies?) -> String? {
+        let lists = [
+            settings.unverifiedDatabases, ProcessEnvironment.variables()[Self.unverifiedVariable],
+            secrets?.value(of: Self.unverifiedVariable).map { String(decoding: $0, as: UTF8.self) },
+        ]
+        let hosts = lists.flatMap { $0?.split { $0.isWhitespace || $0 == "\u{FEFF}" } ?? [] }
+        return hosts.isEmpty ? nil : hosts.joined(separator: ",")
     }
 
     private func addRole(to plan: inout ChildPlan, of record: JobRecord, isExecutor: Bool) {
@@ -159,7 +201,8 @@ struct JobLauncher {
 
     func sqlProgram() throws(PoolError) -> String {
         let path = try SQLProgram.path()
-        guard let user, (try? JobFolder.checkWay(to: path, for: user)) == nil else { return path }
+        guard let user = users?.account, (try? JobFolder.checkWay(to: path, for: user)) == nil
+        else { return path }
         throw PoolError(
             "the job user \(user.name) cannot access \(path): install millrace and millrace-sql in "
                 + "a directory that all users can read")
@@ -177,6 +220,10 @@ struct JobLauncher {
             "TMPDIR": folder.path, "SWIFT_BACKTRACE": ExitCause.backtraceSettings,
             "MILLRACE_WORKER": settings.name,
         ]
+        // A job's user id has no account in which libraries could find a name.
+        for name in ["USER", "LOGNAME", "PGUSER", "HADOOP_USER_NAME"] {
+            variables[name] = users?.account.name
+        }
         variables["MILLRACE_PYTHON_ASSETS"] = own["MILLRACE_PYTHON_ASSETS"]
         return variables
     }
@@ -214,7 +261,7 @@ struct JobLauncher {
         }
         return ChildPlan(
             program: command[0], arguments: command.dropFirst() + arguments + record.arguments,
-            environment: environment, directory: folder.path, user: user,
+            environment: environment, directory: folder.path,
             memory: memory, processors: settings.processors,
             firstProcessor: number * settings.processors)
     }

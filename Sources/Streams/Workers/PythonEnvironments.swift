@@ -2,7 +2,8 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceNet
 
-/// The virtual environments of `--requirements`, each named by a hash of its inputs.
+/// The virtual environments of `--requirements`, each named by its job and a hash of its inputs.
+/// Jobs share none, because a build runs the job's code and can contain its private packages.
 ///
 /// The job user builds one in its own directory; see _millrace/jobs/environment.py. The worker
 /// then takes it over, makes it read-only and renames it, so an environment here is complete.
@@ -15,11 +16,30 @@ struct PythonEnvironments: Sendable {
 
     init(path: String) { self.path = path }
 
+    /// Creates the directory of a job's environments, and returns its path.
+    func prepare(_ job: String, for user: JobUser?) throws(PoolError) -> String {
+        let directory = "\(path)/\(job)"
+        try JobFolder.makeShared(directory)
+        for name in JobFolder.names(in: directory) where !name.hasPrefix(".") {
+            _ = Self.reserve("\(directory)/\(name)", for: user)
+        }
+        return directory
+    }
+
+    /// Lets no other user enter an environment.
+    private static func reserve(_ environment: String, for user: JobUser?) -> Bool {
+        chmod(environment, 0o500) == 0
+            && user.map { lchown(environment, $0.user, $0.group) == 0 } ?? true
+    }
+
     /// Moves a new environment into the cache. If another build was faster, that one is kept.
     /// - Parameters:
     ///   - folder: The preparation's directory. It has no environment if the cache had one.
     ///   - user: The job user, or nil for the worker's own.
-    func adopt(_ name: String, from folder: String, builtBy user: JobUser?) throws(PoolError) {
+    func adopt(
+        _ name: String, of job: String, from folder: String, builtBy user: JobUser?
+    ) throws(PoolError) {
+        let path = "\(path)/\(job)"
         guard name.utf8.count == 32, HexText.bytes(name) != nil else {
             throw PoolError("'\(name.prefix(80))' is not a valid name of a Python environment")
         }
@@ -30,6 +50,7 @@ struct PythonEnvironments: Sendable {
         let isStored =
             rename("\(folder)/environment", partial) == 0
             && Self.seal(partial, in: AT_FDCWD, builder: builder, depth: 0)
+            && Self.reserve(partial, for: user)
             && (rename(partial, target) == 0 || errno == ENOTEMPTY || errno == EEXIST)
         guard isStored else {
             throw PoolError(
@@ -65,10 +86,15 @@ struct PythonEnvironments: Sendable {
     mutating func expire(
         keeping used: Set<String>, for retention: Duration, at now: Instant
     ) -> [String] {
-        let unused = JobFolder.names(in: path).filter { !used.contains($0) }
+        let jobs = JobFolder.names(in: path).filter { rmdir("\(path)/\($0)") != 0 }
+        let unused = jobs.flatMap { job in
+            JobFolder.names(in: "\(path)/\(job)").map { "\(job)/\($0)" }
+        }.filter { !used.contains($0) }
         unusedSince = Dictionary(uniqueKeysWithValues: unused.map { ($0, unusedSince[$0] ?? now) })
         return unusedSince.filter { now - $0.value >= retention }.keys.compactMap { name in
-            let discarded = "\(path)/.\(UInt64.random(in: 0 ... .max))"
+            let directory = "\(path)/\(name.prefix { $0 != "/" })"
+            let discarded = "\(directory)/.\(UInt64.random(in: 0 ... .max))"
+            chmod(directory, 0o755)
             return rename("\(path)/\(name)", discarded) == 0 ? discarded : nil
         }
     }

@@ -34,8 +34,9 @@ struct RunningWorker {
     private var round = 0
     private var children: [Int: LaunchedProcess] = [:]
     private var preparations: [Int: (record: JobRecord, process: ChildProcess?)] = [:]
-    /// The Python environment of each prepared bundle that has requirements, by its hash.
-    private var environments: [String: String] = [:]
+    /// The Python environment of each prepared bundle that has requirements, by its hash and
+    /// its job.
+    private var environments: [String: [String: String]] = [:]
     private var expireEnvironmentsAt = Instant.zero
     private let jobLogin: JobLogin?
     /// Processes that wait for their token.
@@ -65,8 +66,9 @@ struct RunningWorker {
         executables = ExecutableFolder(path: "\(settings.directory)/executables")
         jobLogin = JobLogin(settings, worker: client)
         launcher = JobLauncher(
-            settings: settings, client: client, jobLogin: jobLogin, user: user, poolKey: poolKey,
-            memory: memory, executables: executables,
+            settings: settings, client: client, jobLogin: jobLogin,
+            users: user.map { JobUsers(account: $0, directory: settings.directory) },
+            poolKey: poolKey, memory: memory, executables: executables,
             states: StateDirectories(path: "\(settings.directory)/state"),
             environments: PythonEnvironments(path: "\(settings.directory)/environments"), log: log,
             post: post)
@@ -149,7 +151,7 @@ struct RunningWorker {
             return await exited(number, .finished(number, failure: failure))
         case .prepared(let number, let environment, let failure):
             if let record = preparations.removeValue(forKey: number)?.record, let environment {
-                environments[record.executable] = environment
+                environments[record.executable, default: [:]][record.name] = environment
             }
             return await step(.prepared(number, failure: failure))
         case .marked(let job): marking.remove(job)
@@ -316,9 +318,11 @@ struct RunningWorker {
     private mutating func expireEnvironments(at now: Instant) {
         guard now >= expireEnvironmentsAt, keys != nil, preparations.isEmpty else { return }
         expireEnvironmentsAt = now + settings.cleaningInterval
-        let bundles = core.executablesInUse
+        let (bundles, jobs) = (core.executablesInUse, Set(records.values.map(\.name)))
         environments = environments.filter { bundles.contains($0.key) }
-        let used = Set(environments.values).union(children.values.compactMap(\.environment))
+            .mapValues { $0.filter { jobs.contains($0.key) } }
+        let used = Set(environments.values.flatMap(\.values))
+            .union(children.values.compactMap(\.environment))
         let expired = launcher.environments.expire(
             keeping: used, for: settings.cleaningInterval * 6, at: now)
         if !expired.isEmpty { Task { for path in expired { JobFolder.remove(path) } } }
@@ -474,6 +478,6 @@ struct RunningWorker {
         tail.forgetEndedWarning()
         children[number] = launcher.start(
             number, record, isExecutor: isExecutor, token: token,
-            environment: environments[record.executable], output: tail)
+            environment: environments[record.executable]?[record.name], output: tail)
     }
 }

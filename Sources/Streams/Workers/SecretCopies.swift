@@ -23,15 +23,18 @@ package final class SecretCopies: Sendable {
     package let path: String
     private let source: String?
     private let owner: (user: UInt32, group: UInt32)?
+    private let willCopy: @Sendable (String, [UInt8]) -> Void
     private let state: Mutex<State>
 
     /// Creates an empty directory at `path`.
     /// - Parameters:
     ///   - source: the directory with one file per secret. It does not have to exist.
     ///     Nil if the secrets come from `put`.
-    ///   - owner: the user and group of jobs; nil for the worker's own.
+    ///   - owner: the job's user and group; nil for the worker's own.
+    ///   - willCopy: gets the name and the value of a secret before the job can read it.
     package init(
-        of source: String?, at path: String, owner: (user: UInt32, group: UInt32)? = nil
+        of source: String?, at path: String, owner: (user: UInt32, group: UInt32)? = nil,
+        willCopy: @escaping @Sendable (String, [UInt8]) -> Void = { _, _ in }
     ) throws(PoolError) {
         let flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC
         let directory = mkdir(path, 0o700) == 0 ? open(path, flags) : -1
@@ -43,7 +46,7 @@ package final class SecretCopies: Sendable {
             close(directory)
             throw PoolError("cannot create \(path): another process has replaced it")
         }
-        (self.source, self.path, self.owner) = (source, path, owner)
+        (self.source, self.path, self.owner, self.willCopy) = (source, path, owner, willCopy)
         state = Mutex(State(directory: directory))
     }
 
@@ -70,6 +73,8 @@ package final class SecretCopies: Sendable {
             return problems.subtracting(state.problems).sorted()
         }
     }
+
+    func value(of name: String) -> [UInt8]? { state.withLock { $0.values[name] } }
 
     /// Writes a secret that the worker holds in memory, unless the copy is current.
     func put(_ value: [UInt8], as name: String) throws(PoolError) {
@@ -137,6 +142,7 @@ package final class SecretCopies: Sendable {
             guard unlinkat(directory, name, 0) != 0, errno != ENOENT else { return }
             throw Self.failure("delete", "\(path)/\(name)")
         }
+        willCopy(name, value)
         let temporary = ".new"
         defer { unlinkat(directory, temporary, 0) }
         let file = openat(directory, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o400)

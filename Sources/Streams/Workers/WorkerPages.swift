@@ -11,7 +11,7 @@ final class WorkerPages: Sendable {
     private let signatureExpiries = Mutex<[String: Int64]>([:])
 
     init(
-        _ address: NodeSettings.Address?, _ registry: MetricsRegistry, log: Log
+        _ address: NodeSettings.Address?, _ registry: MetricsRegistry, tokenFile: String, log: Log
     ) throws(PoolError) {
         self.registry = registry
         guard let address else {
@@ -19,10 +19,12 @@ final class WorkerPages: Sendable {
             return
         }
         let limit = HTTPConnectionLimit(log: log, metrics: registry)
+        let token = MetricsToken(file: tokenFile)
         do throws(NetError) {
             server = try HTTPServer(host: address.host, port: address.port, limit: limit) {
                 request in
                 switch request.path {
+                case "/metrics" where !token.admits(request): MetricsToken.refusal
                 case "/metrics":
                     HTTPResponse(
                         contentType: "text/plain; version=0.0.4; charset=utf-8",

@@ -68,15 +68,18 @@ package final class WorkerProcess: Sendable {
         for folder in ["environments", "executables", "run", "state"] {
             try JobFolder.makeShared("\(settings.directory)/\(folder)")
         }
+        // A job gets a link to its own executable.
+        chmod("\(settings.directory)/executables", 0o700)
         if let user { try JobFolder.checkWay(to: settings.directory, for: user) }
         memory = settings.memoryMax > 0 ? try MemoryWatch(limit: settings.memoryMax, log: log) : nil
         let metrics = MetricsRegistry()
-        pages = try WorkerPages(settings.http, metrics, log: log)
+        pages = try WorkerPages(
+            settings.http, metrics, tokenFile: settings.metricsTokenFile, log: log)
         lanes = LaneMetrics(client, metrics)
         (events, post) = AsyncStream.makeStream()
     }
 
-    /// Whose rights jobs have; nil: this process's, which can give them no others.
+    /// The user whose group jobs share; nil if this process cannot change their user.
     private static func user(_ settings: WorkerSettings) throws(PoolError) -> JobUser? {
         guard geteuid() == 0 else {
             guard let name = settings.user, JobUser(name: name)?.user != geteuid() else {
@@ -198,7 +201,7 @@ package final class WorkerProcess: Sendable {
             "worker started",
             [
                 "name": "\(identity)", "directory": "\(settings.directory)",
-                "jobs_run_as": "\(user?.name ?? "the worker's own user")",
+                "jobs_run_as": "\(user == nil ? "the worker's own user" : "separate users")",
                 "cgroups": "\(memory?.usesCgroups == true)",
             ])
         var worker = RunningWorker(

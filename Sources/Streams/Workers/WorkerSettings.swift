@@ -33,7 +33,7 @@ package struct WorkerSettings: Sendable {
     package var jobBootstrap: String?
     package var hasTLS: Bool { security.tls != nil }
     package var allowsUnsigned: Bool
-    /// Whose rights jobs have; nil: nobody was named.
+    /// The user whose group jobs share; nil for the default.
     package var user: String?
     /// Of a process, in bytes; 0: no limit.
     package var memoryMax: Int
@@ -43,6 +43,9 @@ package struct WorkerSettings: Sendable {
     package var cleaningInterval: Duration
     /// nil: nowhere.
     package var http: NodeSettings.Address?
+    package var metricsTokenFile: String
+    /// The value of `MILLRACE_UNVERIFIED_DATABASES` for all jobs.
+    package var unverifiedDatabases: String?
     package var logLevel: LogLevel
     package var logFormat: LogFormat?
     /// Lines to log at the start.
@@ -94,6 +97,8 @@ package struct WorkerSettings: Sendable {
         processors = number("millrace.worker.processors")
         cleaningInterval = .milliseconds(number("millrace.worker.cleaning.interval.ms"))
         http = try Self.address(text("millrace.http.listener"))
+        metricsTokenFile = text("millrace.http.token.file") ?? ""
+        unverifiedDatabases = text("millrace.worker.unverified.databases")
         logLevel = text("millrace.log.level").flatMap(LogLevel.init) ?? .info
         logFormat = ["text": .text, "json": .json][text("millrace.log.format") ?? ""]
         warnings = given.warnings
@@ -296,8 +301,11 @@ package enum WorkerKeys {
           Whether unsigned jobs run. With `true`, anyone who can write to the cluster can run
           programs on this host.
         millrace.worker.user|string||read-only|-|high
-          User that jobs run as. If it is empty and the worker runs as root, jobs run as
-          `millrace-job`, or as `nobody` if that user does not exist.
+          User whose group all jobs share, if the worker runs as root. Each job has its own user id.
+          The default is `millrace-job`, or `nobody` if that user does not exist.
+        millrace.worker.unverified.databases|string||read-only|-|medium
+          Database hosts, between commas, that get the passwords of all jobs without verification.
+          `*` means all. They add to the worker's variable `MILLRACE_UNVERIFIED_DATABASES`.
         millrace.worker.memory.max.bytes|long|2147483648|read-only|[0,...]|medium
           Maximum private memory that one job process has in use. Reserved address space and mapped
           files do not count. 0 means no limit.
@@ -318,6 +326,9 @@ package enum WorkerKeys {
           PEM file with the private key for `millrace.worker.job.certificate.file`.
         millrace.http.listener|string|:9645|read-only|-|medium
           Address of the HTTP metrics endpoint, as `host:port`. An empty value disables it.
+        millrace.http.token.file|string|/etc/millrace/metrics.token|read-only|-|medium
+          File with the bearer token that `/metrics` requires outside loopback. It is read for each
+          request.
         millrace.log.level|string|info|read-only|(case insensitive) [trace, debug, info, warn,\#
          error, fatal]|low
           Minimum level of log messages.

@@ -30,8 +30,8 @@ def finish(drill: "subprocess.Popen[str]", status: int) -> tuple[str, str]:
 
 
 def stopped(host: str) -> list[str]:
-    """The users of the host's processes that a signal has stopped."""
-    return sorted(line.split()[1] for line in hosts.lab("on", host, "ps -eo state,user:20").splitlines() if line.startswith("T"))
+    """The groups of the host's processes that a signal has stopped."""
+    return sorted(line.split()[1] for line in hosts.lab("on", host, "ps -eo state,group:20").splitlines() if line[:1] == "T")
 
 
 def timers() -> str:

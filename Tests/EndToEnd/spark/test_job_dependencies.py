@@ -70,7 +70,7 @@ def worker_host(monkeypatch, directory):
 
 
 def environments(directory):
-    return sorted(directory.glob("cluster/*/work/environments/*"))
+    return sorted(directory.glob("cluster/*/work/environments/*/*"))
 
 
 def restart(pool, worker, setting=""):  # noqa: F811
@@ -223,7 +223,7 @@ def test_failure_of_pip_reaches_the_submitter_without_credentials(pool, director
 
 
 @pytest.mark.slow
-def test_sql_jobs_share_an_environment_that_survives_a_kill_and_expires(pool, directory):  # noqa: F811
+def test_environments_of_sql_jobs_survive_a_kill_and_expire(pool, directory):  # noqa: F811
     pool.start(nodes=1, workers=1)
     restart(pool, "worker-1", "millrace.worker.cleaning.interval.ms=1000\n")
     pool.admin("topic", "create", "in", "out", "--partitions=1")
@@ -241,10 +241,9 @@ def test_sql_jobs_share_an_environment_that_survives_a_kill_and_expires(pool, di
     pool.local("kill", "worker-1")
     pool.local("start", "worker-1")
     pool.wait("one", "both results", lambda: [line[-1] for line in pool.records("out")], lambda found: found == ['{"n":30}'] * 2)
-    [environment] = environments(directory)
-    assert not any(path.stat().st_mode & 0o222 for path in environment.rglob("*") if not path.is_symlink())
-    for name in ("one", "two"):
-        assert environment.exists()
+    for name, environment in zip(("one", "two"), environments(directory), strict=True):
+        assert environment.parent.name == name and environment.stat().st_mode & 0o777 == 0o500
+        assert not any(path.stat().st_mode & 0o222 for path in environment.rglob("*") if not path.is_symlink())
         pool.job("cancel", name)
     pool.wait("one", "the cleanup", lambda: environments(directory), lambda found: not found)
 

@@ -259,7 +259,8 @@ def test_failures_are_named_and_lose_nothing(pool, directory):
     (secrets / "app/greeting").write_text("hello")
     finished = pool.wait_for_job("app", "the end", lambda job: job["state"] == "finished")
     assert "app.py:6" in finished["queries"][0]["last_error"]
-    pool.wait("app", "the output", lambda: pool.job("logs", "app").stdout, lambda logs: "saved hello 0 [b'a', b'b']" in logs)
+    pool.wait("app", "the output", lambda: pool.job("logs", "app").stdout,
+              lambda logs: "saved [hidden] 0 [b'a', b'b']" in logs)
 
 
 @pytest.mark.slow
@@ -273,6 +274,11 @@ def test_job_on_a_secure_cluster_verifies_postgresql(pool, directory):
         pool.job("submit", "app.py", "--name=app", *PYTHON, status=None)
         pool.wait("app", "the refusal", lambda: pool.job("logs", "app", status=None).stdout,
                   lambda log: "SSL was required" in log)
+
+        (pool.root / "secrets/app").mkdir(parents=True)
+        (pool.root / "secrets/app/MILLRACE_UNVERIFIED_DATABASES").write_text("0.0.0.0\r\n")
+        pool.wait("app", "the write", lambda: pool.job("logs", "app", status=None).stdout,
+                  lambda log: "exited with code 0" in log)
 
 
 @pytest.mark.slow

@@ -49,8 +49,9 @@ def test_a_relative_location_continues_and_the_output_stays_readable(pool, root)
 
     [new] = (root / "out/key=new").iterdir()
     assert new.read_text() == '{"n":12}\n'
+    shared = 0o020 if os.geteuid() == 0 else 0  # Jobs with their own users share a group.
     assert [stat.S_IMODE(path.stat().st_mode) for path in (new, new.parent, root / "out/_spark_metadata/12")] == [
-        0o644, 0o755, 0o644]
+        0o644 | shared, 0o755 | shared, 0o644 | shared]
     assert list((root / "out/_spark_metadata").glob(".*")) == []
 
 

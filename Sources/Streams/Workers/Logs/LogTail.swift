@@ -28,6 +28,7 @@ final class LogTail: Sendable {
         var warningProcess: Int?
         /// Nil if the lines are not stored.
         var buffer: LogBuffer?
+        var mask = SecretMask()
     }
 
     private let state = Mutex(State())
@@ -46,6 +47,9 @@ final class LogTail: Sendable {
     var hasChunks: Bool { state.withLock { $0.buffer?.isEmpty == false } }
 
     func takeChunks() -> [LogChunk] { state.withLock { $0.buffer?.take(at: Self.now) ?? [] } }
+
+    /// Keeps a secret out of all later lines.
+    func hide(_ secret: [UInt8]) { state.withLock { $0.mask.add(secret) } }
 
     /// Takes bytes as a process has written them.
     func add(_ bytes: [UInt8], of process: Int) {
@@ -100,7 +104,8 @@ final class LogTail: Sendable {
         }
     }
 
-    private func take(_ line: [UInt8], of process: Int, _ state: inout State) {
+    private func take(_ written: [UInt8], of process: Int, _ state: inout State) {
+        let line = state.mask.apply(to: written)
         let text = String(decoding: line, as: UTF8.self)
         if text.hasPrefix(OutputRules.warningStart) {
             state.lines.outputWarning = String(text.trimmingPrefix("millrace: warning: "))
@@ -110,8 +115,8 @@ final class LogTail: Sendable {
         state.causes[process, default: ExitCause()].read(text)
         Self.append(String(decoding: line.prefix(bytesPerLine), as: UTF8.self), to: &state)
 
-        let isCut = line.count >= Self.longLineBytesMax
-        state.buffer?.add(isCut ? line + " [cut at \(line.count) bytes]".utf8 : line, at: Self.now)
+        let note = written.count >= Self.longLineBytesMax ? " [cut at \(written.count) bytes]" : nil
+        state.buffer?.add(note.map { line + $0.utf8 } ?? line, at: Self.now)
     }
 
     private static func append(_ line: String, to state: inout State) {
