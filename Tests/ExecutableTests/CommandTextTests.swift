@@ -47,7 +47,7 @@ struct CommandTextTests {
         }
     }
 
-    @Test func clusterInitWarnsThatTheClusterIsOpen() async throws {
+    @Test func clusterInitWarnsThatAnInsecureClusterIsOpen() async throws {
         let folder = try Program.temporaryFolder("init")
         defer { try? FileManager.default.removeItem(at: folder) }
         let warning = "open to anyone who can reach it"
@@ -57,7 +57,10 @@ struct CommandTextTests {
             let out = folder.appending(path: form).path
             let result = try await Program.run(
                 Program.millrace,
-                ["cluster", "init", "--host", "a=127.0.0.1", "--out", out, "-o", form])
+                [
+                    "cluster", "init", "--insecure", "--host", "a=127.0.0.1", "--out", out, "-o",
+                    form,
+                ])
             #expect(result.status == 0 && result.errors.contains(warning), "\(result.errors)")
         }
     }

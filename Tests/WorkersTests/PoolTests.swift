@@ -176,8 +176,9 @@ struct WorkerFolderTests {
         #expect(!settings.allowsUnsigned)
         let files = try FileManager.default.contentsOfDirectory(atPath: "\(made)/w1").sorted()
         #expect(
-            files == ["address", "ca.crt", "install.sh", "pool.key", "worker.properties"],
-            "no TLS key")
+            files == [
+                "address", "ca.crt", "install.sh", "metrics.token", "pool.key", "worker.properties",
+            ], "no TLS key")
         #expect(try CodeSignature.isCertified("\(made)/submitter.crt"))
         #expect(throws: CommandError.self) {
             try ClusterFolders(

@@ -1,4 +1,5 @@
-# An example Prometheus configuration for three Millrace hosts. Replace the targets with your own.
+# An example Prometheus configuration for three Millrace hosts. Replace the targets and the token with your own.
+# `millrace cluster init` writes a complete one.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -11,6 +12,8 @@ rule_files:
 # Give each cluster its own value of the label "cluster".
 scrape_configs:
   - job_name: millrace
+    authorization:
+      credentials: THE-TOKEN-IN-METRICS.TOKEN
     static_configs:
       # List every node: consumer lag combines series from different nodes.
       - targets: ["host1:9644", "host2:9644", "host3:9644"]
@@ -18,6 +21,8 @@ scrape_configs:
           cluster: main
 
   - job_name: millrace-worker
+    authorization:
+      credentials: THE-TOKEN-IN-METRICS.TOKEN
     static_configs:
       - targets: ["host1:9645", "host2:9645", "host3:9645"]
         labels:

@@ -86,6 +86,14 @@ package struct ClusterAddition {
     }
 
     package func write(signedBy authority: CertificateAuthority) throws(CommandError) {
+        try writeHosts(signedBy: authority)
+        // `cluster deploy` reports a host whose address is unknown, and then updates the files.
+        if let inventory = try? ClusterInventory(directory: directory) {
+            try MonitoringFiles.update(inventory)
+        }
+    }
+
+    private func writeHosts(signedBy authority: CertificateAuthority) throws(CommandError) {
         // First, so that an interrupted run cannot give the same id to two hosts.
         if let last = nodes.last {
             try LocalFiles.write(

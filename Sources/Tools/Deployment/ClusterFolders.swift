@@ -238,7 +238,7 @@ package struct ClusterFolders {
             WARNING: this cluster is open to anyone who can reach it. TLS encrypts the traffic, but
             clients are not authenticated or authorized. Anyone who can connect to port \(port) can
             read, write and delete all topics and administer the cluster, without a certificate.
-            Use a firewall to restrict that port, and the HTTP port, to trusted hosts.
+            Use a firewall to restrict that port to trusted hosts.
             To close the cluster, run: millrace cluster secure prepare --dir DIRECTORY
 
             To install the cluster, and again after you replace or add a host, edit a file here or
@@ -257,7 +257,8 @@ package struct ClusterFolders {
             Ports: \(port) for clients (TLS), \(port + 1) for brokers, \(port + 2) for controllers.
             The broker and controller ports require a node certificate issued by the CA in ca/.
             Nodes with two addresses serve workers and jobs on the client port plus 4 and 5.
-            The HTTP port (9644 by default) serves health checks and metrics without authentication.
+            The HTTP port (9644 by default) serves health checks, and metrics to clients that have
+            the token in metrics.token. prometheus.yml contains it.
 
             To add a node or a worker, run: millrace cluster add --help
 
@@ -304,6 +305,9 @@ package struct ClusterFolders {
             try security.enforce()
         }
         if hosts.contains(where: \.hasTwoAddresses) { try PrivateListeners.add(in: directory) }
+        let inventory = try ClusterInventory(directory: directory)
+        try inventory.acceptOpenAccess()
+        try MonitoringFiles.update(inventory)
         return directory
     }
 

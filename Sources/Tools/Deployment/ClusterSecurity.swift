@@ -3,7 +3,7 @@ internal import MillraceNet
 package import Server
 internal import Settings
 
-/// Secures the directory that `cluster init` wrote: `cluster secure` and `cluster init --secure`.
+/// Secures the directory that `cluster init` wrote: `cluster secure` and `cluster init`.
 ///
 /// All settings are checked before the first file is written. An interrupted run can be repeated.
 package struct ClusterSecurity {

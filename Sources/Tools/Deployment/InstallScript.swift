@@ -5,6 +5,7 @@
 enum InstallScript {
     private static let installed = ClusterFolders.installed
     private static let pending = "restart-pending"
+    private static let token = MonitoringFiles.tokenFile
 
     /// Quotes a word for the shell, unless it is plain.
     static func quoted(_ word: String) -> String {
@@ -26,6 +27,7 @@ enum InstallScript {
             [ ! -e $file ] || cmp -s $file \(installed)/$file ||
                 touch \(installed)/\(unit).\(pending)
         done
+        [ ! -e \(token) ] || install -m 640 -g millrace \(token) \(installed)/
 
         """
     }

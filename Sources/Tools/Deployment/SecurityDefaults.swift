@@ -1,4 +1,4 @@
-/// The settings that `local up --secure` and `cluster init --secure` have in common.
+/// The settings that `local up --secure` and `cluster init` have in common.
 enum SecurityDefaults {
     static let authorizer: Setting = (
         "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -26,7 +26,8 @@ def run(*command, status=0, **variables):
 def create(name, *flags):
     """Creates a cluster and adds a node. Returns its calls, and each host's account and number of settings."""
     out = options.dir / name
-    run(options.millrace, "cluster", "init", "--gcp", "--out", out, "--host", "a=10.77.0.2", "--worker", "w=10.77.0.9", *flags)
+    run(options.millrace, "cluster", "init", "--insecure", "--gcp", "--out", out, "--host", "a=10.77.0.2",
+        "--worker", "w=10.77.0.9", *flags)
     run("sh", out / "gcp.sh", "project", package)
     run(options.millrace, "cluster", "add", "--dir", out, "--host", "b=10.77.0.3")
     run("sh", out / "gcp.sh", "project", package)

@@ -43,7 +43,8 @@ def interrupt(step):
 
 
 def init(directory):
-    hosts.run("millrace", "cluster", "init", "--out", directory, "--port", "443", "--data-dir", DATA, "--no-registry",
+    hosts.run("millrace", "cluster", "init", "--insecure", "--out", directory, "--port", "443", "--data-dir", DATA,
+              "--no-registry",
               *(f"--host={name}={address}" for name, address in pages.NODES.items()))
 
 

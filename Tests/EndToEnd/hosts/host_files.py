@@ -44,7 +44,8 @@ def contents(directory):
 
 def check_open_cluster():
     files = root / "open"
-    cluster("init", "--out", files, "--port", 7000, "--host=a=10.0.0.1", "--host=b=10.0.0.2", "--host=c=10.0.0.3")
+    cluster("init", "--insecure", "--out", files, "--port", 7000, "--host=a=10.0.0.1",
+            "--host=b=10.0.0.2", "--host=c=10.0.0.3")
     shutil.rmtree(files / "c")
     edited = (files / "b/server.properties").read_text() + "log.retention.hours=72\n"
     (files / "b/server.properties").write_bytes(("\ufeff" + edited.replace("\n", "\r\n")).encode())
@@ -91,7 +92,7 @@ def build_package(path, depends="libc6 (>= 2.35), libssl3", architecture="amd64"
 
 def check_edited_hosts_and_images():
     files = root / "edited"
-    cluster("init", "--gcp", "--out", files, "--host=a=10.0.0.2")
+    cluster("init", "--insecure", "--gcp", "--out", files, "--host=a=10.0.0.2")
     listed = files / "gcp-hosts.txt"
     original = listed.read_text()
     script = ["sh", files / "gcp.sh", "project", build_package(root / "13.deb", "libc6 (>= 2.38), libssl3t64")]

@@ -104,7 +104,7 @@ class Hosts:
 
     def found(self):
         """A new cluster on all hosts; the first begins it."""
-        self.run("millrace", "cluster", "init", "--out", "cluster",
+        self.run("millrace", "cluster", "init", "--insecure", "--out", "cluster",
                  *(word for host in self.addresses.items() for word in ("--host", "=".join(host))))
         for number, name in enumerate(self.addresses):
             self.install(name, *([] if number else ["--new-cluster"]))

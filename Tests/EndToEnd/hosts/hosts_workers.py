@@ -51,8 +51,8 @@ def wait_for_processes(**wanted):
 
 
 def look_at_rights(name):
-    """Of the job's process there, which is its user's only one."""
-    text = hosts.run("ssh", name, "cat /proc/$(pgrep -u millrace-job)/status")
+    """Of the job's process there, which is the only one in the group of jobs."""
+    text = hosts.run("ssh", name, "cat /proc/$(pgrep -G millrace-job)/status")
     status = {key: value.strip() for key, value in re.findall(r"^(\w+):(.*)$", text, re.M)}
     none = {"Groups": "", "NoNewPrivs": "1", "Seccomp": "2", **{f"Cap{kind}": "0" * 16 for kind in ("Inh", "Prm", "Eff", "Amb")}}
     if (shown := {key: status[key] for key in none}) != none:
@@ -60,7 +60,7 @@ def look_at_rights(name):
 
 
 try:
-    hosts.run("millrace", "cluster", "init", "--out", "cluster",
+    hosts.run("millrace", "cluster", "init", "--insecure", "--out", "cluster",
               *(word for host in hosts.addresses.items() for word in ("--host", "=".join(host))),
               *(word for host in hosts.workers.items() for word in ("--worker", "=".join(host))))
     readme = pathlib.Path(f"{options.dir}/admin/cluster/README.txt").read_text(encoding="utf-8")

@@ -37,7 +37,7 @@ def expect_warnings(*kinds):
 def start_open_cluster():
     flags = [f"--host={name}={address}" for name, address in NODES.items()]
     flags += [f"--worker={name}={address}" for name, address in list(WORKERS.items())[:1]]
-    hosts.run("millrace", "cluster", "init", "--out", "cluster", *flags)
+    hosts.run("millrace", "cluster", "init", "--insecure", "--out", "cluster", *flags)
     hosts.run("sh", "-c", "millrace cluster deploy cluster --package millrace_*.deb")
     cluster = HostedCluster(hosts)
     cluster.wait_for_voters([1, 2, 3])

@@ -1,5 +1,6 @@
 """The checks and the plan of `cluster deploy`, for hosts whose facts a stand-in for ssh reports."""
 import json
+import shutil
 import subprocess
 import time
 
@@ -72,6 +73,27 @@ def test_cluster_is_created_only_if_no_node_has_data(survey):
 
 
 @pytest.mark.core
+def test_open_cluster_is_deployed_only_with_consent(survey, millrace, directory, run):
+    assert "authorizer.class.name" in (directory / "cluster/a/server.properties").read_text()
+    shutil.rmtree(directory / "cluster")
+    run(millrace, "cluster", "init", "--insecure", "--out", directory / "cluster", *(f"--host={name}={name}" for name in "abc"))
+    assert survey()[0] == 0
+
+    # A directory of 0.5.0 has none of these files.
+    for path in [directory / "cluster/insecure.txt", *directory.rglob("metrics.token")]:
+        path.unlink()
+    code, errors = survey()
+    assert code == 1 and "cluster secure" in errors and "--insecure" in errors and not list(directory.rglob("metrics.token"))
+    run(millrace, "cluster", "deploy", directory / "cluster", "--insecure", "--ssh=false", status=None)
+    assert survey()[0] == 0
+
+    [token] = {path.read_text().strip() for path in directory.rglob("metrics.token")}
+    prometheus = directory / "cluster/prometheus.yml"
+    assert f'credentials: "{token}"' in prometheus.read_text() and '["a:9644", "b:9644", "c:9644"]' in prometheus.read_text()
+    assert {path.stat().st_mode & 0o777 for path in [prometheus, *directory.rglob("metrics.token")]} == {0o600}
+
+
+@pytest.mark.core
 def test_address_file_is_read_as_people_save_it(survey, directory):
     address = directory / "cluster/w/address"
     for content in [b"\xef\xbb\xbfc\r\n", "c\r\n".encode("utf-16"), b"# the worker\n c # rack 2"]:
@@ -86,6 +108,27 @@ def test_address_file_is_read_as_people_save_it(survey, directory):
     assert "w is unknown: write the host's name" in survey()[1]
     (directory / "cluster/README.txt").write_text("    scp -r w root@c:millrace-init\n")
     assert survey()[0] == 0
+
+
+def test_upgrade_lists_the_jobs_whose_database_may_be_refused(survey, cluster, millrace, directory, run):
+    running = cluster(tls=True)
+    files = directory / "files"
+    run(millrace, "cluster", "init", "--insecure", "--out", files, "--host=a=127.0.0.1", "--worker=w=127.0.0.1",
+        "--port", running.bootstrap.rpartition(":")[2])
+    for copy in files / "ca/ca.crt", files / "a/ca.crt":
+        shutil.copy(running.ca, copy)
+    for name, text in {"orders": 'print("jdbc:mysql://db/shop")', "counts": "print(1)"}.items():
+        (directory / f"{name}.py").write_text(text)
+        run(millrace, "job", "submit", directory / f"{name}.py", "--no-wait", "-b", running.bootstrap, "--ca", running.ca)
+
+    def warnings(version):
+        facts = {**EMPTY_HOST, **WITH_DATA, "version": version, "first-time": time.time() + 60, "last-time": time.time() - 60}
+        (directory / "ssh-127.0.0.1").write_text("".join(f"millrace-fact {key} {value}\n" for key, value in facts.items()))
+        return run(millrace, "cluster", "deploy", files, "--package", directory / "millrace.deb", "--ssh", directory / "ssh",
+                   "--dry-run").stderr
+
+    assert "these jobs may be refused: orders; " in warnings("0.5.0.20260101000000")
+    assert "refused" not in warnings("0.6.0.20260101000000")
 
 
 def test_writable_paths_and_secrets_are_checked_before_any_change(survey, directory):

@@ -24,7 +24,7 @@ def settings(directory):
 
 @pytest.mark.parametrize("secured", ["init", "later"])
 def test_workers_jobs_and_services_use_internal_addresses(command, settings, directory, secured):
-    command("init", *HOSTS, *(["--secure"] if secured == "init" else []))
+    command("init", *HOSTS, *([] if secured == "init" else ["--insecure"]))
     if secured == "later":
         assert f"--bootstrap-server={WORKERS}" in settings("a/registry.env")["REGISTRY_FLAGS"].split()
         command("secure", "prepare")

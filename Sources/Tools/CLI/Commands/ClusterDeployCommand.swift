@@ -42,12 +42,14 @@ enum ClusterDeployCommand {
                 "Stop if a node has not caught up after this time (default: 30m)"),
             Flag("allow-downgrade", "Accept a package that is older than the installed one"),
             Flag("force", "Restart nodes even if that makes partitions or the quorum unavailable"),
+            Flag("insecure", "Accept from now on that the cluster does not authenticate clients"),
             Flag("dry-run", "Check the hosts and print the plan without changing anything"),
         ], run: run)
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try ClusterTarget.inventory(invocation)
         let hosts = try hosts(of: cluster, invocation)
+        try prepare(cluster, invocation)
         let package = try LocalCommand.command { () throws(CommandError) in
             try invocation.text("package").map { path throws(CommandError) in
                 try PackageFile(path: path)
@@ -63,6 +65,7 @@ enum ClusterDeployCommand {
         }
         let report = DeployReport(survey: survey, cluster: cluster, invocation: invocation)
         report.showChecksAndPlan()
+        report.warnAboutDatabaseJobs()
         guard let plan = survey.plan else {
             report.writeJSON()
             let failures = survey.findings.filter { $0.status == .failure }
@@ -77,6 +80,23 @@ enum ClusterDeployCommand {
         }
         try apply(plan, with: rollout)
         return try report.finish(rollout, node: hosts.first { $0.nodeID != nil })
+    }
+
+    /// Refuses a cluster that is open by accident, and updates the generated files.
+    private static func prepare(
+        _ cluster: ClusterInventory, _ invocation: Invocation
+    ) throws(CLIError) {
+        guard cluster.hasChosenSecurity || invocation.has("insecure") else {
+            let path = LocalCommand.quoted(invocation.argument(0) ?? "")
+            throw CLIError(
+                "the cluster is open to anyone who can reach it, so no host was changed: close it "
+                    + "with millrace cluster secure prepare --dir \(path), or keep it open with "
+                    + "millrace cluster deploy \(path) --insecure")
+        }
+        try LocalCommand.command { () throws(CommandError) in
+            if !invocation.has("dry-run") { try cluster.acceptOpenAccess() }
+            try MonitoringFiles.update(cluster)
+        }
     }
 
     private static func hosts(

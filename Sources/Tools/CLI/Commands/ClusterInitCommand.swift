@@ -16,10 +16,10 @@ enum ClusterInitCommand {
             the generated keys (see millrace job submit). The first host also runs the web console
             and a schema registry, with HTTPS.
 
-            With --secure, clients need a certificate on port 9092 or a password on port 9095
-            (SASL_SSL), and can do only what an ACL allows. DIR/admin.crt and DIR/admin.key belong
-            to the super user. Without --secure, the cluster is open to anyone who can reach it;
-            millrace cluster secure closes it later.
+            Clients need a certificate on port 9092 or a password on port 9095 (SASL_SSL), and can
+            do only what an ACL allows. DIR/admin.crt and DIR/admin.key belong to the super user.
+            With --insecure, the cluster is open to anyone who can reach it; millrace cluster secure
+            closes it later. DIR/prometheus.yml has the addresses and the token of the metrics.
 
             With --gcp, DIR/gcp.sh creates the hosts on Google Compute Engine and installs them.
             The addresses must then be private IPv4 addresses in one /24. Each zone is a rack.
@@ -28,7 +28,7 @@ enum ClusterInitCommand {
             environment variables REMOTE_ACCESS_KEY_ID and REMOTE_SECRET_ACCESS_KEY. Without them,
             gcp.sh creates a gs:// bucket, which the nodes access with their service account.
 
-              millrace cluster init --secure --out c \\
+              millrace cluster init --out c \\
                 --host a=10.0.0.1 --host b=10.0.0.2 --host c=10.0.0.3
             """,
         flags: [
@@ -39,7 +39,8 @@ enum ClusterInitCommand {
                 "worker", .text("NAME=ADDRESS"), repeated: true,
                 "Add a worker host, which runs jobs"),
             Flag("out", .directory, required: true, "Write to this new or empty directory"),
-            Flag("secure", "Require authentication and ACLs, and add SASL_SSL on port N+3"),
+            Flag("secure", "Require authentication and ACLs, with SASL_SSL on port N+3 (default)"),
+            Flag("insecure", "Let anyone who can reach the cluster read and change everything"),
             Flag("console", .text("NAME"), "Run the console on this node (default: the first)"),
             Flag(
                 "registry", .text("NAME"),
@@ -127,6 +128,8 @@ enum ClusterInitCommand {
     }
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let isSecure = !invocation.has("insecure")
+        if invocation.has("secure"), !isSecure { throw .usage("give --secure or --insecure") }
         var hosts = try hosts(invocation)
         let workers = try workers(invocation)
         let services = try services(invocation, nodes: hosts.map(\.name))
@@ -158,7 +161,7 @@ enum ClusterInitCommand {
                 hosts: hosts, workers: workers,
                 port: UInt16(clamping: invocation.integer("port") ?? 9092),
                 dataDirectory: invocation.text("data-dir") ?? ClusterFolders.dataDirectory,
-                isSecure: invocation.has("secure"), remote: remote, remoteURL: url)
+                isSecure: isSecure, remote: remote, remoteURL: url)
             folders.services = services
             return try folders.write(to: invocation.text("out") ?? "", cloud: cloud)
         }
@@ -170,10 +173,10 @@ enum ClusterInitCommand {
         invocation.report(
             "Created \(directory). To install it, run: \(next)",
             json: .object([("directory", .text(directory))]))
-        guard !invocation.has("secure") else { return .done }
+        guard !isSecure else { return .done }
         Terminal.warning(
             "the cluster does not authenticate clients: it is open to anyone who can reach it; "
-                + "create it with --secure, or run millrace cluster secure prepare")
+                + "create it without --insecure, or run millrace cluster secure prepare")
         return .done
     }
 }

@@ -81,6 +81,7 @@ prepare() {
             install -m 600 "$installed" "$installed.replaced"
     fi
     ! is_stale "$unit" || touch "$pending"
+    install -m 640 -g millrace "$folder/metrics.token" /etc/millrace/
     digest "$folder/$3" >>"$state/$1.settings"
 }
 
@@ -127,14 +128,27 @@ install_secrets() {
     done
 }
 
+# share USER [PATH]... Gives the group of jobs the rights of USER, who owns what jobs wrote before they had their own ids.
+share() (
+    user=$1 group=$(id -g "$1")
+    shift
+    for path; do
+        # Running jobs delete files meanwhile.
+        runuser -u "$user" -- find -H "$path" -user "$user" ! -type l ! -perm -g=rw \
+            -exec chgrp "$group" {} + -exec chmod g=u {} + 2>/dev/null || true
+    done
+)
+
 # allow_writing USER [PATH]...
 allow_writing() {
     user=$1
     shift
     for path; do
-        [ -e "$path" ] || install -d -o "$user" -g "$(id -g "$user")" "$path"
-        runuser -u "$user" -- test -w "$path" ||
-            note "warning: the user $user cannot write to $path: change its owner or mode"
+        [ -e "$path" ] || install -d -o "$user" -g "$(id -g "$user")" -m 775 "$path"
+        share "$user" "$path"
+        # No account has this id, so only the group can grant the access.
+        setpriv --reuid=65519 --regid="$(id -g "$user")" --clear-groups test -w "$path" ||
+            note "warning: jobs cannot write to $path: let the group $(id -gn "$user") write to it"
     done
 
     drop_in=/etc/systemd/system/$unit.service.d/cluster.conf
@@ -159,6 +173,7 @@ step_worker() {
     # A node on this host may have installed a new ca.crt already, so install.sh sees no change.
     [ ! -e "$state/$1.ca" ] || cmp -s "$folder/ca.crt" "$state/$1.ca" || touch "$pending"
     sh -c "$apply"
+    (shift 3 && share "$@")
     cp "$folder/ca.crt" "$state/$1.ca"
     finish "$1" "$2"
 }

@@ -33,7 +33,7 @@ system_facts() {
     fact addresses "$(hostname -I)"
     [ ! -d /run/systemd/system ] || fact systemd
     ! command -v apt-get >/dev/null || fact apt
-    for tool in cmp find flock gzip runuser sha256sum tar timeout useradd xargs; do
+    for tool in cmp find flock gzip runuser setpriv sha256sum tar timeout useradd xargs; do
         command -v "$tool" >/dev/null || fact missing-tool "$tool"
     done
     # State 0A is LISTEN.

@@ -13,7 +13,7 @@ struct JobResources: Sendable {
     private(set) var writablePaths: [String] = []
     /// Where the worker reads secrets.
     let secretsDirectory: String
-    /// The user that runs jobs.
+    /// The user whose group jobs share.
     let user: String
 
     init(_ worker: ClusterInventory.Host, cluster: String) throws(CommandError) {

@@ -5,7 +5,7 @@ internal import MillraceNet
 struct ListenerDiagnosis {
     /// The fix for a password that is sent to a listener without SASL.
     static let useLoginPort =
-        "use the port of a SASL listener (9095 after millrace cluster init --secure; millrace "
+        "use the port of a SASL listener (9095 after millrace cluster init; millrace "
         + "local status lists those of a local cluster)"
 
     let address: BrokerAddress
