@@ -90,6 +90,8 @@ class PostgresServer:
                       "-days", "2", "-subj", "/CN=test server", "-addext", "subjectAltName=IP:127.0.0.1",
                       "-keyout", key, "-out", self.certificate)
             key.chmod(0o600)
+            # Jobs read the certificate as other users.
+            self.directory.chmod(0o711)
             all_settings |= {"ssl": "on", "ssl_cert_file": str(self.certificate), "ssl_key_file": str(key)}
         with (self.data / "postgresql.conf").open("a", encoding="utf-8") as file:
             file.writelines(f"{name} = '{value}'\n" for name, value in all_settings.items())
