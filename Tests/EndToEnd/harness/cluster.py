@@ -35,6 +35,7 @@ class Clients:
         """For librdkafka and kafka-python, `identity` is a certificate and its key. `login` is for librdkafka only."""
         self.bootstrap, self.ca, self.identity, self.login = bootstrap, ca, identity, login
         self.admin = AdminClient(self.librdkafka())
+        self.observer, self.observed = None, None
 
     def librdkafka(self, **more):
         settings = {"bootstrap.servers": self.bootstrap, "socket.timeout.ms": 5000,
@@ -74,8 +75,11 @@ class Clients:
 
     def partitions(self, topic):
         """Partition → its metadata; empty while no node answers."""
+        # librdkafka caches a broker's response that a new topic is unknown. That would fail later requests of `admin`.
+        if self.observed is not self.admin:
+            self.observer, self.observed = AdminClient(self.librdkafka()), self.admin
         try:
-            return self.admin.list_topics(topic, timeout=5).topics[topic].partitions
+            return self.observer.list_topics(topic, timeout=5).topics[topic].partitions
         except Exception:  # the node that was asked is the one that died
             return {}
 
