@@ -15,8 +15,9 @@ struct JobFolder: Sendable {
     /// - Parameter stored: The worker's copy of the executable, which other users cannot reach.
     init(_ path: String, for user: JobUser?, executable stored: String) throws(PoolError) {
         self.path = path
-        let (links, name) = ("\(path)/executables", stored.split(separator: "/").last ?? "")
-        executable = user == nil ? stored : "\(links)/\(name)"
+        let links = "\(path)/executables"
+        // Other jobs may see this path. With the hash, one could run the worker's copy as its own.
+        executable = "\(links)/job"
         // What an earlier run of the worker has left.
         Self.remove(path)
         // The user gets the folder last, and so cannot replace `scratch` by a link before.
@@ -24,7 +25,7 @@ struct JobFolder: Sendable {
             user.map { chown(path, $0.user, $0.group) == 0 } ?? true
         }
         guard mkdir(path, 0o700) == 0, mkdir(scratch, 0o700) == 0,
-            user == nil || mkdir(links, 0o700) == 0 && link(stored, executable) == 0 && give(links),
+            mkdir(links, 0o700) == 0, link(stored, executable) == 0, give(links),
             give(scratch), give(path)
         else { throw PoolError("cannot create \(path): \(NetError.text(of: errno))") }
     }

@@ -18,6 +18,7 @@ extension JobLauncher {
         let user: JobUser?
         do throws(PoolError) {
             try requireDiskSpace()
+            try requireIsolation(of: record)
             program = try sqlProgram()
             user = try users?.user(of: record.name)
             cache = try environments.prepare(record.name, for: user)
@@ -34,8 +35,9 @@ extension JobLauncher {
             directory: folder.path, user: user, memory: memory,
             processors: settings.processors, firstProcessor: number * settings.processors)
         let output = LogTail(bytesPerLine: LogTail.longLineBytesMax)
-        let (environments, post) = (environments, post)
-        return ChildProcess(plan, lines: { output.add($0, of: number) }) { exit in
+        let confined = isolated(plan, allowing: [folder.path, cache])
+        return ChildProcess(confined, lines: { output.add($0, of: number) }) {
+            [environments, post] exit in
             let how = output.end(of: number, exit, in: ExitCause.Context())
             let lines = (output.takeChanged()?.last ?? []).dropLast()
             let prefix = PythonEnvironments.linePrefix

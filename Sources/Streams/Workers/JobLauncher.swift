@@ -70,6 +70,7 @@ struct JobLauncher {
         let path = runPath(number, record)
         do throws(PoolError) {
             try requireDiskSpace()
+            try requireIsolation(of: record)
             if record.isBundle {
                 command = [try sqlProgram(), record.isProgram ? "spark-job" : "job-run"]
             }
@@ -114,6 +115,8 @@ struct JobLauncher {
         }
         LaunchedProcess.refresh(secrets, of: record.key, log: log)
         plan.environment[Self.unverifiedVariable] = unverifiedDatabases(secrets)
+        let python = plan.environment["MILLRACE_JOB_ENVIRONMENT"]
+        plan = isolated(plan, allowing: [folder.path, state, python])
         let process = run(plan, as: number, of: record, output: tail) {
             token?.revoke()
             secrets?.remove()

@@ -48,6 +48,8 @@ package struct WorkerSettings: Sendable {
     package var unverifiedDatabases: String?
     package var logLevel: LogLevel
     package var logFormat: LogFormat?
+    /// The worker's directories and the files with its credentials, which jobs must not read.
+    var privatePaths: [String] = []
     /// Lines to log at the start.
     package var warnings: [String] = []
 
@@ -65,6 +67,11 @@ package struct WorkerSettings: Sendable {
         } catch {
             throw ConfigError(given.redaction.applied(to: error.description))
         }
+        let files = given.values.mapValues(\.text).merging(given.security) { $1 }.filter {
+            $0.key.hasSuffix(".file") || $0.key.hasSuffix(".location")
+        }
+        privatePaths = [directory, secretsDirectory, metricsTokenFile, file?.name ?? ""]
+        privatePaths = (privatePaths + files.values.sorted()).filter { !$0.isEmpty }
         warnings = warnings.map(given.redaction.applied)
     }
 

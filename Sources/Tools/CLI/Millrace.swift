@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import Workers
 
 /// The program: its commands, and how one of them is run.
 enum Millrace {
@@ -93,6 +94,9 @@ enum Millrace {
 
     /// Runs the command line of this process and ends the process.
     static func main() -> Never {
+        if CommandLine.arguments.dropFirst().first == Landlock.command {
+            Landlock.confineAndExecute(Array(CommandLine.arguments.dropFirst(2)))
+        }
         signal(SIGPIPE, SIG_IGN)
         // What a parent has blocked would be blocked here too, and Ctrl-C end nothing.
         var none = sigset_t()

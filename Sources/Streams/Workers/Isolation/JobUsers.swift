@@ -23,14 +23,16 @@ final class JobUsers: Sendable {
             else { continue }
             known[job] = status.st_uid
         }
-        (self.account, self.range) = (account, range)
+        self.account = account
+        self.range = range
         assigned = Mutex(known)
     }
 
     func user(of job: String) throws(PoolError) -> JobUser {
         let id = assigned.withLock { assigned in
             if let known = assigned[job] { return Optional(known) }
-            let (used, count) = (Set(assigned.values), UInt32(range.count))
+            let used = Set(assigned.values)
+            let count = UInt32(range.count)
             let start = JobUserIDs.number(for: job) % max(count, 1)
             assigned[job] = (0..<count).lazy.map { self.range.lowerBound + (start + $0) % count }
                 .first { !used.contains($0) && getpwuid($0) == nil }
