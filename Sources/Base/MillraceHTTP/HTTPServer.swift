@@ -105,7 +105,8 @@ final class HTTPCore: @unchecked Sendable {
             throw .system("evhttp_new", ENOMEM)
         }
         (self.base, self.http, self.tls, self.handler) = (base, http, tls, handler)
-        (protocolCheck, log) = (HTTPProtocolCheck(log: limit.log), limit.log)
+        protocolCheck = HTTPProtocolCheck(log: limit.log)
+        log = limit.log
         evhttp_set_max_headers_size(http, Self.headersBytesMax)
         evhttp_set_max_body_size(http, bodyBytesMax)
         evhttp_set_timeout(http, Self.silenceSeconds)

@@ -33,7 +33,8 @@ enum UnverifiedHosts {
 
         let addresses = sequence(first: list) { $0.pointee.ai_next }.map { entry in
             var text = [CChar](repeating: 0, count: 64)
-            let (address, length) = (entry.pointee.ai_addr, entry.pointee.ai_addrlen)
+            let address = entry.pointee.ai_addr
+            let length = entry.pointee.ai_addrlen
             getnameinfo(address, length, &text, 64, nil, 0, NI_NUMERICHOST)
             return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init), as: UTF8.self)
         }

@@ -61,14 +61,15 @@ package struct Executable: Sendable {
 
     /// Writes it to its topic, in pieces.
     /// - Returns: where the first one lies.
-    func send(to client: ClientSettings) async throws(ClientError) -> Offset {
+    func send(to client: ClientSettings, for job: String) async throws(ClientError) -> Offset {
         var settings = ProducerSettings()
         settings.codec = .zstd
         settings.linger = .zero
         let producer = try await Producer.open(client, settings)
         let records = stride(from: 0, to: bytes.count, by: Self.pieceBytes).map { offset in
             ProducerRecord(
-                topic: PoolTopics.executables, partition: 0, key: Array("\(hash)/\(offset)".utf8),
+                topic: PoolTopics.executables, partition: 0,
+                key: PieceKey(hash, offset, job: job).bytes,
                 value: Array(bytes[offset..<min(offset + Self.pieceBytes, bytes.count)]))
         }
         let written = try await producer.send(records)
@@ -79,15 +80,19 @@ package struct Executable: Sendable {
 
     /// Whether all its pieces are still in their topic.
     /// - Parameter first: where the first one was written.
-    func isWhole(in client: ClientSettings, from first: Offset) async throws(ClientError) -> Bool {
+    func isWhole(
+        in client: ClientSettings, for job: String, from first: Offset
+    ) async throws(ClientError) -> Bool {
         // A broker that had the piece already does not say where.
         let start = StartPosition.offset(max(first, .zero))
         let reading = try await TopicReading(PoolTopics.executables, client, from: start)
-        var pieces: [String: Int] = [:]
+        var pieces: [Int: Int] = [:]
         do throws(ClientError) {
             try await reading.readAll(patience: client.requestTimeout) { piece in
-                let key = String(decoding: piece.key ?? [], as: UTF8.self)
-                if key.hasPrefix("\(hash)/") { pieces[key] = piece.value?.count }
+                guard let key = PieceKey(piece.key), key.hash == hash, key.job == job else {
+                    return
+                }
+                pieces[key.position] = piece.value?.count
             }
         } catch {
             await reading.close()
@@ -158,9 +163,10 @@ struct ExecutableFolder: Sendable {
         var pieces: [Int: Int] = [:]
         var problem: PoolError?
         func copy(_ piece: ConsumerRecord) {
-            guard let (hash, offset) = PieceIndex.piece(key: piece.key), hash == record.executable,
-                (0..<record.size).contains(offset)
+            guard let key = PieceKey(piece.key), key.belongs(to: record),
+                (0..<record.size).contains(key.position)
             else { return }
+            let offset = key.position
             pieces[offset] = nil
             guard let bytes = piece.value, offset + bytes.count <= record.size else { return }
             pieces[offset] = bytes.count

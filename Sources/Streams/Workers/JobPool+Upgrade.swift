@@ -71,13 +71,13 @@ extension JobPool {
             if next.signature != nil { try sign(&check) }
             bytes = try PoolJSON.bytes(check)
         } catch { return CheckResult(output: [], failure: "\(error)") }
-        let first = try await executable.send(to: client)
+        let first = try await executable.send(to: client, for: next.name)
         if let refusal = try await change(check.key, { _ in .success(bytes) }) {
             return CheckResult(output: [], failure: "\(refusal)")
         }
         // The cleaner may have removed the upload just before the check referred to it.
-        if try await !executable.isWhole(in: client, from: first) {
-            _ = try await executable.send(to: client)
+        if try await !executable.isWhole(in: client, for: next.name, from: first) {
+            _ = try await executable.send(to: client, for: next.name)
         }
         return try await result(of: check, within: timeout)
     }

@@ -184,9 +184,10 @@ package struct JobPool: Sendable {
     func reports(of living: [String]) async throws(ClientError) -> [String: [JobReport]] {
         let status = try await TopicReading.newest(of: PoolTopics.status, client, admin) ?? [:]
         var reports: [String: [JobReport]] = [:]
-        for (_, bytes) in status.sorted(by: { $0.key < $1.key }) {
-            // One that cannot be read tells nothing.
-            guard let report: JobReport = try? PoolJSON.read(bytes), living.contains(report.worker)
+        for (key, bytes) in status.sorted(by: { $0.key < $1.key }) {
+            // The brokers authorize a report by its key, so it must not be about another job.
+            guard let report: JobReport = try? PoolJSON.read(bytes), living.contains(report.worker),
+                key == "\(report.job)/\(report.worker)"
             else { continue }
             reports[report.job, default: []].append(report)
         }
@@ -212,10 +213,18 @@ package struct JobPool: Sendable {
             try JobRecord.refusePasswords(in: record.arguments)
             bytes = try PoolJSON.bytes(record)
         } catch { return error }
+        return try await asOwner(of: record.name) { () async throws(ClientError) in
+            try await store(record, bytes, executable)
+        }
+    }
+
+    private func store(
+        _ record: JobRecord, _ bytes: [UInt8], _ executable: Executable
+    ) async throws(ClientError) -> PoolError? {
         try await PoolTopics.make(admin)
         let there = try await TopicReading.newest(of: PoolTopics.jobs, client, admin) ?? [:]
         if there[record.name] != nil { return Self.taken(record.name) }
-        let first = try await executable.send(to: client)
+        let first = try await executable.send(to: client, for: record.name)
         // Another one may have been quicker.
         let problem = try await change(record.name) { there in
             there[record.name] == nil ? .success(bytes) : .failure(Self.taken(record.name))
@@ -223,8 +232,8 @@ package struct JobPool: Sendable {
         if let problem { return problem }
         // A worker that clears up may have read the topic just before the executable came, when no
         // job named it, and have removed it just after. The job is taken, whatever goes wrong here.
-        if (try? await executable.isWhole(in: client, from: first)) == false {
-            _ = try? await executable.send(to: client)
+        if (try? await executable.isWhole(in: client, for: record.name, from: first)) == false {
+            _ = try? await executable.send(to: client, for: record.name)
         }
         return nil
     }

@@ -11,7 +11,7 @@ extension JobRecord {
         let subject =
             isKey ? "'\(String(decoding: key, as: UTF8.self))'" : "job argument \(index + 1)"
         throw PoolError(
-            "\(subject) contains a URL with a password, which every client of the cluster could "
+            "\(subject) contains a URL with a password, which every reader of the job could "
                 + "read; give the job's arguments without it, and store the password as a secret "
                 + "in /etc/millrace/secrets/JOB on the workers")
     }

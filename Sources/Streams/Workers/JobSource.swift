@@ -75,8 +75,10 @@ extension JobPool {
         while bytes.count < wanted {
             let pieces = try await reading.nextUntilEnd(timeout: client.requestTimeout)
             if pieces.isEmpty { return nil }
-            for piece in pieces where piece.key == Array("\(record.executable)/\(bytes.count)".utf8)
-            {
+            for piece in pieces {
+                guard let key = PieceKey(piece.key), key.belongs(to: record),
+                    key.position == bytes.count
+                else { continue }
                 bytes += piece.value ?? []
             }
         }

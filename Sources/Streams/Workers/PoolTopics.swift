@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
@@ -5,12 +6,12 @@ internal import MillraceProtocol
 
 /// The topics that hold the pool together. All are compacted and have one partition.
 package enum PoolTopics {
-    /// Pieces of executables: `SHA-256/OFFSET` → bytes.
-    static let executables = "__millrace_executables"
+    /// Pieces of executables: `PieceKey` → bytes.
+    static let executables = JobOwnership.Topic.executables.rawValue
     /// The job's name → its `JobRecord`.
-    package static let jobs = "__millrace_jobs"
+    package static let jobs = JobOwnership.Topic.jobs.rawValue
     /// `JOB/WORKER` → `JobReport`.
-    static let status = "__millrace_status"
+    static let status = JobOwnership.Topic.status.rawValue
     /// The group of the workers.
     package static let group = "__millrace_workers"
 

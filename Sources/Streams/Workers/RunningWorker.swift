@@ -131,6 +131,7 @@ struct RunningWorker {
             removeUnusedFiles()
             return await step(.job(job, record.map { entry(job, $0) }))
         case .member(.changed(let isFirst)):
+            if isFirst, cleanAt == nil { copySharedPieces() }
             cleanAt = isFirst ? cleanAt ?? Self.now().instant + settings.cleaningInterval : nil
             askForWorkers()
         case .member(.lost(let error)):
@@ -318,7 +319,8 @@ struct RunningWorker {
     private mutating func expireEnvironments(at now: Instant) {
         guard now >= expireEnvironmentsAt, keys != nil, preparations.isEmpty else { return }
         expireEnvironmentsAt = now + settings.cleaningInterval
-        let (bundles, jobs) = (core.executablesInUse, Set(records.values.map(\.name)))
+        let bundles = core.executablesInUse
+        let jobs = Set(records.values.map(\.name))
         environments = environments.filter { bundles.contains($0.key) }
             .mapValues { $0.filter { jobs.contains($0.key) } }
         let used = Set(environments.values.flatMap(\.values))
@@ -343,6 +345,20 @@ struct RunningWorker {
             update(record) { try await $0.markSticky(record, since: time.rawValue) }
         }
         return false
+    }
+
+    private func copySharedPieces() {
+        guard let producer else { return }
+        Task { [client, admin] in
+            while true {
+                do throws(ClientError) {
+                    return try await SharedPieces.copyForOwners(client, admin, with: producer)
+                } catch {
+                    guard error.isRetriable else { return }
+                    try? await Task.sleep(for: .seconds(10))
+                }
+            }
+        }
     }
 
     /// Has what no job needs any more removed, if it is time.

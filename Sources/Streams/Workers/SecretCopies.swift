@@ -46,7 +46,10 @@ package final class SecretCopies: Sendable {
             close(directory)
             throw PoolError("cannot create \(path): another process has replaced it")
         }
-        (self.source, self.path, self.owner, self.willCopy) = (source, path, owner, willCopy)
+        self.source = source
+        self.path = path
+        self.owner = owner
+        self.willCopy = willCopy
         state = Mutex(State(directory: directory))
     }
 

@@ -47,7 +47,13 @@ try:
     load = Load(cluster, "load", interval=LAB_INTERVAL)
     follow("Add a host")
     assert brokers_with_replicas(cluster) == {1, 2, 3, 4}
+    hosts.run("cp", "-r", "cluster/d", "retired")
+    as_node = ["millrace", "acl", "list", "-b", f"{pages.NODES['a']}:9093", "--timeout=3s", "--ca=cluster/ca/ca.crt",
+               "--cert=retired/node.crt", "--key=retired/node.key"]
+    hosts.run(*as_node)
     follow("Retire a host")
+    hosts.run(*as_node, status=3)
+    assert "the certificate was revoked" in hosts.log("a")
     assert brokers_with_replicas(cluster) == {1, 2, 3}
     # The broker that answers may not have applied the change yet.
     deadline = time.monotonic() + 20

@@ -38,6 +38,14 @@ pathlib.Path("{OUTPUT}/new").write_text(json.dumps([list(hours), secrets, sys.pr
 os.rename("{OUTPUT}/new", "{OUTPUT}/report")
 spark.readStream.format("rate").load().writeStream.format("noop").start().awaitTermination()
 '''
+APPEND_JOB = f"""
+import os, pathlib, time
+
+while True:
+    with open("{OUTPUT}/passwords", "a") as file:
+        print(os.getuid(), pathlib.Path(os.environ["MILLRACE_SECRETS_DIR"], "password").read_text(), file=file)
+    time.sleep(1)
+"""
 COUNT_JOB = """
 from pyspark.sql import SparkSession
 
@@ -186,6 +194,13 @@ def wait_for_totals(hosts, count):
                           details=hosts.logs)
 
 
+def wait_for_appending_users(hosts, count):
+    """Wait until the job has appended its secret to one file under `count` Unix users."""
+    lines = wait_for_value(f"{count} users", lambda: set(hosts.lab("on", "b", f"cat '{OUTPUT}/passwords' || true").splitlines()),
+                           lambda lines: sum(line[0].isdigit() for line in lines) == count, 120, interval=1, details=hosts.logs)
+    assert {line.split()[1] for line in lines} == {"kept-password"}
+
+
 def remove_private_listeners(directory):
     """Make workers and services use the external addresses, as in a cluster that was created before 0.5.0."""
     for path in directory.glob("*/server.properties"):
@@ -205,6 +220,8 @@ def test_cluster_of_the_latest_release_is_upgraded_without_downtime(create_hosts
     program, source = release
     hosts = create_hosts(program, NODES, {"w1": NODES["b"], "w2": NODES["c"]}, source=source)
     remove_private_listeners(hosts.folder / "admin/cluster")
+    write(hosts, "cluster/secrets/append/password", "kept-password")
+    write(hosts, "cluster/writable-paths", f"{OUTPUT}\n")
     deploy(hosts)
     assert [version[:5] for version in hosts.versions_in_use()] == ["0.5.0"] * 7
 
@@ -213,12 +230,21 @@ def test_cluster_of_the_latest_release_is_upgraded_without_downtime(create_hosts
     hosts.run("millrace", "topic", "create", "totals", "-p", "1")
     hosts.run("millrace", "acl", "grant", "--job", "totals", "--input", "load", "--output", "totals")
     hosts.run("millrace", "job", "submit", "totals.py", "--processes", "2")
+    write(hosts, "append.py", APPEND_JOB)
+    submitter = ["--cert=cluster/submitter.crt", "--key=cluster/submitter.key"]
+    hosts.run("millrace", "acl", "grant", "--job", "append")
+    hosts.run("millrace", "job", "submit", "append.py", "--on=w1", "--no-wait", *submitter)
     wait_for_totals(hosts, 1000)
+    wait_for_appending_users(hosts, 1)
 
     hosts.build_package(millrace)
     assert "cluster add --private-listeners --dir 'cluster'" in deploy(hosts)
     assert hosts.versions_in_use() == [hosts.run("millrace", "--version").split()[1]] * 7
     wait_for_totals(hosts, len(load.judge.acknowledged) + 1000)
+    wait_for_appending_users(hosts, 2)
+    assert "MILLRACE_SECRETS_DIR" in hosts.run("millrace", "job", "describe", "append", *submitter)
+    hosts.run("millrace", "job", "cancel", "totals", *submitter, status=4)
+    hosts.run("millrace", "job", "cancel", "append", *submitter)
 
     hosts.run("millrace", "cluster", "add", "--private-listeners", "--dir", "cluster")
     assert "--private-listeners" not in deploy(hosts)

@@ -78,19 +78,19 @@ def check_users():
 
 
 def check_acls():
-    eve = "--principal=User:eve"
-    admin("acl", "create", eve, "--operation=Read,write", "--topic=log.", "--prefix")
-    admin("acl", "create", eve, "--operation=Read", "--topic=log.secret", "--deny", "--host=10.0.0.1")
-    assert decide("eve", "--operation=Describe", "--topic=log.a", status=0)["acl"]["pattern"] == "prefixed"
-    denied = decide("eve", "--operation=Read", "--topic=log.secret", "--host=10.0.0.1", status=4)
+    ida = "--principal=User:ida"
+    admin("acl", "create", ida, "--operation=Read,write", "--topic=log.", "--prefix")
+    admin("acl", "create", ida, "--operation=Read", "--topic=log.secret", "--deny", "--host=10.0.0.1")
+    assert decide("ida", "--operation=Describe", "--topic=log.a", status=0)["acl"]["pattern"] == "prefixed"
+    denied = decide("ida", "--operation=Read", "--topic=log.secret", "--host=10.0.0.1", status=4)
     assert denied["acl"]["permission"] == "deny" and not denied["allowed"]
-    assert decide("eve", "--operation=Read", "--group=g", status=4)["acl"] is None
+    assert decide("ida", "--operation=Read", "--group=g", status=4)["acl"] is None
     assert "super user" in decide("admin", "--operation=Alter", "--cluster", status=0)["reason"]
     assert len(json.loads(admin("acl", "list", "--topic=log.secret", "-o", "json"))) == 3
-    assert "User:NAME" in admin("acl", "create", "--principal=eve", "--operation=Read", "--topic=t", status=64)
-    admin("acl", "delete", eve, status=64)
-    admin("acl", "delete", eve, "-y")
-    assert [acl["permission"] for acl in json.loads(admin("acl", "list", eve, "-o", "json"))] == ["deny"]
+    assert "User:NAME" in admin("acl", "create", "--principal=ida", "--operation=Read", "--topic=t", status=64)
+    admin("acl", "delete", ida, status=64)
+    admin("acl", "delete", ida, "-y")
+    assert [acl["permission"] for acl in json.loads(admin("acl", "list", ida, "-o", "json"))] == ["deny"]
 
 
 def check_console():
@@ -168,9 +168,11 @@ def check_job():
     log = "".join(pathlib.Path(node["log_file"]).read_text(encoding="utf-8") for node in cluster["nodes"])
     assert any("audit.login" in line and "User:job-wc" in line for line in log.splitlines())
     admin("user", "create", "job-wc", "--password-file", options.dir / "second")
-    assert "revoked" in admin("user", "delete", "job-wc", errors=True)
+    assert "revoked" in admin("user", "set-password", "job-wc", "--password-file", options.dir / "first", errors=True)
     admin("produce", "lines", text="fox\n")
     wait("a count after the token was revoked", lambda: count_of_fox() == sent + 2)
+    assert "delegation token" in admin("user", "delete", "job-wc", errors=True)
+    decide("job-wc", "--operation=Read", "--topic=lines", status=4)
     submitter("job", "cancel", "wc")
     millrace("job", "list", *certificate("app"), status=4)
 

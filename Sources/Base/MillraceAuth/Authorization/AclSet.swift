@@ -42,6 +42,8 @@ package struct AclSet: Equatable, Sendable {
     private var entries = PersistentMap<Key, Entry>()
     /// The number of prefixed ACLs by prefix length: a lookup tries only these lengths.
     private var prefixLengths = PersistentMap<Int, Int>()
+    /// The number of ACLs of each principal that stands for several jobs.
+    private var jobPatterns = PersistentMap<String, Int>()
 
     package init() {}
 
@@ -67,6 +69,10 @@ package struct AclSet: Equatable, Sendable {
     }
 
     private mutating func countPrefix(of acl: Acl, _ change: Int) {
+        if Grants.isJobPattern(acl.principal) {
+            let count = (jobPatterns[acl.principal] ?? 0) + change
+            jobPatterns[acl.principal] = count == 0 ? nil : count
+        }
         guard acl.pattern == .prefixed else { return }
         let length = acl.resource.name.utf8.count
         let count = (prefixLengths[length] ?? 0) + change
@@ -93,7 +99,7 @@ package struct AclSet: Equatable, Sendable {
     /// - Returns: whether the resource has an ACL for any principal.
     func visit(_ resource: Resource, for caller: Caller, _ body: (Acl) -> Void) -> Bool {
         var hasAcls = false
-        let principals = Self.principals(matching: caller)
+        let principals = principals(matching: caller)
         for pattern in patterns(matching: resource) {
             var following = entries.elements(from: pattern).makeIterator()
             guard following.next()?.key.bytes.starts(with: pattern.bytes) == true else { continue }
@@ -111,7 +117,7 @@ package struct AclSet: Equatable, Sendable {
 
     /// Visits the ACLs of one resource type that apply to this caller.
     func visit(_ type: ResourceType, for caller: Caller, _ body: (Acl) -> Void) {
-        let principals = Self.principals(matching: caller)
+        let principals = principals(matching: caller)
         var key = Key(type, .literal, [])
         key.bytes.removeSubrange(1...)
         scan(key) { entry in
@@ -122,9 +128,19 @@ package struct AclSet: Equatable, Sendable {
         }
     }
 
-    private static func principals(matching caller: Caller) -> [String] {
+    /// The stored revocations of certificates.
+    package var revocations: [Revocation] {
+        var key = Key(.delegationToken, .literal, [])
+        key.bytes.removeSubrange(1...)
+        var found: [Revocation] = []
+        scan(key) { if let revocation = Revocation($0.acl) { found.append(revocation) } }
+        return found
+    }
+
+    private func principals(matching caller: Caller) -> [String] {
         let name = caller.principal.description
-        return caller.alias.map { [name, $0.description, "User:*"] } ?? [name, "User:*"]
+        return caller.principals.map(\.description) + ["User:*"]
+            + jobPatterns.keys.filter { name.utf8.starts(with: $0.utf8.dropLast()) }
     }
 
     private func patterns(matching resource: Resource) -> [Key] {

@@ -9,6 +9,11 @@ package enum Grants {
         Principal(user: jobUserPrefix + name)
     }
 
+    /// Whether the principal is `User:job-PREFIX*`, which stands for all jobs with that prefix.
+    static func isJobPattern(_ principal: String) -> Bool {
+        principal.hasPrefix("User:\(jobUserPrefix)") && principal.hasSuffix("*")
+    }
+
     /// A job owns the topics that start with `NAME.`, its group and its transactional ids.
     package static func job(_ name: String, inputs: [String], outputs: [String]) -> [Acl] {
         let job = principal(ofJob: name)
@@ -37,10 +42,22 @@ package enum Grants {
             + allow(worker, [.createTokens], Resource(.user, "User:\(jobUserPrefix)"), .prefixed)
     }
 
-    package static func submitter(_ submitter: Principal) -> [Acl] {
+    /// Lets a principal submit jobs under the unused names that start with the prefix.
+    package static func submitter(_ submitter: Principal, prefix: String = "") -> [Acl] {
         allow(submitter, [.create, .read, .write], .topic(poolPrefix), .prefixed)
-            + allow(submitter, [.write], .transactionalID("__millrace_jobs/"), .prefixed)
+            + allow(submitter, [.write], JobOwnership.changes(of: prefix), .prefixed)
             + allow(submitter, [.describe], workerGroup)
+    }
+
+    /// Gives a team and its jobs all jobs, topics, groups and transactional ids with the prefix.
+    package static func team(_ member: Principal, prefix: String) -> [Acl] {
+        submitter(member, prefix: prefix)
+            + [member, principal(ofJob: "\(prefix)*")].flatMap {
+                allow(
+                    $0, [.create, .read, .write, .delete, .alterConfigs], .topic(prefix), .prefixed)
+                    + allow($0, [.read, .delete], .group(prefix), .prefixed)
+                    + allow($0, [.write], .transactionalID(prefix), .prefixed)
+            }
     }
 
     private static func allow(

@@ -14,7 +14,7 @@ package struct RuleMistake: Equatable, Sendable {
 
     /// Checks an entry of `super.users`.
     package static func ofSuperUser(_ principal: Principal) -> RuleMistake? {
-        principal.description == "User:*"
+        principal.description == "User:*" || Grants.isJobPattern(principal.description)
             ? certain("* is not a wildcard for super users; list each user")
             : ofPrincipal(principal.description)
     }
@@ -24,7 +24,7 @@ package struct RuleMistake: Equatable, Sendable {
         else {
             return certain("no client has the principal \(quoted(text)); write it as User:NAME")
         }
-        return principal.name == "*" ? nil : ofUser(principal.name)
+        return principal.name == "*" || Grants.isJobPattern(text) ? nil : ofUser(principal.name)
     }
 
     fileprivate static func ofUser(_ name: String) -> RuleMistake? {

@@ -36,6 +36,9 @@ package struct CertificateDescription: Sendable, Equatable {
         return material.certificates.map { CertificateDescription($0) }
     }
 
+    /// When it was issued. Millrace's CAs date a certificate back by a day, because clocks differ.
+    package var issuedAt: Int64 { notBefore + (issuer.hasPrefix("CN=Millrace ") ? 86400 : 0) }
+
     /// The times of validity as RFC 3339 writes them.
     package var validFrom: String { UTCText.of(seconds: notBefore) }
     package var validUntil: String { UTCText.of(seconds: notAfter) }

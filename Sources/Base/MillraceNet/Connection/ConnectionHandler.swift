@@ -109,6 +109,8 @@ package struct TLSInfo: Sendable, Equatable {
     package var peerJavaSubject: String?
     /// Nil if the peer has no certificate.
     package var peerUsage: CertificateUsage?
+    /// The verified certificate of a client.
+    package var peerCertificate: CertificateDescription?
     /// Whether an earlier session was resumed.
     package var resumed: Bool
 }

@@ -21,9 +21,8 @@ package struct OwnerCheck: Sendable {
     ///
     /// A connection from outside loopback has reached a listener that the owner has configured.
     package func admits(_ descriptor: Int32, log: Log?) -> Bool {
-        let (peer, local) = (
-            SocketAddress.peer(of: descriptor), SocketAddress.local(of: descriptor)
-        )
+        let peer = SocketAddress.peer(of: descriptor)
+        let local = SocketAddress.local(of: descriptor)
         guard peer != .unknown else { return false }
         guard peer.ip.isLoopback || local.ip.isLoopback else { return true }
         guard let user = SocketOwner.user(of: peer, connectedTo: local) else { return false }

@@ -3,7 +3,8 @@ internal import Glibc
 /// Asks the kernel which user holds the other end of a TCP connection on this machine.
 enum SocketOwner {
     /// From <linux/netlink.h> and <linux/sock_diag.h>.
-    private static let (diagnostics, byFamily): (Int32, UInt16) = (4, 20)
+    private static let diagnostics: Int32 = 4
+    private static let byFamily: UInt16 = 20
 
     /// Nil if no process holds it. The kernel reports a closed socket as root's, without an inode.
     static func user(of peer: SocketAddress, connectedTo local: SocketAddress) -> UInt32? {
@@ -37,7 +38,8 @@ enum SocketOwner {
             bytes.storeBytes(of: 72, toByteOffset: 0, as: UInt32.self)
             bytes.storeBytes(of: byFamily, toByteOffset: 4, as: UInt16.self)
             bytes.storeBytes(of: 1, toByteOffset: 6, as: UInt16.self)
-            (bytes[16], bytes[17]) = (UInt8(source.family), UInt8(IPPROTO_TCP))
+            bytes[16] = UInt8(source.family)
+            bytes[17] = UInt8(IPPROTO_TCP)
             bytes.storeBytes(of: .max, toByteOffset: 20, as: UInt32.self)
             for (index, address) in [source, target].enumerated() {
                 bytes.storeBytes(

@@ -106,7 +106,7 @@ final class TLSSession {
         TLSInfo(
             version: version, cipher: cipher ?? "", serverName: serverName,
             peerSubject: peerSubject(X509Text.name), peerJavaSubject: peerSubject(JavaName.text),
-            peerUsage: peerUsage(),
+            peerUsage: peerUsage(), peerCertificate: peerCertificate(),
             resumed: SSL_session_reused(ssl) == 1)
     }
 
@@ -145,6 +145,11 @@ final class TLSSession {
         guard let certificate = SSL_get1_peer_certificate(ssl) else { return nil }
         defer { X509_free(certificate) }
         return CertificateUsage(certificate)
+    }
+
+    private func peerCertificate() -> CertificateDescription? {
+        guard SSL_is_server(ssl) == 1 else { return nil }
+        return SSL_get0_peer_certificate(ssl).map { CertificateDescription($0) }
     }
 
     private func peerSubject(_ spell: (OpaquePointer?) -> String?) -> String? {

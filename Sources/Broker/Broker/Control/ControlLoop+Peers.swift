@@ -9,6 +9,7 @@ internal import Settings
 // Requests of other nodes.
 extension ControlLoop {
     func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
+        guard peers.connection(key)?.session.isRevoked != true else { return }
         if let connection = peers.connection(key), SessionGate.applies(to: frame, on: connection) {
             guard SessionGate(host: self, connection: connection).admits(frame) else { return }
         }

@@ -119,7 +119,9 @@ package final class ControlLoop {
         switch event {
         case .started: stepQuorum(.started)
         case .message(let message): received(message)
-        case .opened(let key, let info): peers.open(key, info)
+        case .opened(let key, let info):
+            peers.open(key, info)
+            closeRevoked(among: [peers.connection(key)])
         case .frame(let key, let bytes): received(bytes, on: key)
         case .closed(let key): closed(key)
         case .session(let key, let event): handle(event, on: peers.connection(key))
@@ -244,6 +246,7 @@ package final class ControlLoop {
             stepController(.rulesChanged(rules))
         }
         guard let update = replay.publish(quorumLevel: quorum.kraftVersion) else { return }
+        closeRevoked(among: peers.connections)
         for shard in 0..<identity.shardCount {
             effects.append(.post(shard: shard, .metadata(update)))
         }

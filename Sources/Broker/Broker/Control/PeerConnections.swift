@@ -5,7 +5,7 @@ internal import Raft
 
 /// Connections to a listener for controllers: nodes of the cluster, and tools that ask them.
 struct PeerConnections {
-    private var connections: [ShardConnection?] = []
+    private(set) var connections: [ShardConnection?] = []
     /// The replica that last fetched the metadata log on a connection.
     private struct Fetcher {
         var replica: ReplicaKey

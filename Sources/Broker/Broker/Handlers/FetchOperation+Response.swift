@@ -20,6 +20,7 @@ extension FetchOperation {
             if total > 0, total + outcome.byteCount > bytesMax {
                 (outcome.slice, outcome.aborted) = (nil, [])
             }
+            if outcome.slice != nil { JobRecordAccess(self, target, shard)?.filter(&outcome) }
             total += outcome.byteCount
             if outcome.byteCount > 0, session != nil {
                 if !isFollowing, let entry = target.entry { served.append(entry) }

@@ -1,4 +1,5 @@
 internal import Coordinators
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import MillraceRecords
@@ -48,6 +49,10 @@ final class ProduceRequests {
         var item = 0
         for topic in topics {
             let found = resolve(topic, context, access, isTransactional: transaction != nil, shard)
+            var jobs: JobRecordAccess?
+            if case .success(let index) = found, let pool = shard.topics.poolTopic(index) {
+                jobs = JobRecordAccess(topic: pool, caller: context.caller, shard: shard)
+            }
             for partition in topic.partitionData {
                 defer { item += 1 }
                 if let refusal {
@@ -62,6 +67,10 @@ final class ProduceRequests {
                             id, item,
                             .refused(.invalidRecord, "the record set must contain one batch"),
                             shard)
+                        continue
+                    }
+                    if let code = jobs?.refusal(of: UnsafeRawBufferPointer(bytes)) {
+                        complete(id, item, .refused(code), shard)
                         continue
                     }
                     append(

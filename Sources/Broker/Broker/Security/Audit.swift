@@ -54,6 +54,17 @@ package struct Audit: Sendable {
             ])
     }
 
+    /// Records that a caller writes a job's definition.
+    func change(_ caller: Caller, job: String, action: String) {
+        log.info(
+            "change", code: "audit.change",
+            [
+                "principal": Self.text(caller.principal.description), "address": .text(caller.host),
+                "api": .text(ApiKey.produce.name), "resource": .text("Job:\(job)"),
+                "action": .text(action), "result": .text("accepted"),
+            ])
+    }
+
     /// Warns about an ACL or quota that was accepted, as in Kafka, although it is a mistake.
     func ineffective(_ caller: Caller, resource: String, _ mistake: RuleMistake) {
         log.warn(

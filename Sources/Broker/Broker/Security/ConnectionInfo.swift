@@ -12,11 +12,14 @@ package final class ConnectionInfo: Sendable {
     let login: LoginPolicy?
     /// Whether the listener verifies certificates and the peer has none that a node could use.
     let lacksNodeCertificate: Bool
+    /// Nil unless the caller is identified by a certificate.
+    let certificate: PeerCertificate?
 
     package init(
         listener: String, clientHost: String, caller: Caller? = nil, login: LoginPolicy? = nil,
-        lacksNodeCertificate: Bool = false
+        lacksNodeCertificate: Bool = false, certificate: PeerCertificate? = nil
     ) {
+        self.certificate = certificate
         (self.listener, self.clientHost) = (listener, clientHost)
         self.caller = caller ?? Caller(.anonymous, host: clientHost)
         (self.login, self.lacksNodeCertificate) = (login, lacksNodeCertificate)

@@ -18,6 +18,7 @@ extension Shard {
     func opened(_ key: ConnectionKey, _ info: ConnectionInfo) {
         while connections.count <= Int(key.slot) { connections.append(nil) }
         connections[Int(key.slot)] = ShardConnection(key: key, info: info)
+        if info.certificate != nil { closeRevoked(among: [connection(key)]) }
     }
 
     func closed(_ key: ConnectionKey) {
@@ -50,7 +51,7 @@ extension Shard {
     }
 
     func received(_ frame: UnsafeMutableRawBufferPointer, on key: ConnectionKey) {
-        guard let connection = connection(key) else { return }
+        guard let connection = connection(key), !connection.session.isRevoked else { return }
         metrics.bytesIn.add(frame.count + 4)
         if SessionGate.applies(to: frame, on: connection) {
             guard SessionGate(host: self, connection: connection).admits(frame) else { return }

@@ -1,5 +1,6 @@
 internal import Coordinators
 internal import Metadata
+internal import MillraceAuth
 package import MillraceBase
 internal import MillraceProtocol
 internal import Replication
@@ -19,6 +20,7 @@ extension Shard {
         let isFirst = former == nil
         view = update.view
         access.replace(update.view.authorizer)
+        closeRevoked(among: connections)
         groupEnvironment = ClusterGroupEnvironment(update, replacing: groupEnvironment)
         groupCoordinators.updateEnvironment(self)
         shares.coordinators.updateEnvironment(self)
@@ -199,7 +201,9 @@ extension Shard {
             traffic[update.id] = TopicTraffic()
         }
         return topics.insert(
-            TopicEntry(id: update.id, name: update.name, partitions: [], isInternal: isInternal))
+            TopicEntry(
+                id: update.id, name: update.name, partitions: [], isInternal: isInternal,
+                poolTopic: JobOwnership.Topic(rawValue: update.name)))
     }
 
     private func remove(topic id: TopicID, _ update: MetadataUpdate) {

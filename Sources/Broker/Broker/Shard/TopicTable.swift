@@ -1,3 +1,4 @@
+internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
 internal import Replication
@@ -29,6 +30,8 @@ struct TopicEntry {
     var partitions: [PartitionEntry]
     /// Topics that clients do not write to.
     let isInternal: Bool
+    /// Set if the records belong to jobs.
+    let poolTopic: JobOwnership.Topic?
 }
 
 /// The topics of the cluster as a shard's hot path looks them up. Entries keep their index.
@@ -67,6 +70,8 @@ final class TopicTable {
 
     /// Whether clients do not write to the topic.
     func isInternal(_ topic: Int) -> Bool { entries[topic]?.isInternal ?? false }
+
+    func poolTopic(_ topic: Int) -> JobOwnership.Topic? { entries[topic]?.poolTopic }
 
     /// The slot of a partition that this shard has.
     func slot(of partition: TopicPartition) -> PartitionSlot? {

@@ -88,6 +88,11 @@ final class ShareOperation {
             !shard.access.isEnabled
                 || shard.allows(request.caller, .read, .topic(name), api: request.token.api)
         else { throw .topicAuthorizationFailed }
+        // Share fetches do not filter the records of jobs by owner.
+        guard
+            JobOwnership.Topic(rawValue: name) == nil
+                || shard.access.authorizer.allowsEveryJob(request.caller)
+        else { throw .topicAuthorizationFailed }
         guard let entry = shard.topics.entry(of: id) else { throw .unknownTopicOrPartition }
         guard let owner = entry.shard else { throw .notLeaderOrFollower }
         return owner

@@ -6,6 +6,9 @@ extension ClusterImage {
         credentials[ExactName(user)]?[hash]
     }
 
+    /// Whether the user has a stored password.
+    package func hasUser(_ name: String) -> Bool { credentials[ExactName(name)] != nil }
+
     /// The result may have expired: the controller removes expired tokens only periodically.
     package func token(id: String) -> DelegationToken? { tokens[ExactName(id)] }
 

@@ -30,8 +30,7 @@ extension CreateAclsRequest: AdminRequest {
         var response = CreateAclsResponse()
         response.results = creations.map { creation in
             do throws(Refusal) {
-                let acl = try creation.validated()
-                if !acls.contains(acl) {
+                for acl in try requestedAcls(of: creation, in: context) where !acls.contains(acl) {
                     let id = Uuid.random(using: &random)
                     acls.insert(acl, id: id)
                     records.append(.security(.acl(id: id, acl)))
@@ -42,6 +41,22 @@ extension CreateAclsRequest: AdminRequest {
             }
         }
         return (records, response)
+    }
+
+    private func requestedAcls(of creation: Creation, in context: AdminContext) throws(Refusal)
+        -> [Acl]
+    {
+        if let job = claimedJob { return try Self.acls(claiming: job, in: context) }
+
+        let acl = try creation.validated()
+        if let revocation = Revocation(acl), revocation.holder == .user,
+            context.caller.principals.contains(Principal(user: revocation.name))
+        {
+            throw Refusal(
+                .policyViolation,
+                "\(acl.principal) cannot delete itself: log in as another administrator.")
+        }
+        return [acl]
     }
 
     /// The refusal while a registered broker cannot enforce ACLs, or nil.

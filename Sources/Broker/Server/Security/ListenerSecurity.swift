@@ -82,8 +82,14 @@ struct ListenerSecurity: Sendable {
             caller.alias = names.dropFirst().first
             (caller.principal, caller.isNode) = (principal, isNode(usage))
         }
+        let certificate = (login == nil ? connection.tls?.peerCertificate : nil).map {
+            PeerCertificate(
+                subject: $0.subject, issuedAt: $0.issuedAt, hosts: $0.dnsNames + $0.ipAddresses,
+                isForServer: usage != .clientOnly)
+        }
         return ConnectionInfo(
             listener: connection.listener, clientHost: "/\(host)", caller: caller, login: login,
-            lacksNodeCertificate: usesCertificates && (usage == nil || usage == .clientOnly))
+            lacksNodeCertificate: usesCertificates && (usage == nil || usage == .clientOnly),
+            certificate: certificate)
     }
 }

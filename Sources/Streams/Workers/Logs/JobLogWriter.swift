@@ -52,7 +52,7 @@ final class JobLogWriter: Sendable {
             defer { state.lines = lines }
             lines.isStored = state.hasWritten && !state.isFailing
 
-            // Every submitter can read reports, so they have no lines that the job's ACLs guard.
+            // Reading a report needs no ACL on the log topic, so it omits that topic's lines.
             var report = access.login != nil && !state.isDenied ? LogTail.Lines() : lines
             report.isStored = lines.isStored
             report.outputWarning = lines.outputWarning

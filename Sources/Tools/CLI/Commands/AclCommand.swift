@@ -53,7 +53,11 @@ enum AclCommand {
                 For a PySpark program, NAME is the --name of millrace spark, and --principal is
                 the user who runs it.
 
+                With --job-prefix, a submitter and its jobs own all jobs, topics, groups and
+                transactional ids that start with the prefix. It can use no other job name.
+
                   millrace acl grant --job word-count --input lines --output counts
+                  millrace acl grant --submitter User:ops --job-prefix ops-
                 """,
             flags: [
                 Flag("job", .text("NAME"), "Let this job use its own topics and group"),
@@ -66,6 +70,9 @@ enum AclCommand {
                 Flag(
                     "submitter", .text("PRINCIPAL"), repeated: true,
                     "Let this principal submit jobs; with --job, also manage that job"),
+                Flag(
+                    "job-prefix", .text("PREFIX"),
+                    "Give the submitter the jobs and topics that start with this prefix"),
                 Flag(
                     "format", short: "o", .choice(["text", "json"]),
                     "Select the output format (default: text)"),
@@ -215,14 +222,28 @@ enum AclCommand {
         ]
     }
 
+    private static func jobPrefix(_ invocation: Invocation) throws(CLIError) -> String? {
+        guard let prefix = invocation.text("job-prefix") else { return nil }
+        guard !invocation.all("submitter").isEmpty, invocation.text("job") == nil else {
+            throw .usage("--job-prefix requires --submitter, and cannot be combined with --job")
+        }
+        guard JobRecord.problem(ofName: prefix) == nil, !prefix.hasPrefix("_") else {
+            throw .usage(
+                "'\(prefix.prefix(80))' is not a valid job prefix: start with a letter or digit, "
+                    + "and use only a-z A-Z 0-9 . _ -, such as ops-")
+        }
+        return prefix
+    }
+
     private static func grant(_ invocation: Invocation) throws(CLIError) -> ExitCode {
+        let prefix = try jobPrefix(invocation)
         var acls: [Acl] = []
         for text in invocation.all("worker") {
             acls += Grants.worker(try AclFlags.principal(text, flag: "worker"))
         }
         for text in invocation.all("submitter") {
             let submitter = try AclFlags.principal(text, flag: "submitter")
-            acls += Grants.submitter(submitter)
+            acls += prefix.map { Grants.team(submitter, prefix: $0) } ?? Grants.submitter(submitter)
             acls += invocation.text("job").map { managerAcls($0, for: submitter) } ?? []
         }
         let (inputs, outputs) = (invocation.all("input"), invocation.all("output"))

@@ -78,6 +78,7 @@ enum ClusterDeployCommand {
             Terminal.note("Dry run: no host was changed.")
             return .done
         }
+        report.giveJobsToTheirSigners()
         try apply(plan, with: rollout)
         return try report.finish(rollout, node: hosts.first { $0.nodeID != nil })
     }

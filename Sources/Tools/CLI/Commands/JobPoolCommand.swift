@@ -14,8 +14,8 @@ enum JobPoolCommand {
         Command(
             path: ["job", "submit"], summary: "Submit a job to the workers",
             details: """
-                Uploads the executable FILE. Arguments after -- are passed to the job. Every client
-                can read them, so a URL with a password is refused: use a secret instead.
+                Uploads the executable FILE. Arguments after -- are passed to the job. They are
+                stored as plain text, so a URL with a password is refused: use a secret instead.
 
                 A FILE that ends in .sql is a script with an INSERT or a statement set. It is
                 validated first, and uploaded with its Python files.

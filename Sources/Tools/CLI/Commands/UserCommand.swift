@@ -34,13 +34,16 @@ enum UserCommand {
             arguments: [name], flags: passwordFlags, isClient: true,
             run: { invocation throws(CLIError) in try setPassword(invocation, isNew: false) }),
         Command(
-            path: ["user", "delete"], summary: "Delete a user",
+            path: ["user", "delete"], summary: "Delete a user and end its access",
             details: """
-                Run by a super user, this also revokes the user's delegation tokens.
-                The user's ACLs remain, and open connections stay logged in. To revoke access at
-                once, also run: millrace acl delete --principal User:NAME
+                Deletes the user's password and ACLs, revokes the certificates that it has now, and
+                closes its connections. Run by a super user, this also revokes its delegation
+                tokens. The jobs that it has submitted keep running.
                 """, arguments: [name],
-            flags: [Flag("yes", short: "y", "Has no effect; the command does not ask")],
+            flags: [
+                Flag("certificate", "Revoke the certificates of a user without a password or ACLs"),
+                Flag("yes", short: "y", "Has no effect; the command does not ask"),
+            ],
             isClient: true, run: delete),
         Command(path: ["user", "list"], summary: "List users", isClient: true, run: list),
     ]
@@ -54,6 +57,12 @@ enum UserCommand {
         }
     }
 
+    private static func check(_ name: String) throws(CLIError) {
+        guard !name.isEmpty, !name.hasPrefix("User:"), name != "*" else {
+            throw .usage("'\(name)' is not a valid user name; give the name without User:")
+        }
+    }
+
     private static func missing(_ name: String) -> CLIError {
         CLIError("user \(name) does not exist; see millrace user list")
     }
@@ -62,9 +71,7 @@ enum UserCommand {
         -> ExitCode
     {
         let name = invocation.argument(0) ?? ""
-        guard !name.isEmpty, !name.hasPrefix("User:"), name != "*" else {
-            throw .usage("'\(name)' is not a valid user name; give the name without User:")
-        }
+        try check(name)
         let password: String
         do throws(ClientError) {
             password = try ClientFiles.password(at: invocation.text("password-file") ?? "")
@@ -97,15 +104,20 @@ enum UserCommand {
     }
 
     private static func delete(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let admin = try invocation.connect()
-        guard let user = try find(invocation, admin) else {
-            throw missing(invocation.argument(0) ?? "")
+        let name = invocation.argument(0) ?? ""
+        try check(name)
+        let cluster = try invocation.operations()
+        let hasCertificate = invocation.has("certificate")
+        let removal = try perform { () async throws(OperationError) in
+            try await cluster.deleteUser(name, hasCertificate: hasCertificate)
         }
-        try blocking("user \(user.name)") { () async throws(ClientError) in
-            try await admin.deleteUser(user)
+
+        if removal.acls > 0 { Terminal.note("deleted \(counted(removal.acls, "ACL"))") }
+        if removal.tokens > 0 {
+            Terminal.note("revoked \(counted(removal.tokens, "delegation token"))")
         }
-        try revokeTokens(of: user.name, admin)
-        invocation.report("deleted user \(user.name)", json: json(user.name))
+        if removal.hasRevokedCertificates { Terminal.note("revoked the user's certificates") }
+        invocation.report("deleted user \(name)", json: json(name))
         return .done
     }
 

@@ -80,6 +80,7 @@ extension ClusterOperations {
         let user = Grants.principal(ofJob: "").description
         found.acls = try await listAcls([AclFilter()]).filter {
             $0.principal.hasPrefix(user) && isOwn(String($0.principal.dropFirst(user.count)))
+                || $0.resource.type == .topic && isOwn($0.resource.name)
         }
         return found
     }

@@ -171,6 +171,9 @@ extension ClusterOperations {
     ) async throws(OperationError) -> JobPool.Job {
         let jobs = try await jobs(in: pool, includingCancelled: includingCancelled)
         guard let job = jobs.first(where: { $0.name == name }) else {
+            try await request { () async throws(ClientError) in
+                try await pool.requireAccess(to: name)
+            }
             throw OperationError(
                 "job \"\(name)\" not found" + NearestName.hint(name, in: jobs.map(\.name)),
                 .notFound)
@@ -191,7 +194,11 @@ extension ClusterOperations {
         switch try await request(nil, { () async throws(ClientError) in try await pool.find(name) })
         {
         case .found(let record): return record
-        case .missing(let error): throw OperationError(error.description, .notFound)
+        case .missing(let error):
+            try await request { () async throws(ClientError) in
+                try await pool.requireAccess(to: name)
+            }
+            throw OperationError(error.description, .notFound)
         }
     }
 

@@ -126,8 +126,10 @@ extension ClusterOperations {
             isBroker: isBroker, remainingBrokers: others)
     }
 
-    /// Removes the vote and the registration of a drained node. Each step may already be done.
+    /// Removes the vote and the registration of a drained node, and revokes its certificate. Each
+    /// step may already be done.
     package func removeNode(_ id: Int32) async throws(OperationError) {
+        let certificate = try await certificateName(ofNode: id)
         try await retrying("quorum") { () async throws(ClientError) in
             let voters = try await admin.describeQuorum().state.currentVoters
             guard let voter = voters.first(where: { $0.replicaId == id }) else { return }
@@ -148,5 +150,8 @@ extension ClusterOperations {
                 try await admin.unregisterBroker(id)
             } catch .refused(.brokerIdNotRegistered, _) {}
         }
+        // The node needs its connection to the controller to learn that it must exit.
+        try? await Task.sleep(for: .seconds(1))
+        _ = try await revoke(.node, certificate)
     }
 }

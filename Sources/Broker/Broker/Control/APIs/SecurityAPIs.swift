@@ -13,7 +13,10 @@ enum SecurityAPIs {
     static let createAcls = ControllerAPI(
         .createAcls, 1...3, servedTo: .clients,
         rule: ControllerRule<CreateAclsRequest, CreateAclsResponse>.custom { request, access in
-            guard access.require(.alter, on: .cluster) else {
+            let isAllowed =
+                request.claimedJob.map { access.require(.write, on: JobOwnership.changes(of: $0)) }
+                ?? access.require(.alter, on: .cluster)
+            guard isAllowed else {
                 return .answer(request.refused(with: .clusterAuthorizationFailed))
             }
             // An active controller of version 0.1.0 could not name the nodes to upgrade.
@@ -26,7 +29,12 @@ enum SecurityAPIs {
         decision: { .admin($0, by: $2) },
         errorCode: { $0.results.firstError(\.errorCode) },
         changes: { request, response in
-            zip(request.creations, response.results).map {
+            // Most claims are refused, because the submitter already has the name.
+            if let job = request.claimedJob {
+                let granted = response.results.filter { $0.errorCode == 0 }
+                return granted.map { AuditedChange("Job:\(job)", $0.errorCode) }
+            }
+            return zip(request.creations, response.results).map {
                 AuditedChange(name(of: $0.acl), $1.errorCode, mistake: $0.acl?.mistake)
             }
         })

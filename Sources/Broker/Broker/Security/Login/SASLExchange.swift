@@ -1,3 +1,4 @@
+internal import Metadata
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
@@ -150,7 +151,8 @@ struct SASLExchange {
         let lifetime = lifetime(of: identity)
         sasl.grant = SASLSession.Grant(
             mechanism: mechanism, expiry: lifetime.map { host.now.instant + $0 },
-            tokenID: identity.tokenID)
+            tokenID: identity.tokenID,
+            isStoredUser: host.credentials?.hasUser(identity.principal.name) == true)
         sasl.phase = .idle
         perform(.admit)
         respond(token, response, lifetime: lifetime)

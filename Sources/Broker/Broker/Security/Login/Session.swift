@@ -8,6 +8,8 @@ struct Session {
     var info: ConnectionInfo
     /// Nil on a listener without SASL.
     let sasl: SASLSession?
+    /// Whether the connection is closing because its credential is no longer valid.
+    var isRevoked = false
 
     init(info: ConnectionInfo) {
         self.info = info
@@ -39,6 +41,8 @@ final class SASLSession {
         let expiry: Instant?
         /// The delegation token that the client used.
         let tokenID: String?
+        /// Whether the session ends when the user's stored password is deleted.
+        let isStoredUser: Bool
     }
 
     let policy: LoginPolicy

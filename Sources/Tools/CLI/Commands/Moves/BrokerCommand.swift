@@ -20,10 +20,10 @@ enum BrokerCommand {
         Command(
             path: ["broker", "decommission"], summary: "Remove a node from the cluster permanently",
             details: """
-                Drains the node, removes it from the controller quorum and unregisters it. The node
-                may be down. Nothing changes if too few brokers, too little disk space or no
-                majority of voters would remain. With --no-wait, run the command again after the
-                moves to remove the node.
+                Drains the node, removes it from the controller quorum, unregisters it and revokes
+                its certificate. The node may be down. Nothing changes if too few brokers, too
+                little disk space or no majority of voters would remain. With --no-wait, run the
+                command again after the moves to remove the node.
 
                 \(MoveFlow.help)
                 """, arguments: [id], flags: MoveFlow.flags, isClient: true, run: decommission),
