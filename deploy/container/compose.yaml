@@ -125,7 +125,7 @@ services:
       - --override=millrace.ssl.ca.file=/keys/ca.crt
       - --override=millrace.worker.name=worker
       - --override=millrace.worker.pool.key.file=/keys/pool.key
-    volumes: ["worker:/var/lib/millrace-worker", "worker-keys:/keys:ro"]
+    volumes: ["worker:/var/lib/millrace-worker", "worker-keys:/keys:ro", "job-secrets:/etc/millrace/secrets"]
 
   registry:
     <<: *client
@@ -148,6 +148,7 @@ volumes:
   node-2:
   node-3:
   worker:
+  job-secrets:
   admin-keys:
   node-keys:
   worker-keys:
