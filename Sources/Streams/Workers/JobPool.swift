@@ -79,6 +79,8 @@ package struct JobPool: Sendable {
 
     let client: ClientSettings
     let admin: Admin
+    /// The name of its changes in the audit trail.
+    var action = "update"
 
     package init(_ client: ClientSettings, _ admin: Admin) {
         (self.client, self.admin) = (client, admin)
@@ -214,7 +216,7 @@ package struct JobPool: Sendable {
             bytes = try PoolJSON.bytes(record)
         } catch { return error }
         return try await asOwner(of: record.name) { () async throws(ClientError) in
-            try await store(record, bytes, executable)
+            try await recording("submit").store(record, bytes, executable)
         }
     }
 
@@ -362,7 +364,7 @@ package struct JobPool: Sendable {
 
     /// Changes the number of processes of a job. A finished job runs again.
     package func scale(_ name: String, to processes: Int) async throws(ClientError) -> PoolError? {
-        try await update(name) { current in
+        try await recording("scale").update(name) { current in
             var record = current
             (record.processes, record.isFinished) = (processes, nil)
             return record
@@ -371,7 +373,7 @@ package struct JobPool: Sendable {
 
     /// Ends a job: its processes hand over what they have and end.
     package func cancel(_ name: String) async throws(ClientError) -> PoolError? {
-        try await change(name) { there in
+        try await recording("cancel").change(name) { there in
             there[name] == nil ? .failure(Self.unknown(name, there)) : .success(nil)
         }
     }
@@ -428,9 +430,7 @@ package struct JobPool: Sendable {
             case .failure(let why): refusal = why
             case .success(let value):
                 try await producer.beginTransaction()
-                _ = try await producer.send(
-                    ProducerRecord(
-                        topic: PoolTopics.jobs, partition: 0, key: Array(name.utf8), value: value))
+                _ = try await producer.send(definition(value, key: name))
                 try await producer.commitTransaction()
             }
             await producer.close()

@@ -12,7 +12,7 @@ extension LocalCluster {
     @discardableResult
     package func start(only: [Int32] = [], timeout: Duration) throws(CommandError) -> [Int32] {
         let deadline = ContinuousClock.now + timeout
-        let program = try DetachedProcess.ownProgram()
+        let program = try programForOwner()
         // Settings by environment are for one node, these of a client are for none.
         var environment = SettingsLoader.providerEnvironment()
         environment[OwnerCheck.variable] = directory

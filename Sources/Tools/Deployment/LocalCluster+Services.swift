@@ -104,7 +104,7 @@ extension LocalCluster {
         }
         try LocalFiles.write("\(port)\n", to: portFile(service), isSecret: true)
         let started = try DetachedProcess.start(
-            try DetachedProcess.ownProgram(),
+            try programForOwner(),
             ["\(service)", process.argument, "--output=json"] + connectionFlags(service, cluster),
             environment: environment, log: log)
         try LocalFiles.write("\(started)\n", to: process.file, isSecret: true)

@@ -42,7 +42,7 @@ extension LocalCluster {
         only: [String] = [], timeout: Duration
     ) throws(CommandError) {
         let deadline = ContinuousClock.now + timeout
-        let program = try DetachedProcess.ownProgram()
+        let program = try programForOwner()
         var environment = SettingsLoader.environment().filter {
             ["MILLRACE_PYTHON_ASSETS", "MILLRACE_UNVERIFIED_DATABASES"].contains($0.key)
                 || (!$0.key.hasPrefix("MILLRACE_") && !$0.key.hasPrefix("KAFKA_"))

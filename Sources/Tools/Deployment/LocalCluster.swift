@@ -67,6 +67,10 @@ package struct LocalCluster {
 
     /// A cluster that was made before.
     package init(existing path: String) throws(CommandError) {
+        if access("\(path)/node-1/server.properties", R_OK) != 0, errno == EACCES {
+            throw CommandError(
+                "cannot read \(path): only a local cluster's owner and root can use it", exitCode: 4)
+        }
         guard realpathExists(path),
             LocalFiles.text(of: "\(path)/node-1/server.properties") != nil
         else {
@@ -75,6 +79,17 @@ package struct LocalCluster {
                     + "\(path)")
         }
         directory = try LocalFiles.absolute(path)
+    }
+
+    /// The executable for the cluster's processes.
+    /// - Throws: for root in another user's cluster, because that user could not stop them.
+    func programForOwner() throws(CommandError) -> String {
+        var status = stat()
+        if stat("\(directory)/node-1/server.properties", &status) == 0, status.st_uid != geteuid() {
+            throw CommandError(
+                "the cluster in \(directory) belongs to user \(status.st_uid): start it as that user")
+        }
+        return try DetachedProcess.ownProgram()
     }
 
     init(directory: String) { self.directory = directory }

@@ -65,6 +65,8 @@ def test_local_cluster_belongs_to_its_owner(millrace, directory):
             for user in OWNER, 0, STRANGER:
                 response = as_user(user, "/usr/bin/python3", "-IS", "-c", PROBE, address.rpartition(":")[2], kind)
                 assert (response == "b''" or "403" in response) == (user == STRANGER), (address, user, response)
+        as_root = subprocess.run([millrace, "local", "start", "--dir", directory], capture_output=True, text=True, timeout=60)
+        assert as_root.returncode == 1 and f"belongs to user {OWNER}" in as_root.stderr, as_root
         assert "net.owner" in Path(cluster["nodes"][0]["log_file"]).read_text()
         assert exposed() == []
 

@@ -83,7 +83,7 @@ try:
     script = options.dir / "copy.sql"
     script.write_text("SET 'table.local-time-zone' = 'Asia/Tokyo'; INSERT INTO copied SELECT * FROM private")
     millrace("job", "submit", script, *admin)
-    for resource in ("--topic=__millrace_jobs", "--topic=__millrace_status", "--group=__millrace_workers"):
+    for resource in ("--topic=__millrace_jobs", "--topic=__millrace_status", "--topic=copy.status", "--group=__millrace_workers"):
         millrace("acl", "create", "--principal", "User:app", "--operation", "Read", resource, *admin)
 
     flags = ["--ca", cluster["ca"], "--sasl-login"]

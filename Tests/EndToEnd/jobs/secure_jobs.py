@@ -167,6 +167,7 @@ def check_job():
     wait("a count after the rescale", lambda: count_of_fox() == sent + 1)
     log = "".join(pathlib.Path(node["log_file"]).read_text(encoding="utf-8") for node in cluster["nodes"])
     assert any("audit.login" in line and "User:job-wc" in line for line in log.splitlines())
+    assert any(all(word in line for word in ("Job:wc", "User:submitter", "rescale")) for line in log.splitlines())
     admin("user", "create", "job-wc", "--password-file", options.dir / "second")
     assert "revoked" in admin("user", "set-password", "job-wc", "--password-file", options.dir / "first", errors=True)
     admin("produce", "lines", text="fox\n")

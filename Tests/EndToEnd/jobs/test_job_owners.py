@@ -103,8 +103,12 @@ def test_unused_name_belongs_to_its_first_submitter(pool):
 
     pool.command("ann", "job", "scale", "first", "0")
     pool.command("admin", "job", "cancel", "first")
-    changes = [line for line in pool.log().splitlines() if "Job:first" in line]
-    assert "User:ann" in changes[-2] and "User:admin" in changes[-1] and "cancel" in changes[-1], changes
+    pool.command("admin", "job", "cancel", "granted")
+    pool.command("admin", "job", "delete", "granted", "-y")
+    changes = [json.loads(line) for line in pool.log().splitlines() if '"action"' in line and "User:worker" not in line]
+    assert [" ".join(change[key] for key in ("principal", "action", "resource")) for change in changes[-4:]] == [
+        "User:ann scale Job:first", "User:admin cancel Job:first", "User:admin cancel Job:granted",
+        "User:admin delete Job:granted"]
     pool.submit("bob", "first", status=4)
 
 

@@ -111,6 +111,9 @@ def test_confined_program_writes_to_a_shared_directory(pool, directory):
     pool.submit("admin", "batch.py", PROGRAM.format(directory / "shared/out"), "--python", sys.executable, status=None)
     assert "rows 5" in pool.wait_for_log("batch", "rows|Error")
 
+    pool.submit("admin", "beside.py", PROGRAM.format(directory / "out"), "--python", sys.executable, status=None)
+    assert "create it before the job starts" in pool.wait_for_log("beside", "rows|Permission denied")
+
 
 def test_worker_without_landlock_serves_one_submitter(pool):
     pool.start(preexec_fn=hide_landlock)

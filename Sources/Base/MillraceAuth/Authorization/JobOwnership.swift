@@ -24,6 +24,8 @@ package enum JobOwnership {
         }
     }
 
+    /// The header in which a record of `Topic.jobs` names its command for the audit trail.
+    package static let actionHeader = "action"
     /// The principal of a claim. Kafka and earlier versions reject it, because it has no type.
     private static let claimant = "self"
     private static let changePrefix = "\(Topic.jobs.rawValue)/"

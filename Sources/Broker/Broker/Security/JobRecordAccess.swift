@@ -24,9 +24,7 @@ struct JobRecordAccess {
         var changes: [(job: String?, action: String)] = []
         do throws(RecordsError) {
             try forEachRecord(of: try BatchValidator.checkForm(batch), in: batch) { record in
-                let isCheck = record.key?.contains(UInt8(ascii: "+")) == true
-                let action = isCheck ? "check" : record.value == nil ? "cancel" : "update"
-                changes.append((job(of: record), action))
+                changes.append((job(of: record), Self.action(of: record)))
             }
         } catch {
             return error.errorCode
@@ -41,6 +39,14 @@ struct JobRecordAccess {
             shard.audit.change(caller, job: job, action: action)
         }
         return nil
+    }
+
+    /// The command that the sender names, or else the kind of the record.
+    private static func action(of record: RecordView) -> String {
+        if record.key?.reversed().starts(with: "+check".utf8.reversed()) == true { return "check" }
+        let named = (try? record.headers())?.first { $0.key == JobOwnership.actionHeader }?.value
+        return named.map { String(decoding: $0.prefix(40), as: UTF8.self) }
+            ?? (record.value == nil ? "cancel" : "update")
     }
 
     /// Removes the records of other submitters' jobs. Each batch keeps its offsets, so that the

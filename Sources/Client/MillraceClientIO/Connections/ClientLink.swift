@@ -262,7 +262,12 @@ final class ClientLink: ConnectionHandler {
         default: break
         }
         guard reason == .peerClosed, versions == nil else { return why(Self.text(of: reason)) }
-        let hint = tls == nil ? "uses TLS" : "requires a client certificate"
+        let hint =
+            tls == nil
+            ? "uses TLS, or belongs to a local cluster of another user"
+            : settings.tls?.certificateChain == nil
+                ? "requires a client certificate"
+                : "accepts the client certificate; the node logs a revoked one as audit.login"
         return why("\(Self.text(of: reason)) (check whether the listener \(hint))")
     }
 

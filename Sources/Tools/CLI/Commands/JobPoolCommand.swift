@@ -86,6 +86,14 @@ enum JobPoolCommand {
 
     static func pool(_ invocation: Invocation) throws(CLIError) -> JobPool {
         JobPool(try invocation.clientSettings(), try invocation.connect())
+            .recording(invocation.command.path.last ?? "")
+    }
+
+    /// Adds a change of a job's state to the audit trail.
+    static func record(_ action: String, of job: String, _ invocation: Invocation) {
+        // The owner of a job that was started directly has no access to the pool.
+        guard let pool = try? pool(invocation).recording(action) else { return }
+        try? blocking { () async throws(ClientError) in try await pool.recordChange(of: job) }
     }
 
     /// Runs what may be refused.

@@ -123,6 +123,8 @@ enum JobStateCommands {
         if try !isRunning(job, invocation) {
             Terminal.warning("no process of job \(job) is running; \(what) waits until one starts")
         }
+        // The request stays in effect if the wait fails or is interrupted.
+        JobPoolCommand.record(String(what.trimmingPrefix("the ")), of: job, invocation)
         try perform(what, of: job) { () async throws(ClientError) in
             try await control.wait(for: try await control.submit(action), timeout: timeout)
         }
@@ -203,6 +205,9 @@ enum JobStateCommands {
             try perform("deleting a savepoint", of: job) { () async throws(ClientError) in
                 try await control.deleteSavepoint(name)
             }
+        }
+        if isProgram || action == "delete" {
+            JobPoolCommand.record("savepoint \(action)", of: job, invocation)
         }
         invocation.report(
             "\(action.prefix(1).uppercased())\(action.dropFirst())d savepoint \(name) of \(job).",
@@ -337,6 +342,7 @@ enum JobStateCommands {
     ) throws(CLIError) -> ExitCode {
         try invocation.confirm("Delete the topics \(topics.joined(separator: ", "))?")
         let admin = try invocation.connect()
+        JobPoolCommand.record("delete", of: job, invocation)
         for topic in topics {
             try blocking("topic \(topic)") { () async throws(ClientError) in
                 do throws(ClientError) {

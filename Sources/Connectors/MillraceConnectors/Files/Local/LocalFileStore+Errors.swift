@@ -16,17 +16,23 @@ extension LocalFileStore {
     }
 
     private func fix(_ operation: Operation, _ code: Int32) -> String? {
-        switch code {
+        let isolation = getenv("MILLRACE_JOB_ISOLATION").map { String(cString: $0) }
+        let account = isolation == "user" ? "group \(getegid())" : "user \(geteuid())"
+        return switch code {
+        case EACCES where isolation == "landlock":
+            "check the permissions of \(account); also, a worker without root hides new entries "
+                + "of a directory that contains its own files, so use a subdirectory and create "
+                + "it before the job starts"
         case ENOSPC: "the disk is full: free some space, and the job will continue"
         case EDQUOT: "the disk quota is exhausted: free some space or raise the quota"
         case EMFILE, ENFILE: "raise the limit of open files (LimitNOFILE= in the systemd unit)"
         case EROFS, EACCES, EPERM:
             operation == .list
-                ? "give user \(geteuid()) access; a worker's systemd unit hides /home"
+                ? "give \(account) access; a worker's systemd unit hides /home"
                 : operation == .write
-                    ? "give user \(geteuid()) write access; on a worker, also add "
+                    ? "give \(account) write access; on a worker, also add "
                         + "ReadWritePaths=\(root) to its systemd unit"
-                    : "give user \(geteuid()) access; a worker's systemd unit hides /home, and an "
+                    : "give \(account) access; a worker's systemd unit hides /home, and an "
                         + "output directory must be in its ReadWritePaths="
         case ENOENT:
             "create or mount the directory on every host that can run the job; a worker's systemd "

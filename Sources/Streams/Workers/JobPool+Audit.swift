@@ -1,0 +1,37 @@
+internal import MillraceAuth
+package import MillraceClient
+internal import MillraceClientCore
+internal import MillraceProtocol
+internal import MillraceRecords
+
+/// The brokers write each record of the jobs topic to the audit trail, with its sender.
+extension JobPool {
+    /// Returns a pool whose changes have this name in the audit trail.
+    package func recording(_ action: String) -> JobPool {
+        var pool = self
+        pool.action = action
+        return pool
+    }
+
+    /// Records a change of a job's state, which leaves its definition as it is.
+    package func recordChange(of job: String) async throws(ClientError) {
+        var settings = ProducerSettings()
+        settings.linger = .zero
+        settings.deliveryTimeout = .seconds(5)
+        settings.createsTopics = false
+        guard try await admin.describeTopics([PoolTopics.jobs]).first?.partitions.isEmpty == false
+        else { return }
+
+        let producer = try await Producer.open(client, settings)
+        // No job has this key, so workers ignore its tombstone.
+        _ = try? await producer.send(definition(nil, key: "\(job)+state"))
+        if let error = await producer.close().firstError { throw error }
+    }
+
+    /// A record of the jobs topic.
+    func definition(_ value: [UInt8]?, key: String) -> ProducerRecord {
+        ProducerRecord(
+            topic: PoolTopics.jobs, partition: 0, key: Array(key.utf8), value: value,
+            headers: [RecordHeader(key: JobOwnership.actionHeader, value: Array(action.utf8))])
+    }
+}
