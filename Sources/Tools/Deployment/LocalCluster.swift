@@ -69,7 +69,7 @@ package struct LocalCluster {
     package init(existing path: String) throws(CommandError) {
         if access("\(path)/node-1/server.properties", R_OK) != 0, errno == EACCES {
             throw CommandError(
-                "cannot read \(path): only a local cluster's owner and root can use it", exitCode: 4)
+                "cannot read \(path): only the cluster's owner and root can use it", exitCode: 4)
         }
         guard realpathExists(path),
             LocalFiles.text(of: "\(path)/node-1/server.properties") != nil
@@ -87,7 +87,7 @@ package struct LocalCluster {
         var status = stat()
         if stat("\(directory)/node-1/server.properties", &status) == 0, status.st_uid != geteuid() {
             throw CommandError(
-                "the cluster in \(directory) belongs to user \(status.st_uid): start it as that user")
+                "\(directory) belongs to user \(status.st_uid): start the cluster as that user")
         }
         return try DetachedProcess.ownProgram()
     }
