@@ -137,13 +137,15 @@ extension RegistryCall {
     func check(against versions: [StoredSchema]?) throws(RegistryFailure) -> RegistryDecision {
         let new = try candidate()
         let problems = try incompatibilities(of: new, with: versions)
+        let warns = request.flag("warnings")
+        let warnings = warns && problems.isEmpty ? try warnings(of: new, with: versions) : []
         return RegistryDecision(
             Verdict(
                 isCompatible: problems.isEmpty, messages: request.flag("verbose") ? problems : nil,
-                warnings: request.flag("warnings") ? try warnings(of: new, with: versions) : nil))
+                warnings: warns ? warnings : nil))
     }
 
-    /// The changed logical types. Confluent accepts them, and producers such as Debezium need that.
+    /// The changes of logical types that are accepted: an added or removed one, or any at `NONE`.
     private func warnings(of new: Candidate, with versions: [StoredSchema]?)
         throws(RegistryFailure) -> [String]
     {

@@ -1,7 +1,7 @@
 internal import MillraceSchemas
 
-/// The schema resolution rules of Avro's specification. As in Apache's libraries, a changed
-/// logical type is compatible.
+/// The schema resolution rules of Avro's specification. Unlike Apache's libraries, it refuses to
+/// read one logical type as another, because that changes the values.
 struct AvroCompatibility {
     /// The other types that each type can read.
     private static let promotions: [WireSchema.Kind: [WireSchema.Kind]] = [
@@ -32,7 +32,10 @@ struct AvroCompatibility {
             return []
         }
         let names = [old, new].map { $0.scalar.logicalName ?? $0.label }
-        return ["the type changes from \(names[0]) to \(names[1])"]
+        if findsChangedMeanings { return ["the type changes from \(names[0]) to \(names[1])"] }
+        // Producers add and remove the annotation of the same values.
+        guard new.scalar.logical != .none, old.scalar.logical != .none else { return [] }
+        return ["reading \(names[0]) as \(names[1]) changes the values; use a new field instead"]
     }
 
     private func compare(_ readerType: Int, _ writerType: Int) -> [String] {
@@ -62,6 +65,7 @@ struct AvroCompatibility {
                 return Set(old.symbols).subtracting(new.symbols).sorted().map {
                     "the reader's enum \(new.label) has neither the symbol \($0) nor a default"
                 }
+            case _ where new.children.isEmpty: return changedMeaning(new, old)
             default: return zip(new.children, old.children).flatMap(compare)
             }
         }
