@@ -150,7 +150,13 @@ def finish_and_delete():
     assert is_exact()
     check_that_no_password_is_stored()
     pool.job("cancel", "shop")
-    pool.job("delete", "shop", "--yes")
+    # Only the prompt stops the deletion of a job that has processed all its input.
+    assert "--yes" in pool.job("delete", "shop", status=None).stderr
+    journal = min(topic for topic in set(pool.topics()) - others if topic.startswith("shop.in."))
+    pool.producer.produce(journal, b"unprocessed")
+    assert pool.producer.flush(30) == 0
+    assert f"journal {journal} has records" in pool.job("delete", "shop", "--yes", status=1).stderr
+    pool.job("delete", "shop", "--yes", "--discard-undelivered")
     pool.wait("shop", "its topics to go", lambda: {t for t in pool.topics() if t.startswith("shop.")} == others | {"shop.errors"})
 
 

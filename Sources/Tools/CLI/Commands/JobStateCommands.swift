@@ -54,7 +54,8 @@ enum JobStateCommands {
                 the journals, outboxes and checkpoints of its connectors. Its output topics, its
                 dashboards and its dead-letter topic are kept. Cancel or stop the job first.
 
-                The command fails if an outbox has records that its sink has not delivered.
+                The command fails if an outbox has records that its sink has not delivered, or a
+                journal has records that the job has not processed.
 
                 For the checkpoint of a PySpark query, whose topics are NAME.QUERY.*, pass
                 NAME.QUERY. NAME alone deletes the checkpoints of all queries of that program.
@@ -62,7 +63,7 @@ enum JobStateCommands {
                 """,
             arguments: [name],
             flags: [
-                Flag("discard-undelivered", "Also delete outboxes that have undelivered records"),
+                Flag("discard-undelivered", "Also delete undelivered and unprocessed records"),
                 yes,
             ], isClient: true, run: delete),
         JobResyncCommand.command,
@@ -243,18 +244,24 @@ enum JobStateCommands {
         return .done
     }
 
+    /// Refuses outboxes and journals whose records exist nowhere else.
     private static func requireDelivered(
-        _ outboxes: [String], of job: String, _ invocation: Invocation
+        _ topics: [String], of job: String, _ invocation: Invocation
     ) throws(CLIError) {
         let pool = try JobPoolCommand.pool(invocation)
-        for outbox in outboxes {
-            let hasRecords = try blocking("topic \(outbox)") { () async throws(ClientError) in
-                try await pool.hasUndeliveredRecords(in: outbox, of: job)
+        let outboxes = topics.filter { $0.hasPrefix("\(job).out.") }
+        for topic in outboxes + topics.filter({ $0.hasPrefix("\(job).in.") }) {
+            let hasRecords = try blocking("topic \(topic)") { () async throws(ClientError) in
+                try await pool.hasUnreadRecords(in: topic, of: job)
             }
             guard hasRecords else { continue }
+            let problem =
+                outboxes.contains(topic)
+                ? "outbox \(topic) has records that its sink has not delivered"
+                : "journal \(topic) has records that the job has not processed"
             throw CLIError(
-                "outbox \(outbox) has records that its sink has not delivered; run job \(job) "
-                    + "until millrace job describe shows no backlog, or pass --discard-undelivered")
+                "\(problem); run job \(job) until millrace job describe shows no backlog, or pass "
+                    + "--discard-undelivered")
         }
     }
 
@@ -300,7 +307,7 @@ enum JobStateCommands {
         let status = JobTopics(job).status
         let topics = (summary?.topics ?? []).filter { $0 != status }.sorted() + log + [status]
         if !invocation.has("discard-undelivered") {
-            try requireDelivered(topics.filter { $0.hasPrefix("\(job).out.") }, of: job, invocation)
+            try requireDelivered(topics, of: job, invocation)
         }
         let pool = try JobPoolCommand.pool(invocation)
         // Deleting a job does not require the right to read its checkpoints.
