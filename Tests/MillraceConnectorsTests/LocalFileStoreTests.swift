@@ -1,7 +1,6 @@
 import Foundation
 import MillraceConnectors
 import MillraceStreams
-import Synchronization
 import TestSupport
 import Testing
 
@@ -51,15 +50,28 @@ import Testing
         #expect(try listing().map(\.path) == ["link", "plain", "sub/line\nbreak"])
     }
 
-    @Test func aLinkedDirectoryIsReportedOnce() throws {
+    @Test func aLinkedDirectoryIsReadButAnAliasRepeatsNoFile() throws {
+        try store.write("sub/file", contents: [1])
+        #expect(mkdir(top + "/other", 0o700) == 0)
+        try Data([2]).write(to: URL(fileURLWithPath: top + "/other/more"))
+        let links = ["alias": "sub", "a": "../other", "b": "../other", "day=1": "sub"]
+        for (name, target) in links { #expect(symlink(target, "\(root)/\(name)") == 0) }
+        #expect(symlink(root, top + "/other/back=1") == 0)
+
+        #expect(try listing().map(\.path) == ["a/more", "day=1/file", "sub/file"])
+        #expect(try store.read(try listing()[0], at: 0, count: 1) == [2])
+    }
+
+    @Test func aWriterRemovesALinkAndNotItsDirectory() throws {
         try store.write("sub/file", contents: [1])
         #expect(symlink("sub", root + "/alias") == 0)
-        let warnings = Mutex<[String]>([])
-        let context = ConnectorContext(
-            job: "j", name: "c", warn: { text in warnings.withLock { $0.append(text) } })
-        let watched = try FileLocation.directory(root).open(context)
-        for _ in 0..<2 { try watched.list { #expect($0.path == "sub/file") } }
-        #expect(warnings.withLock { $0.map { $0.contains("/alias") } } == [true])
+        let managed = try #require(store as? any ManagedFileStore)
+        var paths: [String] = []
+        try managed.list(where: { _, _ in true }, visit: { paths.append($0.path) })
+        #expect(paths.sorted() == ["alias", "sub/file"])
+
+        try managed.remove("alias")
+        #expect(try names(in: root) == ["sub"] && names(in: root + "/sub") == ["file"])
     }
 
     @Test func namesThatAreNotUTF8StayDistinctAndReadable() throws {

@@ -44,6 +44,12 @@ assert batches("aged", maxFileAge="12h") == ["e"]
 # A higher limit does not bring back the forgotten files, but a new modification time does.
 put("aged/a", 302)
 assert batches("aged", maxFileAge="1000d") == ["a"]
+# Without a limit, the files before the stored cutoff count as read. Later ones are read, whatever their age.
+put("aged/f", 303)
+assert batches("aged") == ["f"]
+put("aged/g", 1)
+assert batches("aged") == ["g"]
+assert batches("aged") == []
 
 # A wrong clock on the writer's host does not hide the later files.
 today = time.time() / DAY
@@ -57,13 +63,22 @@ assert batches("unlimited") == ["a"]
 put("unlimited/b", 1)
 assert batches("unlimited") == ["b"]
 
-# With many files, the default age applies once current files arrive.
+# No age applies by default, also with many files.
 for number in range(10_001):
     put(f"many/{number}", 300, "x")
 assert batches("many") == ["x" * 10_001]
-for name, day, expected in [("a", 200, ["a"]), ("b", 100, ["b"]), ("c", today, ["c"]), ("d", 100, []), ("e", today - 6, ["e"])]:
+for name, day in [("a", 200), ("b", 100), ("c", today), ("d", 100), ("e", today - 6)]:
     put(f"many/{name}", day)
-    assert batches("many") == expected, name
+    assert batches("many") == [name], name
+
+# Among many files, old ones are forgotten once they are deleted.
+for name in [*range(10_001), "c"]:
+    os.remove(f"many/{name}")
+put("many/f", 100)
+assert batches("many") == ["f"]
+put("many/0", 300)
+put("many/c", today)
+assert batches("many") == ["0"]
 
 for name, day in zip("abc", (100, 200, 300), strict=True):
     put(f"latest/{name}", day)

@@ -111,6 +111,18 @@ def test_triggers_take_files_by_age_and_size(spark):
     assert batches(lines, checkpointLocation="aged-state") == [[("d",)]]
 
 
+def test_a_linked_partition_is_read_but_never_deleted(spark, tmp_path):
+    for name, text in {"table/day=1/a": "x", "archive/b": "y"}.items():
+        (tmp_path / name).parent.mkdir(parents=True)
+        (tmp_path / name).write_text(text)
+    (tmp_path / "table/day=2").symlink_to("../archive")
+    assert sorted(map(tuple, spark.read.text(str(tmp_path / "table")).collect())) == [("x", 1), ("y", 2)]
+
+    spark.range(1).write.mode("overwrite").csv(str(tmp_path / "table"))
+    assert (tmp_path / "archive/b").read_text() == "y"
+    assert [row._c0 for row in spark.read.csv(str(tmp_path / "table")).collect()] == ["0"]
+
+
 def test_a_bucket_is_read_with_partitions_and_globs(spark, table):
     assert rows(table) == [(1, "x", 1), (2, "y", 2)]
     assert spark.sparkContext._jsc.hadoopConfiguration().get("fs.s3a.endpoint").startswith("http://127.0.0.1")

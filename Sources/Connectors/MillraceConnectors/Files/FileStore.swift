@@ -67,6 +67,10 @@ package protocol ManagedFileStore: FileStore {
     func list(
         where includes: (_ path: String, _ isDirectory: Bool) -> Bool,
         visit: (FileEntry) throws -> Void) throws
+    /// Like `list(where:visit:)`, but also follows links to directories, as only a reader may.
+    func listInput(
+        where includes: (_ path: String, _ isDirectory: Bool) -> Bool,
+        visit: (FileEntry) throws -> Void) throws
     /// The file with this path; nil if there is none.
     func entry(_ name: String) throws -> FileEntry?
     /// Like `write`, but never replaces a file.
@@ -76,4 +80,14 @@ package protocol ManagedFileStore: FileStore {
     func remove(_ path: String) throws
     /// Creates the top directory if the store has directories.
     func create() throws
+}
+
+extension ManagedFileStore {
+    /// For a store without links.
+    package func listInput(
+        where includes: (_ path: String, _ isDirectory: Bool) -> Bool,
+        visit: (FileEntry) throws -> Void
+    ) throws {
+        try list(where: includes, visit: visit)
+    }
 }

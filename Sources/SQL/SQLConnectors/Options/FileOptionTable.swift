@@ -86,8 +86,8 @@ package enum FileOptionTable {
 
     package static let maxFileAge = ConnectorOption(
         spark: ["maxFileAge"], .text,
-        "A stream skips files that are older than its newest by more than this. The default, `7d`, "
-            + "applies from 10,000 files on.")
+        "A stream skips files that are older than its newest by more than this. By default, "
+            + "it skips none.")
     package static let discardRatio = ConnectorOption(
         spark: ["discardCachedInputRatio"], default: "0.2",
         "A stream lists again if the cached files fill less than this share of a trigger.")

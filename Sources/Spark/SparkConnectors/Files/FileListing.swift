@@ -175,7 +175,7 @@ final class FileListing {
         let (store, prefix) = (pool.shared, root.description + (root.names.isEmpty ? "" : "/"))
         directories = []
         var (files, hasLog) = ([ListedFile](), false)
-        try store.list { path, isDirectory in
+        try store.listInput { path, isDirectory in
             let names = path.pathNames
             if !isGlob { exists = true }
             if !isGlob, isDirectory, path == SinkLog.directory { hasLog = true }

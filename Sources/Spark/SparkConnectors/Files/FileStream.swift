@@ -55,7 +55,8 @@ final class FileStream: SparkFileSource {
     func open(at position: String?, _ context: SourceContext) throws -> String {
         seen = SeenFiles(context.entries, options: table.options)
         if table.options[Self.newFilesOption] != nil, context.entries.isEmpty {
-            seen.add(try seen.newFiles(of: table), at: 0, now: wallMilliseconds())
+            let now = wallMilliseconds()
+            seen.add(try seen.newFiles(of: table, now: now), at: 0, now: now)
             seen.changes[Self.startedKey] = Self.startedKey
             return Self.position(0)
         }
@@ -97,7 +98,7 @@ final class FileStream: SparkFileSource {
         var seconds: Double { (.now - start) / .seconds(1) }
         func pace() { pollInterval = max(isRemote ? 1 : 0.1, seconds * 10) }
         if quiet?.areUnchanged == true { return pace() }
-        var new = try seen.newFiles(of: table)
+        var new = try seen.newFiles(of: table, now: startTime)
         try cleaner?.checkListing()
         pace()
         let isWorthWatching = new.isEmpty && seconds >= Self.cheapListingSeconds
@@ -108,7 +109,7 @@ final class FileStream: SparkFileSource {
         let now = wallMilliseconds()
         if new.contains(where: { abs(now - ($0.entry.modified ?? 0)) < Self.settleMilliseconds }) {
             usleep(UInt32(Self.settleMilliseconds) * 1000)
-            let later = Set(try seen.newFiles(of: table).map(\.entry))
+            let later = Set(try seen.newFiles(of: table, now: now).map(\.entry))
             new.removeAll { !later.contains($0.entry) }
         }
         new.sort { $0.entry.modified ?? 0 < $1.entry.modified ?? 0 }

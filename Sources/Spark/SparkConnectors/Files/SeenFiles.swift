@@ -8,10 +8,12 @@ internal import SparkRuntime
 /// | `POSITION.PART` | URLs of a trigger, separated by NUL |
 /// | `POSITION.PART.newest` | The latest modification time of those files |
 /// | `cutoff` | Files with an earlier modification time are not read |
+/// | `POSITION.old.PART` | URLs that lay before a cutoff, also with `.newest` |
 ///
-/// An entry is deleted once the cutoff has passed all its files. The cutoff never moves back, so a
-/// higher `maxFileAge` reads no file again. Entries without a time, which releases before 0.4.0
-/// wrote, are kept.
+/// With `maxFileAge`, an entry is deleted once the cutoff has passed all its files. The cutoff
+/// never moves back, so a higher age reads no file again. Without that option, an entry stays while
+/// any of its files exists, and a stored cutoff is replaced by the files before it. Entries without
+/// a time, which releases before 0.4.0 wrote, are kept.
 struct SeenFiles {
     typealias File = (url: String, modified: Int64?)
 
@@ -24,9 +26,12 @@ struct SeenFiles {
     private static let urlsPerEntry = 100
     private static let timeSuffix = ".newest"
     private static let cutoffKey = "cutoff"
-    /// Spark's default of `maxFileAge`, and the number of files from which it applies.
+    /// Without `maxFileAge`, a deleted file is remembered while it is younger than Spark's default
+    /// age, or while there are few files.
     private static let defaultAge: Int64 = 7 * 86_400_000
     private static let manyFiles = 10_000
+    /// The time between two searches for deleted files.
+    private static let searchInterval: Int64 = 3_600_000
 
     /// What the checkpoint does not have yet. Nil deletes an entry.
     var changes: [String: String?] = [:]
@@ -36,6 +41,11 @@ struct SeenFiles {
     /// In milliseconds; nil if no file is too old.
     private var ageMax: Int64?
     private var hasDefaultAge = false
+    /// The next trigger stores these in place of the cutoff; nil if no cutoff is to be replaced.
+    private var filesBeforeCutoff: [File]?
+    /// The keys of the entries whose files no longer exist. The next trigger deletes them.
+    private var obsolete: Set<String> = []
+    private var searchedAt = Int64.min
     private var cutoff = Int64.min
     /// The hashes of the URLs that were forgotten or reported as too old, until a listing lacks
     /// them. They only prevent needless warnings.
@@ -53,7 +63,7 @@ struct SeenFiles {
         // Such a stream reads its old files last.
         let isLimited = options["maxfilespertrigger"] ?? options["maxbytespertrigger"] != nil
         guard !isLimited || !options.flag("latestfirst") else { return }
-        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds) ?? Self.defaultAge
+        ageMax = options["maxfileage"].flatMap(FileOptions.milliseconds)
         hasDefaultAge = options["maxfileage"] == nil
     }
 
@@ -77,7 +87,8 @@ struct SeenFiles {
     }
 
     /// Lists the files that are neither planned nor too old.
-    mutating func newFiles(of table: FileTable) throws -> [ListedFile] {
+    mutating func newFiles(of table: FileTable, now: Int64) throws -> [ListedFile] {
+        if hasDefaultAge { try review(table, now: now) }
         var (old, skipped) = (Set<Int>(), [String]())
         func isOld(_ entry: FileEntry) -> Bool { entry.modified ?? .max < cutoff }
         var files = try table.files(isStream: true) { url, entry in
@@ -104,6 +115,27 @@ struct SeenFiles {
         return files
     }
 
+    /// Replaces a stored cutoff, and finds the entries whose files were deleted.
+    private mutating func review(_ table: FileTable, now: Int64) throws {
+        let isSearchDue = urls.count > Self.manyFiles && searchedAt < now - Self.searchInterval
+        guard cutoff != .min || isSearchDue else { return }
+        let listed = try table.files(isStream: true)
+
+        if cutoff != .min {
+            let old = listed.filter {
+                $0.entry.modified ?? .max < cutoff && urls.insert($0.url).inserted
+            }
+            filesBeforeCutoff = old.map { ($0.url, $0.entry.modified) }
+            cutoff = .min
+        }
+        guard isSearchDue else { return }
+        searchedAt = now
+        let existing = Set(listed.map(\.url))
+        let candidates = expiring.prefix { $0.newest < now - Self.defaultAge }
+        obsolete = Set(
+            candidates.filter { existing.isDisjoint(with: Self.urls(in: $0.value)) }.map(\.key))
+    }
+
     /// Adds the files of a trigger. All earlier triggers must be committed.
     /// - Parameter now: A file from the future must not make all others too old.
     mutating func add(_ files: [ListedFile], at position: Int, now: Int64) {
@@ -111,33 +143,42 @@ struct SeenFiles {
     }
 
     mutating func add(_ files: [File], at position: Int, now: Int64) {
-        let times = files.compactMap(\.modified)
-        // By default, a stream that still receives old files, as in a backfill, skips none.
-        let isAgeing =
-            !hasDefaultAge
-            || urls.count > Self.manyFiles && times.allSatisfy { $0 > now - Self.defaultAge }
-        if isAgeing, let ageMax, let newest = times.max() {
-            forget(before: max(min(newest, now), 0) - ageMax)
+        if let ageMax, let newest = files.compactMap(\.modified).max() {
+            let time = max(min(newest, now), 0) - ageMax
+            if time > cutoff {
+                cutoff = time
+                changes[Self.cutoffKey] = String(time)
+            }
+            obsolete = Set(expiring.prefix { $0.newest < cutoff }.map(\.key))
         }
+        forgetObsolete()
+
+        if let old = filesBeforeCutoff.take() {
+            changes.updateValue(nil, forKey: Self.cutoffKey)
+            store(old.sorted { $0.modified ?? .max < $1.modified ?? .max }, as: "\(position).old")
+        }
+        store(files, as: "\(position)")
+    }
+
+    private mutating func store(_ files: [File], as prefix: String) {
         for first in stride(from: 0, to: files.count, by: Self.urlsPerEntry) {
             let part = files[first...].prefix(Self.urlsPerEntry)
             let entry = Entry(
-                key: "\(position).\(first / Self.urlsPerEntry)",
+                key: "\(prefix).\(first / Self.urlsPerEntry)",
                 value: part.map(\.url).joined(separator: "\0"),
                 newest: part.map { $0.modified ?? .max }.max() ?? .max)
             urls.formUnion(part.map(\.url))
             changes[entry.key] = entry.value
             changes[entry.key + Self.timeSuffix] = String(entry.newest)
-            guard ageMax != nil else { continue }
+            guard ageMax != nil || hasDefaultAge else { continue }
             let earlier = expiring.lastIndex { $0.newest <= entry.newest }
             expiring.insert(entry, at: (earlier ?? -1) + 1)
         }
     }
 
-    private mutating func forget(before time: Int64) {
-        if time > cutoff { (cutoff, changes[Self.cutoffKey]) = (time, String(time)) }
-        let count = expiring.firstIndex { $0.newest >= cutoff } ?? expiring.count
-        for entry in expiring[..<count] {
+    private mutating func forgetObsolete() {
+        guard !obsolete.isEmpty else { return }
+        for entry in expiring where obsolete.contains(entry.key) {
             for url in Self.urls(in: entry.value) {
                 urls.remove(url)
                 explained.insert(url.hashValue)
@@ -145,6 +186,7 @@ struct SeenFiles {
             changes.updateValue(nil, forKey: entry.key)
             changes.updateValue(nil, forKey: entry.key + Self.timeSuffix)
         }
-        expiring.removeFirst(count)
+        expiring.removeAll { [obsolete] in obsolete.contains($0.key) }
+        obsolete = []
     }
 }

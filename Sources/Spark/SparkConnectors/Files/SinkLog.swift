@@ -13,7 +13,7 @@ enum SinkLog {
     static func fileNames(in store: any ManagedFileStore) throws -> Set<String> {
         var logs: [FileEntry] = []
         var names: Set<String> = []
-        try store.list { path, isDirectory in
+        try store.listInput { path, isDirectory in
             let parts = path.pathNames
             return parts.first == directory && (isDirectory || parts.last?.first?.isNumber == true)
         } visit: {

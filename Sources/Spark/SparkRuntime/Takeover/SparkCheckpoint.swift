@@ -56,7 +56,7 @@ struct SparkCheckpoint {
 
         var hasState = false
         var files: [String: FileEntry] = [:]
-        try store.list { path, isDirectory in
+        try store.listInput { path, isDirectory in
             let names = path.split(separator: "/")
             if isDirectory, names == ["state"] { hasState = true }
             guard ["offsets", "commits", "sources"].contains(names.first) else {

@@ -7,11 +7,11 @@ extension FileLocation: ExpressibleByStringInterpolation {
     public static func directory(_ path: String) -> FileLocation {
         // A rejected URL may contain a password, so only its scheme is shown.
         let shown = urlScheme(of: path).map { "\($0)://..." } ?? path
-        return FileLocation(shown, problem: problem(withDirectory: path)) { context in
+        return FileLocation(shown, problem: problem(withDirectory: path)) { _ in
             if let problem = problem(withDirectory: path) {
                 throw ConnectorError(problem, needsAction: true)
             }
-            return LocalFileStore(root: path, warn: context.warn)
+            return LocalFileStore(root: path)
         }
     }
 
@@ -25,7 +25,7 @@ extension FileLocation: ExpressibleByStringInterpolation {
             else { return try location.open(context) }
             let start = path.lastIndex(of: "/").map(path.index(after:)) ?? path.startIndex
             let store = LocalFileStore(
-                root: start == path.startIndex ? "." : String(path[..<start]), warn: context.warn)
+                root: start == path.startIndex ? "." : String(path[..<start]))
             store.onlyName = String(path[start...])
             return store
         }

@@ -4,31 +4,37 @@ internal import MillraceStreams
 /// The files under a local directory.
 ///
 /// The directory is looked up by its path for every call, so it can be remounted or restored while
-/// a job runs. Symbolic links to files are read; links to subdirectories are not followed.
+/// a job runs. Readers follow symbolic links. For writers, a link to a directory is a file, so an
+/// overwrite removes the link and not its target.
 final class LocalFileStore: ManagedFileStore {
     let root: String
     /// When `write` last looked for abandoned temporary files.
     var lastCleanup: ContinuousClock.Instant?
     /// If it is set, the store lists only the file with this name.
     var onlyName: String?
-    private let warn: (String) -> Void
-    private var reportedLinks: Set<String> = []
 
-    init(root: String, warn: @escaping (String) -> Void) { (self.root, self.warn) = (root, warn) }
+    init(root: String) { self.root = root }
 
     func list(_ visit: (FileEntry) throws -> Void) throws {
-        try list(hidesNames: true, where: { _, _ in true }, visit: visit)
+        try list(hidesNames: true, followsLinks: true, where: { _, _ in true }, visit: visit)
     }
 
     func list(where includes: (String, Bool) -> Bool, visit: (FileEntry) throws -> Void) throws {
-        try list(hidesNames: false, where: includes, visit: visit)
+        try list(hidesNames: false, followsLinks: false, where: includes, visit: visit)
+    }
+
+    func listInput(where includes: (String, Bool) -> Bool, visit: (FileEntry) throws -> Void) throws
+    {
+        try list(hidesNames: false, followsLinks: true, where: includes, visit: visit)
     }
 
     private func list(
-        hidesNames: Bool, where includes: (String, Bool) -> Bool, visit: (FileEntry) throws -> Void
+        hidesNames: Bool, followsLinks: Bool, where includes: (String, Bool) -> Bool,
+        visit: (FileEntry) throws -> Void
     ) throws {
-        var pending = [""]
-        while let prefix = pending.popLast() {
+        var walk = DirectoryWalk(root: root)
+        while let parent = walk.next() {
+            let prefix = parent.prefix
             guard let directory = opendir(systemPath(prefix)) else {
                 let code = errno
                 let wasRemoved = !prefix.isEmpty && (code == ENOENT || code == ENOTDIR)
@@ -43,16 +49,21 @@ final class LocalFileStore: ManagedFileStore {
                     : strcmp(name, ".") == 0 || strcmp(name, "..") == 0
                 guard onlyName.map({ strcmp($0, name) == 0 }) ?? !isHidden else { return }
                 let path = prefix + LocalPath.text(of: name)
-                guard let status = try status(of: name, in: dirfd(directory), path) else { return }
-                if status.type == S_IFDIR, includes(path, true) { pending.append(path + "/") }
-                if status.type == S_IFREG, includes(path, false) { try visit(status.entry(path)) }
+                guard let (status, isLink) = try status(of: name, in: dirfd(directory), path) else {
+                    return
+                }
+                if status.type == S_IFDIR, followsLinks || !isLink {
+                    if includes(path, true) { walk.add(path, status, isLink: isLink, in: parent) }
+                } else if status.type == S_IFREG || status.type == S_IFDIR, includes(path, false) {
+                    try visit(status.entry(path))
+                }
             }
         }
     }
 
     func entry(_ name: String) throws -> FileEntry? {
         let found = try systemPath(name).withUnsafeBufferPointer { path in
-            try path.baseAddress.flatMap { try status(of: $0, in: AT_FDCWD, name) }
+            try path.baseAddress.flatMap { try status(of: $0, in: AT_FDCWD, name)?.status }
         }
         return found?.type == S_IFREG ? found?.entry(name) : nil
     }
@@ -133,7 +144,7 @@ final class LocalFileStore: ManagedFileStore {
     /// The status of a directory entry, or nil if a listing skips it.
     private func status(
         of name: UnsafePointer<CChar>, in directory: Int32, _ path: String
-    ) throws -> stat? {
+    ) throws -> (status: stat, isLink: Bool)? {
         var status = stat()
         var result = fstatat(directory, name, &status, AT_SYMLINK_NOFOLLOW)
         let isLink = result == 0 && status.type == S_IFLNK
@@ -143,11 +154,7 @@ final class LocalFileStore: ManagedFileStore {
             if code == ENOENT || code == ELOOP || code == ENOTDIR { return nil }
             throw failure(.read, path, code)
         }
-        guard isLink, status.type == S_IFDIR else { return status }
-        if reportedLinks.count < 100, reportedLinks.insert(path).inserted {
-            warn("skipping \(fullPath(path)): symbolic links to directories are not followed")
-        }
-        return nil
+        return (status, isLink)
     }
 
     private func checkUnchanged(_ file: FileEntry, _ descriptor: Int32) throws {

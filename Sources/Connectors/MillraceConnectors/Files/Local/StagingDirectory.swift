@@ -13,10 +13,10 @@ package struct StagingDirectory {
         let names = target.pathNames
         guard let name = names.last else { return nil }
         self.target = target
-        parent = LocalFileStore(root: "/" + names.dropLast().joined(separator: "/")) { _ in }
+        parent = LocalFileStore(root: "/" + names.dropLast().joined(separator: "/"))
         let prefix = ".\(name).millrace-"
         path = parent.fullPath(prefix + String(UInt64.random(in: 0 ... .max), radix: 16))
-        guard (try? LocalFileStore(root: path, warn: { _ in }).create()) != nil else { return nil }
+        guard (try? LocalFileStore(root: path).create()) != nil else { return nil }
         for other in self.names(in: parent.root) where other.hasPrefix(prefix) {
             let other = parent.fullPath(other)
             var status = stat()
