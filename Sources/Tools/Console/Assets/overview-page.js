@@ -123,7 +123,9 @@ function lagsCard(page, summary) {
     const withOffsets = groups.filter(({ group }) => lags.get(group)?.lag !== null);
     const hasGroup = (job) => withOffsets.some(({ group }) => group === job.name);
     const shown = jobs.filter((job) => job.lag !== null || !hasGroup(job));
-    const others = withOffsets.filter(({ group }) => !shown.some(({ name }) => name === group));
+    // Each query of a PySpark job has the group NAME.QUERY.
+    const isShown = (group) => shown.some(({ name }) => `${group}.`.startsWith(`${name}.`));
+    const others = withOffsets.filter(({ group }) => !isShown(group));
 
     const rows = [...shown.map((job) => ({ job })), ...others];
     table.update(rows.sort((a, b) => lag(b) - lag(a)).slice(0, SHOWN_ROWS));
