@@ -6,6 +6,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import NewTopic
 from harness import FAULTS_SOURCE
+from harness.cluster import Clients
 from harness.waiting import wait_until
 
 
@@ -34,8 +35,10 @@ def test_node_hands_over_its_partitions(faults, cluster, fault, code, is_control
     for number in range(30):
         producer.produce("t", str(number), partition=number % 3, on_delivery=lambda error, _: errors.append(error))
     assert producer.flush(25) == 0 and not any(errors), nodes.logs()
+    # The node cannot store new metadata, so only the others report the change. A new client asks its bootstrap server.
+    healthy = nodes.bootstrap.split(",")[sick["id"] % 3]
     wait_until("the node is in no ISR",
-               lambda: [sick["id"] in part.isrs for part in nodes.partitions("t").values()] == [False] * 3)
+               lambda: [sick["id"] in part.isrs for part in Clients(healthy, None).partitions("t").values()] == [False] * 3)
     assert any(code in line for line in nodes.lines())
 
     nodes.local("kill", sick["id"])
