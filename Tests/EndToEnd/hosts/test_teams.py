@@ -15,7 +15,7 @@ from harness import ROOT
 from harness.waiting import wait_for_value
 from hosts.hosts import Browser, Hosts
 
-pytestmark = [pytest.mark.private_host, pytest.mark.needs("lab")]
+pytestmark = [pytest.mark.private_host, pytest.mark.needs("lab"), pytest.mark.timeout(1500)]
 
 NODES = {"a": "10.77.0.1", "b": "10.77.0.2", "c": "10.77.0.3"}
 CONSOLE, REGISTRY = "https://10.77.0.1:9646", "https://10.77.0.1:8081"

@@ -83,7 +83,6 @@ def pool(millrace, directory):
     pool.run("local", "down", "--dir", pool.root)
 
 
-@pytest.mark.core
 @pytest.mark.skipif(LIBC.syscall(CREATE_RULESET, 0, 0, 1) < 6, reason="requires Landlock with signal rules (Linux 6.12)")
 def test_job_cannot_read_or_signal_another(pool, directory):
     shared = directory / "shared"
