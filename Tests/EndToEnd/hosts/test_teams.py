@@ -184,7 +184,7 @@ def start_teams(platform):
         platform.wait_for(team, f"{team}-private", "dashboard", "describe", f"{team}-sql", "Sales", "-o", "json")
         platform.wait_for(team, f"{team}-private", "job", "describe", f"{team}-sql")
     platform.write("job.sql", "x\n")
-    platform.write("app", APP.format("nobody"))
+    platform.write("app", APP.format("other"))
 
 
 def client_commands(platform):

@@ -13,7 +13,7 @@ internal import SparkRuntime
 /// With `maxFileAge`, an entry is deleted once the cutoff has passed all its files. The cutoff
 /// never moves back, so a higher age reads no file again. Without that option, an entry stays while
 /// any of its files exists, and a stored cutoff is replaced by the files before it. Entries without
-/// a time, which releases before 0.4.0 wrote, are kept.
+/// a time are kept.
 struct SeenFiles {
     typealias File = (url: String, modified: Int64?)
 
