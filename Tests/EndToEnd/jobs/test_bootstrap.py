@@ -76,7 +76,7 @@ def test_worker_starts_jobs_without_its_bootstrap_broker(cluster, millrace, dire
     def command(*words):
         return run(millrace, *words, "-b", others.bootstrap, status=None, timeout=300)
 
-    with running(log, millrace, "worker", "-c", config):
+    with running(log, "env", f"MILLRACE_LOCAL_CLUSTER={local.folder}", millrace, "worker", "-c", config):
         wait_until("the worker", lambda: "worker started" in log.read_text(), details=log.read_text)
         local.local("kill", 1)
         local.wait_until_in_sync("lines", 2)

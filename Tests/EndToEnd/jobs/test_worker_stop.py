@@ -21,7 +21,7 @@ def test_worker_exits_without_brokers(cluster, millrace, directory, run, fault, 
     connection, log = ["-b", brokers.bootstrap, "--ca", brokers.ca], directory / "worker.log"
     with open(log, "w") as output:
         worker = subprocess.Popen([millrace, "worker", *(f"--override={key}={value}" for key, value in settings.items())],
-                                  stderr=output)
+                                  stderr=output, env=os.environ | {"MILLRACE_LOCAL_CLUSTER": str(brokers.folder)})
     try:
         run(millrace, "topic", "create", "sum-in", *connection)
         run(millrace, "job", "submit", Path(millrace).with_name("PoolTestJob"), "--name=sum", *connection, "--", "--param",
