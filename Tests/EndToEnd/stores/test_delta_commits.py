@@ -12,12 +12,13 @@ import deltalake
 import pyarrow
 import pytest
 from _millrace.stores.base import Context, Options, Step
-from _millrace.stores.delta import library_commits
+from _millrace.stores.delta import library_commits, restoration
 from _millrace.stores.delta.location import Location
 from _millrace.stores.delta.log import Log
 from _millrace.stores.delta.source import DeltaStore
 from _millrace.stores.delta.staging_directory import PREFIX, locked
 from _millrace.stores.errors import StoreError
+from _millrace.tables import delta_definitions
 from pyspark.sql.pandas.types import from_arrow_schema
 
 from stores.test_delta import edit_commit, same, stored
@@ -140,21 +141,27 @@ def test_files_are_synced_before_their_commit_appears(tmp_path, monkeypatch):
 LIBRARY_OPERATIONS = {
     "optimize": lambda table: table.optimize.compact(),
     "z-order": lambda table: table.optimize.z_order(["id"]),
-    "restore": lambda table: table.restore(0),
-    "properties": lambda table: table.alter.set_table_properties({"delta.appendOnly": "true"}),
+}
+OWN_OPERATIONS = {
+    "restore": lambda log: restoration.restore(log, Log.open(log.location, 0), None),
+    "properties": lambda log: delta_definitions.set_properties(log, {"delta.appendOnly": "true"}),
 }
 
 
-def run_in_library(path, name, meanwhile=lambda: None):
+def maintain(path, name, meanwhile=lambda: None):
     def operation(table):
         meanwhile()
         LIBRARY_OPERATIONS[name](table)
 
     log = Log.open(Location(str(path)))
-    library_commits.run(log, operation, [file.path for file in log.files()], restores=name == "restore")
+    if name in OWN_OPERATIONS:
+        meanwhile()
+        OWN_OPERATIONS[name](log)
+    else:
+        library_commits.run(log, operation, [file.path for file in log.files()])
 
 
-@pytest.mark.parametrize("operation", LIBRARY_OPERATIONS)
+@pytest.mark.parametrize("operation", [*LIBRARY_OPERATIONS, *OWN_OPERATIONS])
 def test_maintenance_is_synced_before_it_appears(tmp_path, monkeypatch, operation):
     for number in range(2):
         write(tmp_path, {"id": [number], "p": ["a b"]}, partition_by=["p"], **{"delta.checkpointInterval": "1"})
@@ -164,7 +171,7 @@ def test_maintenance_is_synced_before_it_appears(tmp_path, monkeypatch, operatio
     log = tmp_path / "_delta_log"
     before = {path.stat().st_ino for path in tmp_path.rglob("*")}
     monkeypatch.setattr(os, "fsync", lambda file: visible.setdefault(os.fstat(file).st_ino, set(map(os.stat, log.glob("[!.]*")))))
-    run_in_library(tmp_path, operation)
+    maintain(tmp_path, operation)
 
     commit = (log / f"{2:020}.json").stat().st_ino
     new = [path for path in tmp_path.rglob("*") if path.stat().st_ino not in before]
@@ -181,7 +188,7 @@ def test_maintenance_is_synced_before_it_appears(tmp_path, monkeypatch, operatio
     ("restore", "append", None)])
 def test_maintenance_follows_only_a_compatible_commit(tmp_path, operation, other, expected):
     def race():
-        run_in_library(tmp_path, operation, lambda: OTHER_WRITES[other](deltalake.DeltaTable(tmp_path)))
+        maintain(tmp_path, operation, lambda: OTHER_WRITES[other](deltalake.DeltaTable(tmp_path)))
 
     write(tmp_path, {"id": [1]})
     write(tmp_path, {"id": [2]})
@@ -189,7 +196,7 @@ def test_maintenance_follows_only_a_compatible_commit(tmp_path, operation, other
         race()
         assert sorted(stored(tmp_path)) == [(number,) for number in expected]
     else:
-        with pytest.raises(StoreError, match="DELTA_CONCURRENT_WRITE"):
+        with pytest.raises(StoreError, match="DELTA_CONCURRENT_(DELETE_DELETE|APPEND)"):
             race()
 
     assert deltalake.DeltaTable(tmp_path).version() == (3 if expected else 2)

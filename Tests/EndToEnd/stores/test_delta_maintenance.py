@@ -12,7 +12,7 @@ import pyarrow
 import pytest
 from _millrace.stores import locations
 from _millrace.stores.base import Context, Options, Step
-from _millrace.stores.delta import compaction, expiry, maintenance
+from _millrace.stores.delta import compaction, maintenance, retention, transaction
 from _millrace.stores.delta.source import DeltaStore
 from _millrace.stores.errors import StoreError
 from pyspark.sql.pandas.types import from_arrow_schema
@@ -263,11 +263,11 @@ def test_expiry_deletes_the_old_results_of_a_keyed_sink(tmp_path):
 
 
 def test_retention_times_are_parsed_strictly():
-    assert expiry.seconds(LOG_RETENTION, "INTERVAL 1 week 2 days") == 9 * DAY
-    assert expiry.seconds(LOG_RETENTION, "60 days") == 60 * DAY
+    assert retention.seconds({LOG_RETENTION: "INTERVAL 1 week 2 days"}, LOG_RETENTION) == 9 * DAY
+    assert retention.seconds({LOG_RETENTION: "60 days"}, LOG_RETENTION) == 60 * DAY
 
     with pytest.raises(StoreError, match="is not a valid"):
-        expiry.seconds(LOG_RETENTION, "interval 1 year 1 day")
+        retention.seconds({LOG_RETENTION: "interval 1 year 1 day"}, LOG_RETENTION)
 
 
 def resolve_without_server(endpoint):
@@ -307,3 +307,22 @@ def test_a_table_in_a_bucket_is_maintained(s3_endpoint):
 
     assert result.returncode == 0, result.stderr
     assert "millrace: warning" not in result.stderr
+
+
+def test_a_wrong_clock_of_the_file_server_expires_nothing(tmp_path, monkeypatch):
+    now = time.time
+    monkeypatch.setattr(time, "time", lambda: now() + 365 * DAY)
+    stream = Stream(tmp_path, {"delta.checkpointInterval": "2", "autoCompact": "false"}).write(8)
+
+    assert stream.versions("json") == list(range(8))
+
+
+def test_batch_writes_keep_the_log_for_any_spelling_of_its_retention(tmp_path, monkeypatch):
+    monkeypatch.setattr(transaction, "CLEANUP_INTERVAL", 3)
+    stream = Stream(tmp_path, {LOG_RETENTION: "365 days", "delta.checkpointInterval": "1"})
+
+    for number, days in enumerate([0, 0, 0, 40, 0, 0, 400]):
+        if days:
+            stream.age(days * DAY)
+        stream.store.writer(stream.schema, False).write(iter([stream.rows(number)]), Step(None, 0, 0))
+        assert stream.versions("json") == (list(range(number + 1)) if days < 365 else [5, 6])

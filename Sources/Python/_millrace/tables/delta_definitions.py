@@ -1,14 +1,16 @@
-"""The commits that define a Delta table: its creation, and changes of its CHECK constraints."""
+"""The commits that define a Delta table: its creation, and changes of its properties and CHECK constraints."""
 from __future__ import annotations
 
 import dataclasses
+import json
 from collections.abc import Mapping
 
 from _millrace.stores.delta import rules, staging
+from _millrace.stores.delta.features import MAPPING_MODE
 from _millrace.stores.delta.layout import Layout
 from _millrace.stores.delta.library_spelling import unambiguous
 from _millrace.stores.delta.log import Log
-from _millrace.stores.delta.transaction import COMMIT_TIMES, ConflictError, Transaction
+from _millrace.stores.delta.transaction import ConflictError, Transaction
 from _millrace.stores.engine import Engine
 from _millrace.stores.errors import StoreError
 from _millrace.tables import names
@@ -20,13 +22,7 @@ def create(layout: Layout, engine: Engine, replaces: bool) -> None:
 
     if replaces:
         log = Log.open(layout.location)
-        if layout.properties.get(COMMIT_TIMES, "").lower() == "true" and not log.is_enabled(COMMIT_TIMES):
-            raise StoreError.unsupported(f"enabling {COMMIT_TIMES} while replacing a table", "set it with ALTER TABLE")
-
-        # These describe the log, which stays.
-        times = {key: text for key, text in log.properties.items() if "incommittimestamp" in key.lower()}
-        layout = dataclasses.replace(layout, properties={**layout.properties, **times})
-        Transaction(log, layout, {"operation": "CREATE OR REPLACE TABLE"}, removed=log.files(), scope=bool,
+        Transaction(log, layout.continuing(log), {"operation": "CREATE OR REPLACE TABLE"}, removed=log.files(), scope=bool,
                     is_exclusive=True).commit()
         return
 
@@ -35,6 +31,19 @@ def create(layout: Layout, engine: Engine, replaces: bool) -> None:
     except ConflictError:
         raise names.error("TABLE_OR_VIEW_ALREADY_EXISTS", f"Another writer has created the Delta table {layout.location}. Add "
                           "IF NOT EXISTS or OR REPLACE.") from None
+
+
+def set_properties(log: Log, changes: Mapping[str, str | None]) -> None:
+    """None removes a property."""
+    comment = changes["comment"] or "" if "comment" in changes else None
+    layout = Layout.of(log).with_properties({key: text for key, text in changes.items() if key != "comment"})
+    if layout.properties.get(MAPPING_MODE, "none") != log.mapping:
+        raise StoreError.unsupported("changing the column mapping of a Delta table", "replace the table")
+
+    operation = "SET TBLPROPERTIES" if any(text is not None for text in changes.values()) else "UNSET TBLPROPERTIES"
+    parameters = {"properties": json.dumps(changes if operation.startswith("SET") else list(changes))}
+    Transaction(log, dataclasses.replace(layout, description=comment),
+                {"operation": operation, "operationParameters": parameters}).commit()
 
 
 def constraint_key(properties: Mapping[str, str], name: str) -> str:

@@ -3,14 +3,16 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from typing import Any
 
 import pyarrow
 from pyspark.sql import types
 from pyspark.sql.connect import proto
 
-from _millrace.stores.delta import library_commits, schemas
+from _millrace.stores.delta import library_commits, restoration, retention, schemas, unused_files
 from _millrace.stores.delta.commit_times import EPOCH, MILLISECOND
+from _millrace.stores.delta.location import library
 from _millrace.stores.delta.log import OPERATION, Log, parse_time, reported
 from _millrace.stores.delta.source import SETTINGS, is_set
 from _millrace.stores.errors import StoreError
@@ -87,7 +89,8 @@ def optimize(request: Any, log: Log, where: str | None, z_order: list[str]) -> A
         files = log.files()
         log.check_removable(files)
         log.check_times_for_library()
-        options = {"partition_filters": filters, "target_size": int(size) if size.isdecimal() else None}
+        options = {"partition_filters": filters, "target_size": int(size) if size.isdecimal() else None,
+                   "post_commithook_properties": library().PostCommitHookProperties(False, False)}
 
         def rewrite(table: Any) -> Any:
             return table.optimize.z_order(z_order, **options) if z_order else table.optimize.compact(**options)
@@ -101,17 +104,19 @@ def optimize(request: Any, log: Log, where: str | None, z_order: list[str]) -> A
 def vacuum(request: Any, log: Log, hours: float | None, is_dry_run: bool) -> Any:
     if hours is not None and not 0 <= hours < 1e7:
         raise StoreError(f"the retention of VACUUM must be a number of hours from 0, not {hours}", "argument")
+
     check = "retentionDurationCheck.enabled"
+    least = retention.seconds(log.properties, retention.DELETED_FILES) / 3600
+    if hours is not None and hours < least and is_set(request.settings, check, True):
+        raise StoreError(f"[DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT] A retention of {hours:g} hours is shorter than the "
+                         "table's, and can delete files that a reader or a writer still uses. If none does, set "
+                         f"{SETTINGS}{check} to false.", "argument")
+
     with reported(log.location):
-        try:
-            paths = log.table.vacuum(None if hours is None else math.ceil(hours), is_dry_run,
-                                     is_set(request.settings, check, True), full=True)
-        except Exception as error:
-            if "retention" not in str(error).lower():
-                raise
-            raise StoreError(f"[DELTA_VACUUM_RETENTION_PERIOD_TOO_SHORT] A retention of {hours:g} hours is shorter than the "
-                             "table's, and can delete files that a reader or a writer still uses. If none does, set "
-                             f"{SETTINGS}{check} to false.", "argument") from None
+        paths = unused_files.find(log, math.ceil(least if hours is None else hours))
+        if paths and not is_dry_run:
+            unused_files.delete(log, paths)
+
     listed = [f"{log.location}/{path}" for path in paths] if is_dry_run else [log.location.path]
     return frame(request, {"path": TEXT}, [{"path": path} for path in listed])
 
@@ -120,12 +125,8 @@ def restore(request: Any, log: Log, version: int | None, timestamp: str | None) 
     if version is None:
         time = parse_time(timestamp or "", request.settings.get("spark.sql.session.timeZone", "UTC"))
         version = log.version_at(time, allows_later=True)
-    before, after = ({file.path: file.size for file in each.files()} for each in (log, Log.open(log.location, version)))
-    if version != log.version:
-        log.check_removable()
-        library_commits.run(log, lambda table: table.restore(version), [*before, *after], restores=True)
-    removed, restored = ([size for path, size in one.items() if path not in other]
-                         for one, other in ((before, after), (after, before)))
-    return single(request, table_size_after_restore=(LONG, sum(after.values())), num_of_files_after_restore=(LONG, len(after)),
-                  num_removed_files=(LONG, len(removed)), num_restored_files=(LONG, len(restored)),
-                  removed_files_size=(LONG, sum(removed)), restored_files_size=(LONG, sum(restored)))
+
+    with reported(log.location):
+        metrics = restoration.restore(log, Log.open(log.location, version), timestamp)
+
+    return single(request, **{re.sub("[A-Z]", r"_\g<0>", name).lower(): (LONG, count) for name, count in metrics.items()})

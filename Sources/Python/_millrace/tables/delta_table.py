@@ -9,7 +9,7 @@ from typing import Any
 from pyspark.sql import types
 
 from _millrace.stores.base import Context, Options, Step
-from _millrace.stores.delta import library_commits, running_batch, schemas, staging, writer
+from _millrace.stores.delta import running_batch, schemas, staging, writer
 from _millrace.stores.delta.layout import Layout
 from _millrace.stores.delta.location import Location
 from _millrace.stores.delta.log import DataFile, Log, reported
@@ -81,21 +81,15 @@ class DeltaTarget:
     def set_properties(self, properties: Mapping[str, str | None]) -> None:
         """None removes a property. A key below delta.constraints is a CHECK constraint, which the existing rows must meet."""
         log = self.writable()
-        changed = {key: value for key, value in properties.items() if log.properties.get(key) != value}
+        changed = {key: value for key, value in properties.items() if log.properties.get(key) != value or key == "comment"}
         checks = {key: changed.pop(key) for key in list(changed) if key.startswith(CONSTRAINT)}
-        if None in changed.values() or "delta.columnMapping.mode" in changed:
-            raise StoreError.unsupported("removing a property of a Delta table, or changing its column mapping",
-                                         "set the property to its default, or replace the table")
         with reported(self.location):
             for key, condition in checks.items():
                 delta_definitions.set_constraint(log, key, condition, Engine.of(self.request.settings))
                 log = self.log()
 
-        if comment := changed.pop("comment", None):
-            library_commits.run(log, lambda table: table.alter.set_table_description(comment))
-            log = self.log()
-        if changed:
-            library_commits.run(log, lambda table: table.alter.set_table_properties(changed, raise_if_not_exists=False))
+            if changed:
+                delta_definitions.set_properties(log, changed)
 
     def add_constraint(self, name: str, condition: str) -> None:
         properties = self.properties()
@@ -119,8 +113,7 @@ class DeltaTarget:
             self.request.spark.conf.unset(SETTINGS + "write.txnVersion")
 
     def add_columns(self, added: Any) -> None:
-        schema = schemas.storable(types.StructType(list(added)))
-        library_commits.run(self.writable(), lambda table: table.alter.add_columns(schemas.to_delta(schema).fields))
+        self.alter_columns([], list(added))
 
     def alter_columns(self, edits: Sequence[ColumnChange], added: Sequence[types.StructField]) -> None:
         log = self.writable()

@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from _millrace.stores.delta.location import Location, commit_path
 
+HINT = "_delta_log/_last_checkpoint"
 # As in Spark. The library's default is 100.
 MIN_INTERVAL = 10
 # Checkpoints take about this many times the bytes of the commits. A lower ratio makes opening a table slower.
@@ -27,7 +28,7 @@ def path(version: int) -> str:
 
 def latest(location: Location) -> Checkpoint:
     try:
-        with location.files().open_input_file("_delta_log/_last_checkpoint") as file:
+        with location.files().open_input_file(HINT) as file:
             hint = json.loads(file.read())
 
         return Checkpoint(hint["version"], hint.get("sizeInBytes") or hint["size"] * ACTION_BYTES)

@@ -1,18 +1,22 @@
-"""A local table's copy of symbolic links, in which the library writes files that no reader sees yet.
+"""A table's copy of symbolic links, in which the library writes files that no reader sees yet.
 
 The library does not sync what it writes, so its files must not appear in the table itself.
 """
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
-from collections.abc import Iterable, Iterator
+import uuid
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pyarrow.fs
+
 from _millrace.stores.delta import checkpoints
-from _millrace.stores.delta.location import Location, library
+from _millrace.stores.delta.location import Location, commit_path, library
 from _millrace.stores.delta.staging_directory import staging_directory
 
 LOG = "_delta_log"
@@ -29,31 +33,49 @@ class Draft(NamedTuple):
         file = self.directory / path
         return not file.is_symlink() and file.is_file()
 
+    def followed_by(self, action: Mapping[str, object]) -> Draft:
+        """The draft after a commit that the table does not get."""
+        (self.directory / commit_path(self.table.version() + 1)).write_text(json.dumps(action))
+        return Draft(self.directory, library().DeltaTable(Location(str(self.directory)).uri))
+
     def new_checkpoint_files(self) -> list[str]:
         """Each comes after the files that it refers to."""
         found = [*self.directory.glob(f"{SIDECARS}/*"), *self.directory.glob(f"{LOG}/*.checkpoint.*"),
-                 self.directory / LOG / "_last_checkpoint"]
+                 self.directory / checkpoints.HINT]
         return list(filter(self.is_new, (str(file.relative_to(self.directory)) for file in found)))
 
 
-def log_files(location: Location, version: int, has_history: bool) -> list[str]:
-    """Those that a reader of this version needs, or of all versions up to it."""
-    first = 0 if has_history else checkpoints.latest(location).version
-    if first > version or not os.path.exists(f"{location}/{checkpoints.path(first)}"):
+def names_in(location: Location, directory: str) -> list[str]:
+    if location.is_local:
+        # This reads no file's attributes.
+        return os.listdir(f"{location}/{directory}")
+
+    return [info.base_name for info in location.files().get_file_info(pyarrow.fs.FileSelector(directory))]
+
+
+def log_files(location: Location, version: int) -> list[str]:
+    """Those that a reader of this version needs."""
+    names = names_in(location, LOG)
+    first = checkpoints.latest(location).version
+    if first > version or os.path.basename(checkpoints.path(first)) not in names:
         first = 0
 
-    names = [name for name in os.listdir(f"{location}/{LOG}") if f"{first:020}" <= name[:20] <= f"{version:020}"]
-    sidecars = [f"{SIDECARS}/{file.name}" for file in Path(location.path, SIDECARS).glob("*")]
-    return [f"{LOG}/{name}" for name in names if re.fullmatch(r"\d{20}\.(json|checkpoint\.[^#]*)", name)] + sidecars
+    sidecars = [f"{SIDECARS}/{name}" for name in names_in(location, SIDECARS)] if os.path.basename(SIDECARS) in names else []
+    return sidecars + [f"{LOG}/{name}" for name in names if f"{first:020}" <= name[:20] <= f"{version:020}"
+                       and re.fullmatch(r"\d{20}\.(json|checkpoint\.[^#]*)", name)]
 
 
 @contextlib.contextmanager
-def draft(location: Location, version: int, data_files: Iterable[str] = (), has_history: bool = False) -> Iterator[Draft]:
-    """Each file has its own link, because VACUUM would delete the table's files through a link to a directory."""
+def draft(location: Location, version: int, data_files: Iterable[str] = ()) -> Iterator[Draft]:
+    """The links of a table that is not local lead to downloaded files."""
     with staging_directory(location) as directory:
-        for path in {*log_files(location, version, has_history), *filter(Location.contains, data_files)}:
+        for path in {*log_files(location, version), *filter(Location.contains, data_files)}:
             link = Path(directory, path)
             link.parent.mkdir(parents=True, exist_ok=True)
-            link.symlink_to(Path(location.path, path))
+            target = Path(location.path, path) if location.is_local else Path(directory, uuid.uuid4().hex)
+            if not location.is_local:
+                pyarrow.fs.copy_files(path, str(target), source_filesystem=location.files())
+
+            link.symlink_to(target)
 
         yield Draft(Path(directory), library().DeltaTable(Location(directory).uri, version))

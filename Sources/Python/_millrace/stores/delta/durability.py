@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from _millrace.disk import sync
-from _millrace.stores.delta import drafts
 from _millrace.stores.delta.location import Location, commit_path
 
 
@@ -20,20 +19,20 @@ def sync_files(location: Location, paths: Iterable[str]) -> None:
         sync(location.path / path)
 
 
-def create_checkpoint(location: Location, version: int) -> None:
-    """Each file of a local table's checkpoint is synced before it appears."""
-    with drafts.draft(location, version) as draft:
-        draft.table.create_checkpoint()
+def publish(source: Path, location: Location, name: str) -> None:
+    """Move a file into the log. In a local table, it is synced before it appears."""
+    if not location.is_local:
+        location.upload(str(source), name)
+        return
 
-        for name in draft.new_checkpoint_files():
-            path = Path(location.path, name)
-            path.parent.mkdir(exist_ok=True)
-            with temporary_beside(path) as temporary:
-                shutil.move(draft.directory / name, temporary)
-                sync(temporary)
-                os.replace(temporary, path)
+    path = Path(location.path, name)
+    path.parent.mkdir(exist_ok=True)
+    with temporary_beside(path) as temporary:
+        shutil.move(source, temporary)
+        sync(temporary)
+        os.replace(temporary, path)
 
-            sync(path.parent)
+    sync(path.parent)
 
 
 @contextlib.contextmanager

@@ -5,34 +5,22 @@ The generators yield after each few requests, so that the caller can spread the 
 from __future__ import annotations
 
 import contextlib
-import re
 import time
 import urllib.parse
 from collections.abc import Generator, Iterator
 
 import pyarrow.parquet
 
-from _millrace.stores.delta import checkpoints
+from _millrace.stores.delta import checkpoints, retention
 from _millrace.stores.delta.head import Head
 from _millrace.stores.delta.location import Location, commit_path
 from _millrace.stores.delta.log import OPERATION, Log
-from _millrace.stores.errors import StoreError
 
-RETENTIONS = {"delta.logRetentionDuration": "interval 30 days", "delta.deletedFileRetentionDuration": "interval 7 days"}
-UNIT_SECONDS = {"millisecond": 0.001, "second": 1, "minute": 60, "hour": 3600, "day": 86_400, "week": 604_800}
-TERM = rf"\s*([0-9]+)\s+({'|'.join(UNIT_SECONDS)})s?"
 # The files that other operations have replaced are left to VACUUM.
 OWN_OPERATIONS = ("OPTIMIZE", "STREAMING UPDATE")
 # A round ends at the first checkpoint after this many versions, which bounds its memory.
 ROUND_VERSIONS = 10_000
 CHECKPOINT_BATCH_ROWS = 4096
-
-
-def seconds(name: str, text: str) -> float:
-    if not re.fullmatch(rf"(?:interval)?(?:{TERM})+", text.strip().lower()):
-        raise StoreError(f"{text!r} is not a valid {name}; write it as 'interval 7 days'")
-
-    return sum(int(count) * UNIT_SECONDS[unit] for count, unit in re.findall(TERM, text.lower()))
 
 
 def oldest_version(log: Log) -> int:
@@ -57,8 +45,10 @@ class Expiry:
         self.log = head.log
         self.files = head.location.files()
 
-        retention = max(seconds(name, self.log.properties.get(name, default)) for name, default in RETENTIONS.items())
-        self.cutoff = time.time() - retention
+        seconds = max(retention.seconds(self.log.properties, name) for name in retention.DEFAULTS)
+        self.cutoff = time.time() - seconds
+        # The times of files come from the server's clock, which the commit before this round has read.
+        self.file_cutoff = self.files.get_file_info(commit_path(self.log.version)).mtime_ns / 1e9 - seconds
 
     @property
     def is_valid(self) -> bool:
@@ -71,7 +61,7 @@ class Expiry:
 
         for version in range(first, checkpoints.latest(self.log.location).version + 1):
             commit = self.files.get_file_info(commit_path(version))
-            if not commit.is_file or commit.mtime_ns / 1e9 > self.cutoff or end - first >= ROUND_VERSIONS:
+            if not commit.is_file or commit.mtime_ns / 1e9 > self.file_cutoff or end - first >= ROUND_VERSIONS:
                 break
 
             if self.files.get_file_info(checkpoints.path(version)).size:

@@ -3,72 +3,42 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
-import json
-import tempfile
 import time
 import uuid
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
 
 from pyspark.sql import types
 
-from _millrace.stores.delta import schemas
+from _millrace.stores.delta import features, retention, schemas
+from _millrace.stores.delta.add_actions import Action as Action
+from _millrace.stores.delta.features import COMMIT_TIMES, LISTING_READER, LISTING_WRITER, MAPPING_MODE, Protocol
 from _millrace.stores.delta.location import Location, library
-from _millrace.stores.delta.log import READER_FEATURES, Log
+from _millrace.stores.delta.log import Log
 from _millrace.stores.delta.reader import CHANGE_FEED, CHANGE_FIELDS
 from _millrace.stores.delta.rules import CONSTRAINT
 from _millrace.stores.errors import StoreError
 
-Action = Mapping[str, object]
-
-# The writer version that has introduced each feature from before protocols listed them.
-LEGACY_FEATURES = {"appendOnly": 2, "invariants": 2, "checkConstraints": 3, "changeDataFeed": 4, "generatedColumns": 4,
-                   "columnMapping": 5, "identityColumns": 6}
-LISTING_READER = 3
-LISTING_WRITER = 7
-# The writer refuses identity columns themselves.
-WRITER_FEATURES = {*LEGACY_FEATURES, *READER_FEATURES, "domainMetadata", "inCommitTimestamp"}
-MAPPING_MODE = "delta.columnMapping.mode"
 COLUMN_ID = "delta.columnMapping.id"
 LAST_COLUMN_ID = "delta.columnMapping.maxColumnId"
+# The first commit that has its time in the log.
+FIRST_TIMED_VERSION = "delta.inCommitTimestampEnablementVersion"
+FIRST_COMMIT_TIME = "delta.inCommitTimestampEnablementTimestamp"
+VALUES = {**dict.fromkeys(features.SWITCHES, ("true", "false")), MAPPING_MODE: ("none", "name"),
+          features.CHECKPOINT_POLICY: ("classic", "v2"), features.MIN_READER: tuple(map(str, range(1, LISTING_READER + 1))),
+          features.MIN_WRITER: tuple(map(str, range(1, LISTING_WRITER + 1)))}
+SPELLINGS = {key.lower(): key for key in (*VALUES, *retention.DEFAULTS)}
 
 
-class Protocol(NamedTuple):
-    """The features include those that a legacy version implies."""
+def checked(key: str, text: str) -> str:
+    """The value to store for a property that a program sets."""
+    if key in retention.DEFAULTS:
+        retention.seconds({key: text}, key)
 
-    reader: int = 1
-    writer: int = 1
-    features: frozenset[str] = frozenset()
+    allowed = ("supported", "enabled") if key.startswith(features.FEATURE) else VALUES.get(key)
+    if allowed and text.lower() not in allowed:
+        raise StoreError.unsupported(f"the value {text!r} of the table property {key}", "use " + " or ".join(allowed))
 
-    @classmethod
-    def of(cls, log: Log) -> Protocol:
-        found = log.table.protocol()
-        implied = [name for name, version in LEGACY_FEATURES.items() if version <= found.min_writer_version < LISTING_WRITER]
-        return cls(found.min_reader_version, found.min_writer_version, frozenset(found.writer_features or implied))
-
-    def including(self, features: frozenset[str]) -> Protocol:
-        new = features - self.features
-        readers = [2 if name == "columnMapping" else LISTING_READER for name in new & READER_FEATURES]
-        writers = [LEGACY_FEATURES.get(name, LISTING_WRITER) for name in new]
-        return Protocol(max([self.reader, *readers]), max([self.writer, *writers]), self.features | new)
-
-    def action(self) -> Action:
-        fields: dict[str, object] = {"minReaderVersion": self.reader, "minWriterVersion": self.writer}
-        if self.reader == LISTING_READER:
-            fields["readerFeatures"] = sorted(self.features & READER_FEATURES)
-        if self.writer == LISTING_WRITER:
-            fields["writerFeatures"] = sorted(self.features)
-
-        return {"protocol": fields}
-
-
-def check_writable(log: Log) -> None:
-    protocol = Protocol.of(log)
-    unknown = sorted(protocol.features - WRITER_FEATURES)
-    if unknown or protocol.writer > LISTING_WRITER:
-        feature = unknown[0] if unknown else f"minWriterVersion {protocol.writer}"
-        raise StoreError.unsupported(f"writing to the Delta table {log.location}, which has the feature {feature}",
-                                     "copy the rows to a table without it")
+    return text.lower() if allowed else text
 
 
 def mapped(kind: types.DataType, ids: Iterator[int]) -> types.DataType:
@@ -96,8 +66,7 @@ class Layout:
     schema: types.StructType
     partition_by: list[str]
     properties: Mapping[str, str]
-    # These are set only if the table is created or replaced.
-    protocol: Protocol | None = None
+    # None keeps that of the table.
     description: str | None = None
 
     @classmethod
@@ -111,15 +80,35 @@ class Layout:
         return Log(self.location, table)
 
     def completed(self) -> Layout:
-        """With the protocol and the physical column names that the library chooses for a new table."""
-        with tempfile.TemporaryDirectory(prefix="millrace-delta-") as directory:
-            model = dataclasses.replace(self, location=Location(directory)).create_table()
-            return dataclasses.replace(self, schema=model.schema, properties=model.properties, protocol=Protocol.of(model))
+        """With checked properties, and the physical column names of a new table."""
+        layout = dataclasses.replace(self, schema=types.StructType(), properties={}).with_properties(self.properties)
+        return layout.with_columns(self.schema, self.partition_by)
+
+    def with_properties(self, changes: Mapping[str, str | None]) -> Layout:
+        """None removes a property. As in Spark, the names of Delta's own properties ignore letter case."""
+        properties = dict(self.properties)
+        for name, text in changes.items():
+            key = SPELLINGS.get(name.lower(), name)
+            if text is None:
+                properties.pop(key, None)
+            else:
+                properties[key] = checked(key, text)
+
+        return dataclasses.replace(self, properties=properties)
+
+    def continuing(self, log: Log) -> Layout:
+        """For a layout that replaces the table's. The properties that describe the log stay."""
+        kept = {key: log.properties[key] for key in (COMMIT_TIMES, FIRST_TIMED_VERSION, FIRST_COMMIT_TIME)
+                if key in log.properties and log.is_enabled(COMMIT_TIMES)}
+        if ids := [each[LAST_COLUMN_ID] for each in (self.properties, log.properties) if LAST_COLUMN_ID in each]:
+            kept[LAST_COLUMN_ID] = max(ids, key=int)
+
+        return dataclasses.replace(self, properties={**self.properties, **kept}, description=self.description or "")
 
     def with_columns(self, schema: types.StructType, partition_by: list[str]) -> Layout:
         properties = dict(self.properties)
         if schema != self.schema and properties.get(MAPPING_MODE, "none") != "none":
-            ids = itertools.count(int(properties[LAST_COLUMN_ID]) + 1)
+            ids = itertools.count(int(properties.get(LAST_COLUMN_ID, 0)) + 1)
             schema = mapped(schema, ids)
             properties[LAST_COLUMN_ID] = str(next(ids) - 1)
 
@@ -129,29 +118,51 @@ class Layout:
         kept = {key: text for key, text in self.properties.items() if not key.startswith(CONSTRAINT)}
         return dataclasses.replace(self, properties=kept)
 
-    def features(self) -> frozenset[str]:
-        used = {"checkConstraints": any(key.startswith(CONSTRAINT) for key in self.properties),
-                "timestampNtz": 'ype": "timestamp_ntz"' in json.dumps(self.schema.jsonValue())}
-        return (self.protocol or Protocol()).features | {name for name, is_used in used.items() if is_used}
-
-    def actions(self, old: Log | None) -> list[Action]:
-        """Those that give a table this layout."""
+    def protocol(self, old: Log | None) -> Protocol:
+        """That of the table after a commit of this layout."""
+        before = Protocol.of(old) if old else Protocol()
+        missing = features.required(self.schema, self.properties) - before.features
         if old and self == Layout.of(old):
-            return []
+            # Any commit repairs a table that Spark would refuse. With legacy versions, Spark ignores the properties.
+            is_refused = before.writer == LISTING_WRITER or "timestampNtz" in missing
+            return before.including(missing & features.ADDABLE_FEATURES, {}) if is_refused else before
+
+        after = before.including(missing & features.ADDABLE_FEATURES, self.properties)
+        ignored = features.required(old.schema, old.properties) if old and after.writer < LISTING_WRITER else frozenset()
+        if refused := sorted(missing - features.ADDABLE_FEATURES - ignored):
+            raise StoreError.unsupported(f"the feature {refused[0]} for the Delta table {self.location}",
+                                         "remove the table property that enables it")
+
+        return after
+
+    def has_commit_times(self, protocol: Protocol) -> bool:
+        return "inCommitTimestamp" in protocol.features and self.properties.get(COMMIT_TIMES, "").lower() == "true"
+
+    def actions(self, old: Log | None, commit_time: int | None) -> list[Action]:
+        """Those that give a table this layout. `commit_time` is the commit's inCommitTimestamp."""
+        after = self.protocol(old)
+        actions = [] if old and after == Protocol.of(old) else [after.action()]
+        properties = {key: text for key, text in self.properties.items() if features.is_stored(key)}
+
+        if old and commit_time and not Layout.of(old).has_commit_times(Protocol.of(old)):
+            properties.update({FIRST_TIMED_VERSION: str(old.version + 1), FIRST_COMMIT_TIME: str(commit_time)})
+        elif old and self == Layout.of(old):
+            return actions
+        elif not commit_time:
+            properties = {key: text for key, text in properties.items() if key not in (FIRST_TIMED_VERSION, FIRST_COMMIT_TIME)}
 
         reserved = [field.name for field in CHANGE_FIELDS if schemas.find(self.schema, field.name)]
         if reserved and self.properties.get(CHANGE_FEED, "").lower() == "true":
             raise StoreError(f"[RESERVED_CDC_COLUMNS_ON_WRITE] The change data feed of {self.location} reserves the column name "
                              f"{reserved[0]}. Rename or drop the column.", "analysis")
 
-        metadata = {"id": str(uuid.uuid4()), "description": self.description, "createdTime": int(time.time() * 1000),
+        metadata = {"id": str(uuid.uuid4()), "description": self.description or None, "createdTime": int(time.time() * 1000),
                     "format": {"provider": "parquet", "options": {}}, "schemaString": self.schema.json(),
-                    "partitionColumns": self.partition_by, "configuration": dict(self.properties)}
+                    "partitionColumns": self.partition_by, "configuration": properties}
         if old:
             kept = old.table.metadata()
-            metadata.update(id=old.id, name=kept.name, createdTime=kept.created_time,
-                            description=self.description if self.protocol else kept.description)
+            metadata.update(id=old.id, name=kept.name, createdTime=kept.created_time)
+            if self.description is None:
+                metadata["description"] = kept.description
 
-        before = Protocol.of(old) if old else self.protocol or Protocol()
-        after = before.including(self.features())
-        return [*([] if old and after == before else [after.action()]), {"metaData": metadata}]
+        return [*actions, {"metaData": metadata}]

@@ -9,13 +9,13 @@ import os
 import re
 import urllib.parse
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, cast
 
 import pyarrow
 import pyarrow.fs
 
 from _millrace.stores.base import warn
-from _millrace.stores.delta import checkpoints, durability, partition_times, schemas, statistics
+from _millrace.stores.delta import add_actions, checkpoint_files, checkpoints, retention, schemas, statistics
 from _millrace.stores.delta.commit_times import CommitTimes
 from _millrace.stores.delta.location import Location, commit_path, library
 from _millrace.stores.errors import StoreError
@@ -100,12 +100,17 @@ def parse_time(text: str, time_zone: str) -> datetime.datetime:
     return value if value.tzinfo else value.replace(tzinfo=pyarrow.lib.string_to_tzinfo("UTC" if time_zone == "Z" else time_zone))
 
 
+def is_from_library(text: str, path: str) -> bool:
+    """Older versions of deltalake write UTC without an offset. Unlike Spark, they keep trailing zeros, and escape the space."""
+    return bool(re.search(r"\.\d{5}0$", text)) or urllib.parse.quote(text) in path
+
+
 def partition_value(text: str | None, kind: Any, path: str, time_zone: str) -> Any:
     """Parse a value of the action for a file."""
     if not text:
         return None
     if pyarrow.types.is_timestamp(kind):
-        zone = time_zone if kind.tz and not partition_times.is_from_library(text, path) else "UTC"
+        zone = time_zone if kind.tz and not is_from_library(text, path) else "UTC"
         return parse_time(text, zone).astimezone(datetime.timezone.utc).replace(tzinfo=datetime.timezone.utc if kind.tz else None)
     return pyarrow.scalar(text).cast(kind).as_py()
 
@@ -177,8 +182,8 @@ class Log:
         with tolerated("checkpoint", self.location):
             if checkpoints.is_due(self.location, self.properties, self.version, committed):
                 latest = Log.open(self.location)
-                if self.location.is_local:
-                    durability.create_checkpoint(self.location, latest.version)
+                if self.location.is_local or retention.for_library(latest.properties):
+                    checkpoint_files.create(self.location, latest.version, latest.properties)
                 else:
                     latest.table.create_checkpoint()
 
@@ -212,16 +217,14 @@ class Log:
         return sorted(files, key=lambda file: (file.modified, file.path))
 
     def with_local_times(self, actions: pyarrow.RecordBatch) -> pyarrow.RecordBatch:
-        """Correct the partition times that the library has read as UTC."""
+        """Correct the partition times without an offset. The library reads them as UTC, and Spark in the session's zone."""
         names = [name for name in self.partition_by if self.schema[name].dataType.typeName() == "timestamp"]
         if not names or self.location.time_zone in ("UTC", "Etc/UTC"):
             return actions
 
         paths = actions["path"].to_pylist()
-        texts = partition_times.stored_texts(self.location.files(), self.table.version(), paths)
-        if missing := set(paths) - set(texts):
-            raise StoreError(f"the log of the Delta table {self.location} has no entry for {min(missing)}; if this version has "
-                             "just expired, read a later one")
+        stored = add_actions.latest(self.location, self.table.version(), paths, ["partitionValues"])
+        texts = {path: cast("dict[str, str | None]", add.get("partitionValues", {})) for path, add in stored.items()}
 
         columns = {field.name: actions["partition"].field(field.name) for field in actions["partition"].type}
         for field in map(schemas.to_arrow(self.schema).field, names):
@@ -300,6 +303,11 @@ class Log:
                         {field.name: partition_value((values or {}).get(schemas.physical_name(field)), field.type, path,
                                                      self.location.time_zone) for field in fields},
                         encoded=action["path"], rows=json.loads(action.get("stats") or "{}").get("numRecords"))
+
+    def commit_time(self) -> int:
+        """That of this version, in milliseconds."""
+        stamp: int | None = self.actions(self.version).get("commitInfo", [{}])[0].get("inCommitTimestamp")
+        return stamp or int(self.stamp(self.location, self.version)[0]) // 1_000_000
 
     def times(self) -> CommitTimes:
         with reported(self.location):

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from _millrace.stores.errors import StoreError
 
 SETTING = "millrace.batch"
+WRITTEN_SETTING = "millrace.batch.written"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -18,6 +19,8 @@ class RunningBatch:
     stamp: int | None
     # The error, with {destination} and {last} to replace.
     refusal: str
+    # The last txnVersion that the checkpoint has recorded for the table and the txnAppId of this write.
+    written: int | None = None
 
     @classmethod
     def of(cls, settings: Mapping[str, str]) -> RunningBatch | None:
@@ -25,7 +28,8 @@ class RunningBatch:
             return None
 
         number, stamp, refusal = settings[SETTING].split(" ", 2)
-        return cls(int(number), int(stamp) if stamp else None, refusal)
+        return cls(int(number), int(stamp) if stamp else None, refusal,
+                   int(settings[WRITTEN_SETTING]) if WRITTEN_SETTING in settings else None)
 
     def stamps(self, application: str) -> dict[str, int]:
         """The further versions to commit, by their application ids."""
@@ -40,3 +44,14 @@ class RunningBatch:
 
         destination = f"the txnAppId {application!r} of the Delta table {table}"
         raise StoreError(self.refusal.replace("{last}", str(last)).replace("{destination}", destination))
+
+    def require_written(self, table: str, application: str, stored: int | None, accepted: str | None) -> None:
+        """Stop if the table has lost a version that the query has written."""
+        if self.written is None or (stored is not None and stored >= self.written):
+            return
+
+        lost = f"{0 if stored is None else stored + 1}-{self.written}"
+        if accepted != lost:
+            raise StoreError(f"the Delta table {table} lacks the versions {lost} of the txnAppId {application!r}, which this "
+                             "query has written, as after a restore from a backup; restore a newer table or an older checkpoint, "
+                             f'or to continue without those rows, add .option("acceptLostBatches", "{lost}") to the write')

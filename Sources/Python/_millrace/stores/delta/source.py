@@ -216,6 +216,7 @@ class DeltaStore(Store):
     def writer(self, schema: Any, overwrite: bool) -> Any:
         options, choices = self.options, self.choices(overwrite)
         choices.transaction, choices.changes_data = self.transaction(), options.flag("dataChange", True)
+        choices.accepted_loss = options.text("acceptLostBatches")
         where = options.text("replaceWhere")
         choices.replace_where = where if overwrite else None
         choices.checks_replace_where = is_set(self.context.settings, "replaceWhere.constraintCheck.enabled", True)

@@ -16,7 +16,8 @@ from pyspark.sql import types
 from pyspark.sql.datasource import InputPartition
 
 from _millrace.stores.delta import reader, schemas
-from _millrace.stores.delta.layout import COLUMN_ID, LAST_COLUMN_ID, MAPPING_MODE, Action, Layout
+from _millrace.stores.delta.features import MAPPING_MODE
+from _millrace.stores.delta.layout import COLUMN_ID, LAST_COLUMN_ID, Action, Layout
 from _millrace.stores.delta.location import Location, library
 from _millrace.stores.delta.log import DataFile, Log
 from _millrace.stores.delta.staging_directory import staging_directory

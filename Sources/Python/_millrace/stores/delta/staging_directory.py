@@ -31,12 +31,18 @@ def locked(path: str | Path) -> Iterator[None]:
         os.close(descriptor)
 
 
+def server_time(directory: str) -> float:
+    """The time that a new file gets. A file server has its own clock."""
+    with tempfile.TemporaryFile(prefix=".", dir=directory) as probe:
+        return os.fstat(probe.fileno()).st_mtime
+
+
 @functools.lru_cache(maxsize=256)
 def remove_abandoned(parent: str, period: int) -> None:
     """Runs once in each period, because a table's directory can be large."""
     for path in Path(parent).glob(PREFIX + "*"):
         with contextlib.suppress(OSError):
-            if "=" not in path.name and time.time() - path.lstat().st_mtime > ABANDONED_SECONDS:
+            if "=" not in path.name and server_time(parent) - path.lstat().st_mtime > ABANDONED_SECONDS:
                 with locked(path):
                     shutil.rmtree(path)
 

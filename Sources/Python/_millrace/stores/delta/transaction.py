@@ -9,14 +9,15 @@ import uuid
 from collections.abc import Callable, Mapping, Sequence
 
 from _millrace.stores.delta import durability, reader, removals
+from _millrace.stores.delta.expiry import Expiry
+from _millrace.stores.delta.features import check_writable
 from _millrace.stores.delta.head import Head
-from _millrace.stores.delta.layout import Action, Layout, Protocol, check_writable
+from _millrace.stores.delta.layout import Action, Layout
 from _millrace.stores.delta.location import Location
 from _millrace.stores.delta.log import CLEANUP_INTERVAL, DataFile, Log, tolerated
 from _millrace.stores.errors import StoreError
 
 ATTEMPTS = 100
-COMMIT_TIMES = "delta.enableInCommitTimestamps"
 
 # Whether any of these files has rows that an operation would have read or replaced.
 Scope = Callable[[list[DataFile]], bool]
@@ -73,13 +74,14 @@ class Transaction:
     identifier: tuple[str, int] | None = None
     # As in RunningBatch.
     stamps: dict[str, int] = dataclasses.field(default_factory=dict)
-    # Streams have expiry.py instead.
+    # Streams spread the expiry over their commits instead.
     cleans_log: bool = True
     # Whether a compaction of whole partitions continues after another one has merged some of its files.
     overrides_compactions: bool = False
-    # The files that other writers have added since the base, and those of them that this commit adds again.
+    # The files of other commits that this one adds again.
+    restored: list[Action] = dataclasses.field(default_factory=list)
+    # The files that other writers have added since the base.
     arrived: dict[str, Action] = dataclasses.field(default_factory=dict, init=False)
-    restored: list[Action] = dataclasses.field(default_factory=list, init=False)
     can_be_committed: bool = dataclasses.field(default=False, init=False)
 
     def conflict(self, condition: str, change: str) -> StoreError:
@@ -153,17 +155,16 @@ class Transaction:
         if self.base:
             info["readVersion"] = self.base.version
 
-        protocol = Protocol.of(latest) if latest else self.layout.protocol or Protocol()
-        if "inCommitTimestamp" in protocol.features and self.layout.properties.get(COMMIT_TIMES, "").lower() == "true":
-            previous = latest.actions(latest.version).get("commitInfo", [{}])[0] if latest else {}
-            info["inCommitTimestamp"] = max(now, previous.get("inCommitTimestamp", 0) + 1)
+        commit_time = None
+        if self.layout.has_commit_times(self.layout.protocol(latest)):
+            commit_time = info["inCommitTimestamp"] = max(now, latest.commit_time() + 1 if latest else 0)
 
-        actions: list[Action] = [{"commitInfo": info}, *self.layout.actions(latest)]
+        actions: list[Action] = [{"commitInfo": info}, *self.layout.actions(latest, commit_time)]
         actions += removals.actions(self.base, self.removed, self.changes_data) if self.base else []
         actions += [{"add": {**action, "dataChange": self.changes_data}} for action in self.added + self.restored]
         actions += [{"cdc": action} for action in self.changes]
         versions = [self.identifier, *self.stamps.items()] if self.identifier else []
-        actions += [{"txn": {"appId": name, "version": version}} for name, version in versions]
+        actions += [{"txn": {"appId": name, "version": version, "lastUpdated": now}} for name, version in versions]
 
         return "".join(json.dumps(action, separators=(",", ":")) + "\n" for action in actions).encode()
 
@@ -235,4 +236,5 @@ class Transaction:
         is_due = self.cleans_log and (previous.version + 1) % CLEANUP_INTERVAL == 0
         if is_due and previous.is_enabled("delta.enableExpiredLogCleanup", True):
             with tolerated("log cleanup", previous.location):
-                Log.open(previous.location).table.cleanup_metadata()
+                for _ in Expiry(Head(Log.open(previous.location))).steps():
+                    pass

@@ -12,8 +12,9 @@ from pyspark.sql import types
 
 from _millrace.stores.base import Context, Step, StoreWriter, warn
 from _millrace.stores.delta import schemas, staging
+from _millrace.stores.delta.features import check_writable
 from _millrace.stores.delta.head import Head
-from _millrace.stores.delta.layout import Action, Layout, check_writable
+from _millrace.stores.delta.layout import Action, Layout
 from _millrace.stores.delta.location import Location
 from _millrace.stores.delta.log import OPERATION, DataFile, Log, reported
 from _millrace.stores.delta.maintenance import STREAM_WRITES, Maintenance
@@ -29,6 +30,7 @@ from _millrace.stores.pins import Pin
 DERIVED = {"delta.identity.start": "identity", "CURRENT_DEFAULT": "default"}
 # A larger txnVersion is usually a date or a time, which has gaps.
 BATCH_NUMBER_LIMIT = 19_000_000
+TRANSACTION_RETENTION = "delta.setTransactionRetentionDuration"
 MODE_NAMES = {"error": "ErrorIfExists", "ignore": "Ignore"}
 
 
@@ -55,6 +57,8 @@ class Choices:
     user_metadata: str | None = None
     # txnAppId and txnVersion.
     transaction: tuple[str, int] | None = None
+    # The option acceptLostBatches.
+    accepted_loss: str | None = None
     # Those of a new table.
     properties: dict[str, str] = dataclasses.field(default_factory=dict)
     # For MERGE, UPDATE and DELETE: the table's id, the version that was read, the operation and its metrics.
@@ -138,7 +142,12 @@ class DeltaWriter(StoreWriter):
             raise StoreError(f"[DELTA_CONCURRENT_TRANSACTION] Another run of this query has written to the Delta table "
                              f"{self.location}. Run only one query with each checkpoint.")
 
-        if not self.step.stream and stored is not None and stored + 1 < identifier[1] < BATCH_NUMBER_LIMIT:
+        if self.batch and self.batch.written is not None:
+            # With this property, Spark removes the versions of idle applications.
+            table = log.log if isinstance(log, Head) else log
+            if stored is not None or not table or TRANSACTION_RETENTION not in table.properties:
+                self.batch.require_written(str(self.location), identifier[0], stored, self.choices.accepted_loss)
+        elif not self.step.stream and stored is not None and stored + 1 < identifier[1] < BATCH_NUMBER_LIMIT:
             warn(f"the Delta table {self.location} lacks the previous txnVersion of {identifier[0]!r}; unless the program "
                  "skips versions, the table has lost those batches, as after a restore, and they must be written again")
 
