@@ -115,10 +115,22 @@ class Actions:
             parts.append(part)
         return texts.joined(*parts)
 
+    def check_distinct(self, batch: pyarrow.RecordBatch, parts: list[pyarrow.Array]) -> None:
+        """With two texts, the keys (a_b, c) and (a, b_c) would be one document."""
+        names = [name for name in self.context.key if types.is_string(batch.column(name).type)]
+        if len(names) < 2 or self.context.settings.get("millrace.distinctIDs") != "true":
+            return
+
+        for name in names:
+            if compute.any(compute.match_substring(parts[self.context.key.index(name)], self.delimiter)).as_py():
+                raise StoreError(f"a value of the key column {name} contains {self.delimiter!r}, so two keys could get the same "
+                                 "document id; set 'document-id.key-delimiter' to a text that no key contains", "argument")
+
     def headers(self, batch: Any, operation: str, indexes: Any) -> Any:
         fields = {"_index": indexes}
         if self.context.key:
             parts = [flink_text(self.required(batch, name)) for name in self.context.key]
+            self.check_distinct(batch, parts)
             fields["_id"] = compute.binary_join_element_wise(*parts, self.delimiter)
         for name, path in (("_id", self.id), ("routing", self.routing)):
             if path:

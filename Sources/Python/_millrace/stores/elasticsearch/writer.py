@@ -1,6 +1,7 @@
 """Sends bulk requests, and repeats their failed items."""
 from __future__ import annotations
 
+import json
 import math
 import urllib.parse
 from collections.abc import Iterable, Iterator
@@ -8,7 +9,7 @@ from typing import Any
 
 import pyarrow
 
-from _millrace.stores.base import Context, Step, StoreWriter, warn
+from _millrace.stores.base import Context, Step, StoreWriter
 from _millrace.stores.batches import BATCH_ROWS, arrow_schema
 from _millrace.stores.elasticsearch.actions import Actions
 from _millrace.stores.elasticsearch.client import TEMPORARY, Client, escaped, reason
@@ -61,6 +62,7 @@ class BulkWriter(StoreWriter):
                 raise StoreError("the index of a table with a primary key can depend only on the key's columns",
                                  "analysis") from None
         self.known: set[str] = set()
+        self.has_written = False
         self.client.request("HEAD", "/", allowed=(403, 404))
 
     def has_documents(self) -> bool:
@@ -95,6 +97,7 @@ class BulkWriter(StoreWriter):
                 return
             was_repeated |= self.client.was_repeated
             repeated: list[bytes] = []
+            conflicts: list[bytes] = []
             waiting: set[bytes] = set()
             for item, result in zip(items, results):  # noqa: B905
                 if "error" not in result:
@@ -102,14 +105,32 @@ class BulkWriter(StoreWriter):
                     repeated += [item] if is_replacing and waiting and header(item) in waiting else []
                 elif result["status"] == CONFLICT and (actions.operation == "create" or actions.version) and (
                         self.is_stream or was_repeated):
-                    warn(f"{self.index} already has some documents, as after a repeated batch; they are not written again")
+                    conflicts.append(item)
                 elif not is_last and self.is_temporary(result):
                     repeated.append(item)
                     waiting.update([header(item)] if actions.id or actions.context.key else [])
                 else:
                     raise self.rejection(item, result, sum("error" in each for each in results), len(items))
+            self.require_repeats(conflicts)
             if not (items := repeated):
                 return
+
+    def require_repeats(self, items: list[bytes]) -> None:
+        """Skip a conflicting document only if the index has the same one, or a later version of it."""
+        targets = [next(iter(json.loads(header(item)).values())) for item in items]
+        wanted = [{name: target[name] for name in ("_index", "_id", "routing") if name in target} for target in targets]
+        documents = self.client.request("POST", "/_mget", {"docs": wanted})["docs"] if items else []
+
+        for item, target, stored in zip(items, targets, documents):  # noqa: B905
+            body = item[len(header(item)):].strip()
+            # A deletion keeps its version for a while, but cannot be read.
+            is_later = "version" in target and stored.get("_version", math.inf) > int(target["version"])
+            # A pipeline changes documents, so they cannot be compared. Only the first batch can be a repeat.
+            is_unknown = "pipeline=" in self.path and not self.has_written
+            if body and not is_later and not is_unknown and stored.get("_source") != json.loads(body):
+                raise StoreError(f"version_conflict: {target['_index']} has another document with the id {target['_id']}; "
+                                 "give each row its own id or a later version, or to replace documents, set "
+                                 "es.write.operation to index", "argument")
 
     @staticmethod
     def is_temporary(result: dict[str, Any]) -> bool:
@@ -148,6 +169,7 @@ class BulkWriter(StoreWriter):
         if self.mode == "overwrite":
             self.clear()
         indexes = self.fill(batches)
+        self.has_written = True
         for name in indexes if self.refreshes else ():
             self.client.request("POST", f"{escaped(name)}/_refresh", allowed=(404,))
 
