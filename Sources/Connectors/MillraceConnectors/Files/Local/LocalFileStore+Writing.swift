@@ -25,7 +25,6 @@ extension LocalFileStore: StreamingFileStore {
         var directories = [try openRoot()]
         defer { for directory in directories { close(directory) } }
         let top = directories[0]
-        removeAbandonedFiles()
 
         let random = (0..<2).map { _ in String(UInt64.random(in: 0 ... .max), radix: 36) }
         let temporary = Self.temporaryPrefix + random.joined()
@@ -35,6 +34,7 @@ extension LocalFileStore: StreamingFileStore {
         do {
             // The lock marks the file as in use. Not every file system supports it.
             flock(file, LOCK_EX | LOCK_NB)
+            removeAbandonedFiles(beside: file)
             try produce { try writeAll($0, to: file, path) }
             try check(fsync(file), path)
             try descend(&directories, along: names.dropLast(), path)
@@ -113,10 +113,12 @@ extension LocalFileStore: StreamingFileStore {
 
     /// Removes the temporary files of killed writers, at most every ten minutes. If it removes the
     /// file of a live writer, that writer's rename fails and is retried.
-    private func removeAbandonedFiles() {
+    /// - Parameter new: a file that was just created. It has the time of the file server's clock.
+    private func removeAbandonedFiles(beside new: Int32) {
         if let lastCleanup, lastCleanup.duration(to: .now) < .seconds(600) { return }
         lastCleanup = .now
-        guard let directory = opendir(root) else { return }
+        var now = stat()
+        guard fstat(new, &now) == 0, let directory = opendir(root) else { return }
         defer { closedir(directory) }
         try? forEachName(in: directory, "") { name in
             guard strncmp(name, Self.temporaryPrefix, Self.temporaryPrefix.utf8.count) == 0 else {
@@ -128,9 +130,10 @@ extension LocalFileStore: StreamingFileStore {
             defer { close(file) }
             var status = stat()
             guard fstat(file, &status) == 0 else { return }
+            let isFree = flock(file, LOCK_SH | LOCK_NB) == 0
+            guard isFree || errno != EWOULDBLOCK else { return }
             // A writer locks its file before the first byte, so a new empty file may be in use.
-            let isAbandoned = status.st_size > 0 && flock(file, LOCK_SH | LOCK_NB) == 0
-            if isAbandoned || time(nil) - status.st_mtim.tv_sec > 3600 {
+            if isFree && status.st_size > 0 || now.st_mtim.tv_sec - status.st_mtim.tv_sec > 3600 {
                 unlinkat(dirfd(directory), name, 0)
             }
         }

@@ -14,6 +14,8 @@ package final class RecordSplitter {
 
     /// The number of the record that was read last, from 1.
     package private(set) var number = 0
+    /// The file's first line ending, also if it is inside quotes. It is nil until one was read.
+    package private(set) var lineEnding: [UInt8]?
     /// Nil in the result of `detach`, which has its records in `detached`.
     private let text: FileText?
     private var detached: (bytes: ArraySlice<UInt8>, extents: ArraySlice<Extent>) = ([], [])
@@ -32,6 +34,7 @@ package final class RecordSplitter {
 
     private init(continuing other: RecordSplitter) {
         (number, text, framing) = (other.number, nil, other.framing)
+        lineEnding = other.lineEnding
     }
 
     package var isFinished: Bool {
@@ -91,6 +94,12 @@ package final class RecordSplitter {
         let endsAtEveryLine = framing.endsAtEveryLine
         let isAtEnd = text.isAtEnd
         return text.withWindow { window in
+            if lineEnding == nil, !endsAtEveryLine {
+                let end = millrace_text_line_end(window.baseAddress, window.count)
+                if end < window.count - (isAtEnd ? 0 : 1) {
+                    lineEnding = Array(window[end..<window.afterLineEnding(at: end)])
+                }
+            }
             var position = start
             while position < min(window.count, end), extents.count < countMax {
                 let rest = window.part(position, window.count)

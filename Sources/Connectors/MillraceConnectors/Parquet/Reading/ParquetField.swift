@@ -29,6 +29,8 @@ package struct ParquetField {
     /// Whether the writer knew no type, because all values are null.
     package var isUntyped: Bool { leaf?.annotation == .null }
 
+    package var isINT96: Bool { leaf?.physical == .int96 }
+
     var leaves: [ParquetField] { leaf == nil ? children.flatMap(\.leaves) : [self] }
 
     /// - Parameter isEntry: describes one entry of a repeated node. The levels include the node's.

@@ -34,8 +34,11 @@ package final class ParquetFile {
     package let entry: FileEntry
     package private(set) var fields: [ParquetField] = []
     package private(set) var rowGroups: [RowGroup] = []
+    /// The footer's key-value metadata from Spark.
+    package private(set) var sparkMetadata: [String: String] = [:]
     /// The JSON of the DataFrame's schema, if the footer has it.
-    package private(set) var sparkSchema: String?
+    package var sparkSchema: String? { sparkMetadata[Self.sparkSchemaKey] }
+    package private(set) var isFromMillrace = false
     /// The CRC-32C of the footer, which identifies the content.
     private(set) var checksum: UInt32 = 0
     private(set) var footer: ArraySlice<UInt8> = []
@@ -87,6 +90,8 @@ package final class ParquetFile {
         (fields, rowGroups) = (other.fields, other.rowGroups)
         footer = other.footer
         origin = other.origin
+        sparkMetadata = other.sparkMetadata
+        isFromMillrace = other.isFromMillrace
     }
 
     /// How much a column reader fetches at once. Each request to an object store is slow.
@@ -122,6 +127,7 @@ package final class ParquetFile {
             }
             if id == 5 { try field.list { try readProperty(&$0) } }
             origin.read(footerField: id, from: field)
+            if id == 6 { isFromMillrace = try field.text().hasPrefix("millrace version") }
             guard id == 4 else { return }
             hasRowGroups = true
             try field.list { try readRowGroup(&$0) }
@@ -143,11 +149,12 @@ package final class ParquetFile {
     }
 
     private func readProperty(_ reader: inout ThriftReader) throws {
-        var isWanted = false
+        var (key, value) = ("", "")
         try reader.structure { field, id in
-            if id == 1 { isWanted = try field.text() == Self.sparkSchemaKey }
-            if id == 2, isWanted { sparkSchema = try field.text() }
+            if id == 1 { key = try field.text() }
+            if id == 2, key.hasPrefix("org.apache.spark.") { value = try field.text() }
         }
+        if key.hasPrefix("org.apache.spark.") { sparkMetadata[key] = value }
     }
 
     private func check(_ field: ParquetField, in group: RowGroup, number: Int, dataEnd: Int) throws

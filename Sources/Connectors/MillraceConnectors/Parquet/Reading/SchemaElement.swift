@@ -8,7 +8,8 @@ struct SchemaElement {
         case logical(RowSchema.LogicalType)
     }
 
-    static let depthMax = 64
+    /// A list or a map takes two levels, so this is enough for types of 200 levels.
+    static let depthMax = 402
 
     var name = ""
     /// Nil for a group.

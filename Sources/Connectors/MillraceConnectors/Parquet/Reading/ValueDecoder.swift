@@ -177,7 +177,8 @@ final class ValueDecoder {
     private static func microseconds(_ value: (low: UInt32, high: Int32, day: Int32)) -> Int64 {
         let nanoseconds = Int64(value.high) &<< 32 | Int64(value.low)
         let days = Int128(Int64(value.day) - julianDayOf1970)
-        return Int64(clamping: days &* 86_400_000_000 &+ Int128(nanoseconds / 1000))
+        // Spark's writer overflows for the last years of its range, and its reader does so too.
+        return Int64(truncatingIfNeeded: days &* 86_400_000_000 &+ Int128(nanoseconds / 1000))
     }
 
     /// Converts BYTE_STREAM_SPLIT to plain encoding.
