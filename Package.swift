@@ -81,7 +81,7 @@ let targets: [Target] = [
     // SQL
     library("SQL/SQLValues", "CMillraceRegex"),
     // SQLEngine also compiles Spark/SparkFunctions, through a link, so that the kernels can inline its accessors.
-    library("SQL/SQLEngine", "CMillraceColumns CMillrace CMillraceRegex CMillraceTLS MillraceSchemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
+    library("SQL/SQLEngine", "CMillraceColumns CMillrace CMillraceRegex CMillraceTLS @schemas MillraceStreams MillraceML MillraceGraph SQLValues", .uncheckedExclusivity),
     library("SQL/SQLLanguage", "SQLValues SQLEngine", .unoptimized, .directMetadata),
     library("SQL/SQLPython", "CMillrace MillraceStreams @sql", .python),
     library("SQL/SQLConnectors", "CMillraceColumns @client MillraceHTTP @schemas MillraceStreams MillraceConnectors MillracePostgres MillraceSQLite MillraceAWS MillraceIceberg @sql SQLPython"),

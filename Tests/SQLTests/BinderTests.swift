@@ -29,7 +29,7 @@ struct BinderTests {
         ("SELECT k FROM t GROUP BY ^2", "no column 2"),
         ("SELECT ^SUM(*) FROM t", "only COUNT"),
         ("SELECT ^GROUPING(id) FROM t GROUP BY k", "must be in GROUP BY"),
-        ("^SELECT 1 FROM t GROUP BY CUBE (k, k, k, k, k, k, k, k, k)", "256 grouping sets"),
+        ("^SELECT 1 FROM t GROUP BY CUBE (k, k, k, k, k, k, k, k, k, k, k)", "1024 grouping sets"),
         ("SELECT ^ROW_NUMBER() FROM t", "requires OVER"),
         ("SELECT SUM(k) OVER ^w FROM t", "unknown window"),
         ("SELECT k FROM t WHERE ^RANK() OVER (ORDER BY k) = 1", "not allowed in WHERE"),

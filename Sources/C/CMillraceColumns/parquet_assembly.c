@@ -84,7 +84,7 @@ INLINE void append_leaf(assembly *self, const node *field, cursor *source) {
         double value = ((const double *)source->values)[index];
         uint64_t bits;
         memcpy(&bits, &value, 8);
-        append_word(self, value != value ? UINT64_C(0x7ff8) << 48 : value == 0 ? 0 : bits, 8);
+        append_word(self, value != value ? UINT64_C(0x7ff8) << 48 : bits, 8);
     } else {
         append_decimal(self, ((const __int128 *)source->values)[index]);
     }

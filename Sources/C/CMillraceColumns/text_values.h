@@ -109,8 +109,6 @@ INLINE void put_integer(codec *c, const field *f, int64_t value, bool encodes) {
 
 INLINE void put_real(codec *c, const field *f, double value, bool encodes) {
     if (!encodes) return set_column(c, f, &value, 8);
-    // The encoding has no negative zero.
-    if (value == 0) value = 0;
     encode_number(c, &value, 8, 8);
 }
 

@@ -9,7 +9,6 @@ extension Vocabulary {
         ("set job.lostRecords = .skip", "SET 'pipeline.lost-records' = 'skip'"),
         ("set job.acceptRepeatedRows = \"", "SET 'pipeline.accept-repeated-rows' = '"),
         ("\"; results since the backup", "'; results since the backup"),
-        ("pass aheadOfRecord: to eventTime", "SET 'pipeline.max-event-time-ahead' = '1 h'"),
         ("read the topic with .json(timestamps: .seconds)", "use TO_TIMESTAMP_LTZ(value, 0)"),
         ("read the topic with .json(timestamps: .microseconds)", "use TO_TIMESTAMP_LTZ(value, 6)"),
         ("read the topic with .json(timestamps: .nanoseconds)", "use TO_TIMESTAMP_LTZ(value, 9)"),

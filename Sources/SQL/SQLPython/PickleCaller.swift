@@ -45,7 +45,7 @@ final class PickleCaller {
         (self.key, self.pool, self.query) = (key, pool, query)
         (self.isCancelled, self.describe) = (isCancelled, describe)
         number = pool.addFunction(key, of: query)
-        cost = CallCost(key.function.pickled?.evaluation == .seriesIterator ? .never : .items)
+        cost = CallCost(key.function.pickled?.staysInProcess == true ? .never : .items)
     }
 
     deinit {

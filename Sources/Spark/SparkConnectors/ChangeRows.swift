@@ -39,7 +39,7 @@ final class ChangeRows: RecordRows {
         func add(_ type: Change, _ object: Bytes?, unchanged: [String] = []) throws {
             try decode(object)
             rows.appendRow { writer in
-                writer.appendExactly(columns, at: 0)
+                writer.append(columns, at: 0)
                 var name = type.rawValue
                 name.withUTF8 { writer.append(bytes: $0) }
                 writer.append(integer: Int64(position))

@@ -98,7 +98,7 @@ extension Analysis {
     }
 
     fileprivate func noteCall(of function: PythonFunction) {
-        readsPartitionIDs = readsPartitionIDs || function.needsPartition
+        readsPartitionIDs = readsPartitionIDs || function.needsPartition || function.seesPartitions
         callsSeries = callsSeries || function.takesSeries
     }
 

@@ -59,26 +59,26 @@ extension ExpressionTranslator {
         }
     }
 
-    /// Warns if the time of a window is an event time that was named before its `withWatermark`.
-    func checkWindowTime(_ message: ProtoMessage<Expression>, as time: ExpressionSyntax) throws {
+    /// The time of a window. In Spark, a column from before `withWatermark` is no event time.
+    func windowTime(_ message: ProtoMessage<Expression>, as time: ExpressionSyntax) throws
+        -> ExpressionSyntax
+    {
         guard inputs.count == 1, inputs[0].relation.isStreaming,
             case .column(let index) = time.kind,
             let body = try message.message(
                 .unresolvedAttribute, as: Expression.UnresolvedAttribute.self)
-        else { return }
+        else { return time }
 
         let marks = TimeMarks()
         let lineage = Frame.Place(frame: inputs[0], column: index).lineage
         guard marks.of(inputs[0].relation)[index].delay != nil,
             let named = lineage.first(where: { $0.frame.planID == body.int(.planID) }),
             marks.of(named.frame.relation)[named.column].delay == nil
-        else { return }
+        else { return time }
 
-        let name = inputs[0].name(index)
-        analysis.warnings.insert(
-            "the window reads the column '\(name)' of a DataFrame from before withWatermark. "
-                + "Millrace applies the watermark and drops late rows, but classic Spark ignores "
-                + "it. Write col(\"\(name)\") to apply it in both.")
+        let type = inputs[0].relation.fields[index].type
+        let value = BoundExpression(.call(.unmarkedTime), [.column(index, type)], type: type)
+        return ExpressionSyntax(.bound(value, name: inputs[0].name(index)))
     }
 
     /// The two sides of `df.a == df.a` in a join of `df` with itself; nil for other operands.

@@ -133,7 +133,7 @@ struct ExpressionTranslator {
         call.isDistinct = isDistinct
         if call.name.text == "grouping_id", call.arguments.isEmpty { call.arguments = groupKeys }
         if name == "window" || name == "session_window", let time = call.arguments.first {
-            try checkWindowTime(arguments[0], as: time)
+            call.arguments[0] = try windowTime(arguments[0], as: time)
         }
         if name == "distributed_sequence_id" { analysis.readsPartitionIDs = true }
         return call.expandedPandasFunction ?? ExpressionSyntax(.call(call))

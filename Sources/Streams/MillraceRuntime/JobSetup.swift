@@ -243,7 +243,7 @@ struct JobSetup {
         let topics = layout.topics
         var policies = [TopicPolicy.state(topics), TopicPolicy.status(topics)]
         if hasShuffle(layout) { policies.append(.shuffle(topics)) }
-        if plan.badRecords == .deadLetter { policies.append(.errors(topics)) }
+        if plan.hasErrorsTopic { policies.append(.errors(topics)) }
         if let topic = plan.dashboardTopic { policies.append(.dashboard(topic)) }
         return policies + connectorPolicies
     }
@@ -257,7 +257,7 @@ struct JobSetup {
                     $0, isCompacted: options.compactedTopics.contains($0),
                     holdsTable: plan.tableOutputs.contains($0))
         }
-        guard plan.badRecords == .deadLetter else { return outputs }
+        guard plan.hasErrorsTopic else { return outputs }
         return [TopicPolicy.errors(JobTopics(plan.job)).newTopic(partitions: 1)] + outputs
     }
 

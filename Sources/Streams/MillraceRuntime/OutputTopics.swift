@@ -69,7 +69,7 @@ package enum OutputTopics {
         of plan: Plan, admin: Admin, known: [String: TopicLimits] = [:]
     ) async -> [String: TopicLimits] {
         var limits = known
-        let errors = plan.badRecords == .deadLetter ? [JobTopics(plan.job).errors] : []
+        let errors = plan.hasErrorsTopic ? [JobTopics(plan.job).errors] : []
         for topic in plan.outputTopics + errors {
             var values: [String: String] = [:]
             // The broker's metadata may not have a topic that was just created.

@@ -13,6 +13,11 @@ final class Rejections {
     private var letters: [BadRecord] = []
     /// The input records that were rejected in this batch. Each gets one dead letter.
     private var rejected: Set<BadRecord.Place> = []
+    /// The letters of this batch's late records. A record that several operators drop has one.
+    private var lateLetters: [BadRecord] = []
+    private var latePlaces: Set<BadRecord.Place> = []
+    /// The indices of the late letters that lack their record, by its offset in `source`.
+    private var uncopied: [Int64: Int] = [:]
     /// The `max.message.bytes` of the errors topic.
     private let letterBytesMax: Int
     /// Why this batch must not be committed.
@@ -54,10 +59,7 @@ final class Rejections {
         var record = BadRecord(place: place, node: scope.plan.nodes[node].kind, cause: "\(error)")
         record.outputTopic = result?.topic
         if let (raw, details, _) = source {
-            record.key = raw.keyBytes.map { Array($0) }
-            record.value = raw.valueBytes.map { Array($0) }
-            record.headers = details.headers
-            if readsJournal { Journal.describe(&record) }
+            copy(raw, details, to: &record)
         } else if let subject {
             (record.key, record.value) = (Array(subject.key), subject.value.map { Array($0) })
             record.showRowAsJSON()
@@ -69,6 +71,46 @@ final class Rejections {
             record.showRowAsJSON()
         }
         if scope.plan.badRecords == .stop { failure = record } else { letters.append(record) }
+    }
+
+    private func copy(_ raw: RawRecord, _ details: RecordDetails, to record: inout BadRecord) {
+        record.key = raw.keyBytes.map { Array($0) }
+        record.value = raw.valueBytes.map { Array($0) }
+        record.headers = details.headers
+        if readsJournal { Journal.describe(&record) }
+    }
+
+    /// Writes a dead letter for the subject of an operator that has dropped it as late.
+    func keepLate(_ node: Int, rows: Int) {
+        guard scope.plan.keepsLateRecords, let subject = wiring.subject.pointee else { return }
+        let place = place(of: subject.origin)
+        if let place, !latePlaces.insert(place).inserted { return }
+        let cause =
+            "\(rows == 1 ? "the row is" : "\(rows) rows are") late, because the partition was "
+            + "idle or `$rowtime` is over 5 seconds out of order; raise "
+            + "'table.exec.source.idle-timeout', or declare a WATERMARK"
+        var record = BadRecord(place: place, node: scope.plan.nodes[node].kind, cause: cause)
+        record.key = subject.key.isEmpty ? nil : Array(subject.key)
+        if let place, place.partition == source?.partition {
+            uncopied[place.offset.rawValue] = lateLetters.count
+        }
+        lateLetters.append(record)
+    }
+
+    /// Adds their records to the late letters of the fetch that was just read. Rows reach the
+    /// operators in batches, so the chunk has moved on when a row turns out to be late.
+    /// - Parameter forEachChunk: reads the fetch again.
+    func copyLateRecords(
+        _ forEachChunk: (() -> Void) throws(ClientError) -> Void
+    ) throws(ClientError) {
+        guard !uncopied.isEmpty else { return }
+        defer { uncopied = [:] }
+        try forEachChunk {
+            chunk.records.forEachWithDetails { raw, details in
+                guard let index = uncopied[details.offset] else { return }
+                copy(raw, details, to: &lateLetters[index])
+            }
+        }
     }
 
     /// Handles the records of a journal chunk that their source connector has marked as bad.
@@ -103,13 +145,15 @@ final class Rejections {
         }
     }
 
-    var hasLetters: Bool { !letters.isEmpty }
+    var hasLetters: Bool { !letters.isEmpty || !lateLetters.isEmpty }
 
     /// Hands out this batch's dead letters, once.
     func takeLetters(_ body: (ProducerRecord) -> Void) {
-        for letter in letters {
+        for letter in letters + lateLetters {
             body(letter.letter(to: scope.topics.errors, bytesMax: letterBytesMax))
         }
         (letters, rejected) = ([], [])
+        lateLetters = []
+        latePlaces = []
     }
 }

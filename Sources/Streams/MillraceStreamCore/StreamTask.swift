@@ -109,6 +109,7 @@ package final class StreamTask {
 
     private func connect() {
         wiring.onReject = { [rejections] in rejections.reject($0, $1) }
+        wiring.onUndeclaredLateness = { [rejections] in rejections.keepLate($0, rows: $1) }
         wiring.onFailure = { [rejections, scope] in rejections.fail(scope.labels[$0], $1) }
         wiring.registry = scope.plan.registry
         wiring.sourceDetails = { [chunk] in chunk.current?.1 ?? .none }
@@ -250,6 +251,9 @@ package final class StreamTask {
             if let last = chunk.all.last { lastTimes[partition] = Timestamp(last.time) }
         }
         for finish in wiring.afterRead { finish() }
+        try rejections.copyLateRecords { body throws(ClientError) in
+            try forEachChunk(of: fetched, body)
+        }
         if held == nil {
             watermarks.clocks.noteUnseen(fetched, index: index, since: seen)
             for needed in wiring.prerequisites { needed.didRead() }

@@ -160,11 +160,13 @@ def check_repairs():
     submit(script)
     script.expect_exact()
     server.execute("UPDATE items SET amount = 'NaN' WHERE id = 7")
+    expect_status("the stop", lambda found: "(in the row with key 7); SET 'pipeline.bad-records'" in (found.get("trouble") or ""))
+    job("upgrade", "copy", script.edited(settings=script.settings + " SET 'pipeline.bad-records' = 'dead-letter';").path)
     found = expect_status("a warning", lambda found: "the row with key 7 of table items" in "".join(found["warnings"]))
     assert found["health"] == "warning", found
     script.expect_exact()
     server.execute("UPDATE items SET amount = 1.444 WHERE id = 7")
-    expect_healthy()
+    expect_status("the correction", lambda found: found["state"] == "running" and "key 7" not in "".join(found["warnings"]))
     finer = script.edited(scale=3, label="UPPER(note)")
     refusal = job("upgrade", "copy", finer.path, error="repeat the upgrade with --resync").stderr
     assert "DECIMAL(12, 1) to DECIMAL(12, 3)" in refusal and "column label of sink 'mirror' changed" in refusal, refusal

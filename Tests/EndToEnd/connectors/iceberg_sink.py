@@ -344,7 +344,7 @@ def table_create_names_each_new_field_and_can_stop_for_it():
     filler = [(None, {"id": 0, "k": {"a": 1}})] * 1001
     millrace("topic create", "rare")
     produce("rare", [*filler, (None, {"id": 1, "x": 1, "y": 1}), (None, {"id": 0, "k": {"b": 1}, "nothing": None}), *filler])
-    millrace("table create", "rare", "--name", "rare", "--warehouse", warehouse, "--interval", "10ms")
+    millrace("table create", "rare", "--name", "rare", "--warehouse", warehouse, "--interval", "10ms", "--new-fields", "warn")
     command = advice("x", "y", "k.b")
     expect(rows, [(1, None, None)])
     millrace(command, "--new-fields", "stop")

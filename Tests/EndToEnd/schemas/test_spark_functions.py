@@ -71,7 +71,7 @@ def test_to_avro_derives_a_schema(spark):
 
 
 def test_avro_mistakes_are_explained(spark):
-    fails(spark, "substring(value, 6)", b"\0\0\0\0\1" + PLAIN, from_avro("value", SCHEMA))
+    fails(spark, "subject=", b"\0\0\0\0\1" + PLAIN, from_avro("value", SCHEMA))
     fails(spark, "MALFORMED_AVRO_MESSAGE", PLAIN[:3], from_avro("value", SCHEMA))
     fails(spark, "not valid JSON", PLAIN, from_avro("value", "{"))
     fails(spark, "field 'b'", PLAIN, to_avro(F.struct(F.lit(1).alias("a")), SCHEMA))

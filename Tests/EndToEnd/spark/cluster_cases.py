@@ -84,7 +84,7 @@ try:
                MILLRACE_BOOTSTRAP_SERVER="localhost:9092")
         shutil.rmtree(options.dir / "millrace/checkpoints")
         submit("resumed", "the checkpoint named stays on the cluster that holds it", "the checkpoint s3a://bucket/named stays")
-        submit("unresolved", "kafka.bootstrap.servers=kafka.invalid:9092 is ignored", "does not resolve")
+        submit("unresolved", "kafka.bootstrap.servers=compose-kafka:9092 is ignored", "does not resolve")
         submit("own", "'kafka.sasl.mechanism' is ignored: it requires another kafka.security.protocol")
     submit("without_default")
 finally:

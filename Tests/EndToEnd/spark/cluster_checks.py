@@ -23,7 +23,7 @@ def login(password):
 
 
 DEFAULT, SECURE = {}, login(PASSWORD_FILE.read_text().strip())
-UNRESOLVED = {**login("horse"), ADDRESS: "kafka.invalid:9092"}
+UNRESOLVED = {**login("horse"), ADDRESS: "compose-kafka:9092"}
 
 
 def refused(action, *words):
@@ -70,6 +70,11 @@ def wait():
 
 def named():
     """These checkpoints have no address, like those of 0.3.0."""
+    write(SECURE, "reached", "a")
+    refused(lambda: read(DEFAULT, "reached"), "does not exist")
+    assert read(SECURE, "reached") == ["a"]
+
+    spark.conf.set("spark.millrace.kafka.replacedServers", "all")
     for topic, location in [("local", "named"), ("remote", "s3a://bucket/named")]:
         write(SECURE, topic, "a")
         copy(SECURE, topic, location)
@@ -86,6 +91,7 @@ def resumed():
 
 
 def unresolved():
+    refused(lambda: write({ADDRESS: "kafka.invalid:9092"}, "fallback", "lost"), f"{ADDRESS}=kafka.invalid:9092 does not resolve")
     write(UNRESOLVED, "fallback", "a")
     copy(UNRESOLVED, "fallback", "fallback")
     assert read(DEFAULT, "copy-fallback") == ["a"]
@@ -130,10 +136,10 @@ def own():
     refused(lambda: copy(SECURE, "own", "mirror", plain), "two Kafka clusters in one query", "foreachBatch", "servers=program")
     refused(lambda: copy(SECURE, "own", "mirror", certificate), "two Kafka logins in one query")
     refused(lambda: copy(plain, "own", "own"), "belongs to cluster", SECURE[ADDRESS])
-    refused(lambda: copy(UNRESOLVED, "own", "own"), "kafka.invalid:9092 is unavailable")
+    refused(lambda: copy(UNRESOLVED, "own", "own"), "compose-kafka:9092 is unavailable")
 
     copy(SECURE, "own", "hdfs:///own")
-    refused(lambda: copy(UNRESOLVED, "own", "hdfs:///own"), "kafka.invalid:9092 is unavailable")
+    refused(lambda: copy(UNRESOLVED, "own", "hdfs:///own"), "compose-kafka:9092 is unavailable")
     refused(lambda: copy(plain, "own", "hdfs:///own"), f"is on the cluster at {SECURE[ADDRESS]}", "to start over, delete")
 
 

@@ -53,7 +53,11 @@ def finish(writer):
 
 def named():
     """The command names the own cluster."""
-    refused(lambda: finish(to_topic(stream(OTHER, "in"), OWN, "refused")), "two Kafka clusters", f"{SETTING}=program")
+    write(values("far"), OTHER, "reached")
+    finish(to_topic(stream(OTHER, "reached"), OWN, "near"))
+    assert read(OWN, "near") == ["far"]
+    refused(lambda: read(OWN, "reached"), "does not exist")
+
     refused(lambda: spark.conf.set(SETTING, "both"), "auto or program")
     spark.conf.set(SETTING, "program")
     for number in 1, 2:

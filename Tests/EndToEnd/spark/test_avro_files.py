@@ -224,10 +224,17 @@ def test_changed_bytes_never_give_other_rows_with_snappy(spark, directory):
     (numbers(1), {"positionalFieldMatching": True}, "positionalFieldMatching"),
     (encoded("int", [1]), {}, "not a record"),
     (encoded(record(n=["null", "r"]), []), {}, "recursiveFieldMaxDepth"),
-    (encoded(record(d=logical("int", "date")), [{"d": -200_000}], metadata={"org.apache.spark.legacyDateTime": ""}), {}, "1582"),
+    (encoded(record(d=logical("int", "date")), [{"d": -200_000}]), {"datetimeRebaseMode": "EXCEPTION"}, "1582"),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_refused_reads_name_their_cause(spark, directory, data, options, cause):
     fails(PySparkException, lambda: load(spark, directory, data, **options).collect(), cause)
+
+
+@pytest.mark.parametrize("metadata", [{"org.apache.spark.version": "2.4.8"},
+                                      {"org.apache.spark.version": "3.5.0", "org.apache.spark.legacyDateTime": ""}])
+def test_julian_dates_of_spark_are_converted(spark, directory, metadata):
+    data = encoded(record(d=logical("int", "date")), [{"d": -719_164}], metadata=metadata)
+    assert load(spark, directory, data).collect() == [(date(1, 1, 1),)]
 
 
 @pytest.mark.parametrize(("column", "options", "cause"), [

@@ -275,12 +275,15 @@ def test_the_file_name_is_refused_after_an_aggregate(names):
     fails("directly after the read", lambda: names.groupBy("n").count().selectExpr("input_file_name()").show())
 
 
-def test_the_legacy_calendar_is_refused(spark):
+def test_the_legacy_calendar_applies_only_to_files_that_declare_it(spark):
     ancient = spark.sql("select array(date'1582-10-04') d")
     ancient.write.parquet("ancient")
-    fails("LEGACY", lambda: spark.read.option("datetimeRebaseMode", "LEGACY").parquet("ancient").show())
-    with settings(spark, {"spark.sql.parquet.datetimeRebaseModeInWrite": "LEGACY"}):
-        fails("LEGACY", lambda: ancient.write.parquet("unused"))
+    assert spark.read.option("datetimeRebaseMode", "LEGACY").parquet("ancient").collect() == ancient.collect()
+
+    for form in ("parquet", "avro"):
+        with settings(spark, {f"spark.sql.{form}.datetimeRebaseModeInWrite": "LEGACY"}):
+            ancient.write.save(f"julian-{form}", form)
+        assert spark.read.load(f"julian-{form}", form).collect() == ancient.collect()
 
 
 def test_unknown_extensions_are_named(spark):

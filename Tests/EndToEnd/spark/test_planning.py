@@ -1,5 +1,7 @@
 """Filters below watermarks, CHAR columns, columns of views, window functions and pyspark.pandas, compared with Spark."""
+import os
 import sys
+import time
 
 import pytest
 from pyspark.errors import PySparkException
@@ -73,11 +75,31 @@ def test_char_in_statements_that_change_rows(spark, partitions):
     assert found == [(1, "e   "), (5, "f   "), (30, "c   "), (40, "d   ")]
 
 
-def test_a_window_on_a_column_from_before_the_watermark_warns(spark, spark_server, tmp_path):
-    events = spark.readStream.schema("t timestamp").json(str(tmp_path))
+def test_a_window_on_a_column_from_before_the_watermark_keeps_late_rows(spark, tmp_path):
+    for number, hour in enumerate([10, 11, 12, 1]):
+        (tmp_path / f"{number}.json").write_text(f'{{"t": "2026-01-01 {hour:02}:00:00"}}')
+        os.utime(tmp_path / f"{number}.json", (number + 1e9,) * 2)
+    events = spark.readStream.schema("t timestamp").option("maxFilesPerTrigger", 1).json(str(tmp_path))
     marked = events.withWatermark("t", "1 second")
 
-    for time, warnings in [("t", 0), (marked.t, 0), (events.t, 1)]:
-        counts = marked.groupBy(F.window(time, "1 minute")).count().select("count")
-        counts.writeStream.outputMode("update").format("noop").start().stop()
-        assert spark_server.output().count("from before withWatermark") == warnings
+    for column, mode, windows in [("t", "update", 3), (marked.t, "update", 3), (events.t, "update", 4), (events.t, "append", 2)]:
+        counts = marked.groupBy(F.window(column, "1 minute")).count().select("count")
+        writer = counts.writeStream.outputMode(mode).format("memory").queryName("windows")
+        writer.trigger(availableNow=True).start().awaitTermination()
+        assert spark.table("windows").count() == windows
+
+
+@pytest.mark.parametrize("days, expected", [([0, 365, 0, 0], [1, 1, 2, 3]), ([365, 366, 367, 365], [1, 1, 1]),
+                                            ([0, 1, 2, 3, 4, 5, 0], [1] * 6)])
+def test_only_a_stream_of_future_times_moves_the_watermark(spark, tmp_path, days, expected):
+    now = int(time.time())
+    for number, ahead in enumerate(days):
+        (tmp_path / f"{number}.csv").write_text(str(now + ahead * 86_400))
+        os.utime(tmp_path / f"{number}.csv", (number + 1e9,) * 2)
+
+    seconds = spark.readStream.schema("s long").option("maxFilesPerTrigger", 1).csv(str(tmp_path))
+    events = seconds.selectExpr("timestamp_seconds(s) t").withWatermark("t", "1 minute")
+    writer = events.groupBy(F.window("t", "1 second")).count().writeStream.outputMode("update").format("memory")
+    writer.queryName("future").trigger(availableNow=True).start().awaitTermination()
+
+    assert sorted(row["count"] for row in spark.table("future").collect()) == expected

@@ -152,8 +152,8 @@ def test_offsets_of_another_topic_or_cluster_are_refused(spark, tmp_path):
     write_kafka_checkpoint(tmp_path, "orders", [3], 1)
     with pytest.raises(PySparkException, match="an offset for orders-0"):
         batches(numbers_in(spark, "other"), tmp_path)
-    with pytest.raises(PySparkException, match="has offsets of kafka.invalid:9092"):
-        batches(numbers_in(spark, "orders", **{"kafka.bootstrap.servers": "kafka.invalid:9092"}), tmp_path)
+    with pytest.raises(PySparkException, match="has offsets of compose-kafka:9092"):
+        batches(numbers_in(spark, "orders", **{"kafka.bootstrap.servers": "compose-kafka:9092"}), tmp_path)
 
 
 def test_state_starts_empty_only_before_the_first_commit(spark, tmp_path):

@@ -109,6 +109,7 @@ def test_future_watermark_is_named_reset_and_then_guarded(pool):
     now = int(time.time())
     future = now + 365 * 86_400
 
+    # A stream that starts in the future follows its times.
     pool.admin("produce", "in", text=f"{future}\n")
     pool.wait_for_job("app", "the warning", lambda job: "in the future" in str(job["warnings"]))
     pool.admin("produce", "in", text=f"{now}\n")

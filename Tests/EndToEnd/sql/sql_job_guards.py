@@ -86,10 +86,10 @@ def check_event_times(sql):
     sql.topic("future", [(None, {"ts": (now + offset) * 1000}) for offset in (-60, 31_536_000, -40, -20)])
     sql.topic("seconds", [(None, {"ts": now})])
     sql.topic("micros", [(None, {"ts": now * 1_000_000})])
-    for topic, advice in [("future", "'pipeline.max-event-time-ahead'"), ("seconds", "TO_TIMESTAMP_LTZ(value, 0)"),
-                          ("micros", "6 for microseconds")]:
+    for topic, advice in [("seconds", "TO_TIMESTAMP_LTZ(value, 0)"), ("micros", "6 for microseconds")]:
         messages = sql.messages(WINDOWS.format(topic, ""))
         assert advice in messages and ".json(" not in messages, messages
+    assert sum(row["n"] for row in sql.rows(WINDOWS.format("future", ""))) == 4
     limited = "SET 'pipeline.max-event-time-ahead' = '1 h'; SET 'pipeline.bad-records' = 'dead-letter';"
     assert sum(row["n"] for row in sql.rows(limited + WINDOWS.format("future", ""))) == 3
 
@@ -105,7 +105,7 @@ def check_warnings_of_a_job(sql):
     assert "'forgotten'" in sql.messages("SELECT * FROM future")
     script = WINDOWS.format("future", "INSERT INTO counts").replace("ts BIGINT", "ts BIGINT, amont INT")
     sql.job("submit", sql.write("windows", script.replace("COUNT(*)", "COUNT(amont)")))
-    sql.wait_for_description("windows", "pipeline.max-event-time-ahead", "amont", "'forgotten'")
+    sql.wait_for_description("windows", "do not move the watermark", "amont", "'forgotten'")
     producer.abort_transaction(60)
     sql.job("cancel", "windows")
 

@@ -148,8 +148,8 @@ def empty_directories_nanoseconds_and_repeated_keys():
     for name in "ab":
         write(f"nanos/{name}.parquet",
               {"whole": pa.array([1000], pa.timestamp("ns")), "fine": pa.array([1001], pa.timestamp("ns"))})
-    warnings = read("whole TIMESTAMP(9), fine TIMESTAMP(9)", "nanos")[1]
-    assert warnings.count("has nanoseconds") == 1 and "'fine'" in warnings, warnings
+    fails(declare("t", "whole TIMESTAMP(9), fine TIMESTAMP(9)", "nanos") + "SELECT * FROM t", "has nanoseconds", "fine", "BIGINT")
+    assert len(read("whole TIMESTAMP(9)", "nanos")[0]) == 2 and read("fine BIGINT", "nanos")[0] == [(1001,)] * 2
     assert "nanoseconds" not in read("fine TIMESTAMP(3)", "nanos")[1]
 
     maps = [[("a", 1), ("b", 2), ("a", 3)], [(str(number % 20), number) for number in range(40)]]

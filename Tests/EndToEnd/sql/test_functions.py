@@ -204,7 +204,7 @@ ERRORS = {
     "ARRAY[1][0]": "indices start at 1", "2147483647 + 1": "overflow", "-9223372036854775808 / -1": "overflow",
     "1 / 0": "division by zero", "1.0 % 0": "division by zero", "CAST(99.95 AS DECIMAL(3, 1))": "overflow",
     "CAST('x' AS INT)": "cannot convert 'x' to INT", "DATE '9999-12-31' + INTERVAL '1' DAY": "overflow",
-    "LPAD('', 9223372036854775807, 'x')": "16 MiB",
+    "LPAD('', 9223372036854775807, 'x')": "256 MiB",
 }
 
 

@@ -170,16 +170,19 @@ def test_renamed_files_are_read_once(sql):
         expect([(1,), (2,), (3,)])
 
 
-def test_inferred_columns_report_what_they_lose(sql):
+def test_inferred_columns_stop_at_what_they_would_lose(sql):
     # The sample is the first and last 1,000 records.
-    usual = [(None, {"id": 1, "ts": "2026-03-01T00:00:00.100Z", "tags": {"a": "1"}})] * 1000
-    unusual = {"id": 2, "ts": "2026-03-01T00:00:00.100456Z", "tags": {"b": "2"}, "coupon": "x"}
-    sql.topic("drift", [*usual, (None, unusual), *usual])
-    result = sql.run("SELECT * FROM drift", "--bounded", "-o", "json")
-    texts = ["'coupon' is left out", "'tags.b' is left out", "cuts off microseconds"]
-    assert result.returncode == 0 and all(result.stderr.count(text) == 1 for text in texts), result.stderr
+    usual = {"id": 1, "ts": "2026-03-01T00:00:00.100Z", "tags": {"a": "1"}}
+    for topic, unusual, cause in [("coupons", {"coupon": "x"}, "'coupon' has no column"),
+                                  ("tags", {"tags": {"b": "2"}}, "'tags.b' has no column"),
+                                  ("times", {"ts": "2026-03-01T00:00:00.100456Z"}, "cuts off microseconds")]:
+        records = [*[usual] * 1000, {**usual, "none": None}, usual | unusual, *[usual] * 1000]
+        sql.topic(topic, [(None, record) for record in records])
+        fails(sql, f"SELECT * FROM {topic}", cause, "declare the table")
+
+    assert len(sql.rows("SELECT id, ts, tags FROM coupons")) == 2002
     sql.topic("wide", [(None, {"n": 9007199254740993}), (None, {"n": 1.0})])
-    check(sql, "SELECT COUNT(n) FROM wide", [(2,)], "rounds 9007199254740993")
+    fails(sql, "SELECT SUM(n) FROM wide", "rounds 9007199254740993")
 
 
 def test_csv_output_reads_back(sql):

@@ -101,6 +101,25 @@ def test_a_function_stops_until_its_delta_versions_are_accepted(spark, directory
     check_rollbacks(stream, lake.ids, stream.rows.distinct().writeStream.foreachBatch(append(lake)))
 
 
+def test_a_function_stops_if_its_delta_table_has_lost_a_version(spark, directory):
+    stream = NumberStream(spark)
+    lake = Lake("delta", directory)
+    writer = stream.rows.writeStream.foreachBatch(lambda rows, number: None if rows.isEmpty() else append(lake)(rows, number))
+    # The empty batch leaves a gap, which is no loss.
+    stream.run(0, -1, 2, writer=writer)
+    lake.back_up()
+    stream.run(3, 4, writer=writer)
+
+    lake.restore()
+    with pytest.raises(PySparkException, match='lacks the versions 3-4.*"acceptLostBatches", "3-4"'):
+        stream.run(5, writer=writer)
+    assert lake.ids() == [0, 2]
+
+    lake.options["acceptLostBatches"] = "3-4"
+    stream.run(writer=writer)
+    assert lake.ids() == [0, 2, 5]
+
+
 def test_a_merge_in_a_function_is_not_skipped(spark, directory):
     stream = NumberStream(spark)
     lake = Lake("delta", directory)

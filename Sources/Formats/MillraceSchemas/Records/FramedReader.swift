@@ -43,6 +43,7 @@ package final class FramedReader {
     package var schemas: [SchemaKey: RecordSchema] = [:]
     /// The versions that supply missing and renamed fields, newest first.
     package var versions: [RecordSchema] = []
+    package var style = ProtoStyle()
     package var printer = DatumPrinter()
     private var decoders: [Choice: WireDecoder] = [:]
     private var knownDefaults: [SchemaKey: JSONDefaults?] = [:]
@@ -127,9 +128,10 @@ package final class FramedReader {
     private func decoder(_ schema: RecordSchema, path: [Int]) throws(SchemaError) -> WireDecoder? {
         let message = schema.messages.first { $0.path == path }?.name
         guard message != nil || path.isEmpty else { throw Self.invalidPath }
-        return try schema.wireSchema(message: message).map { own in
+        return try schema.wireSchema(message: message, style: style).map { own in
             WireDecoder(
-                own.extended(by: versions.compactMap { try? $0.wireSchema(message: message) }))
+                own.extended(
+                    by: versions.compactMap { try? $0.wireSchema(message: message, style: style) }))
         }
     }
 

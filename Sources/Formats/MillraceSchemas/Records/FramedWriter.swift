@@ -22,17 +22,7 @@ package final class FramedWriter {
         let wire = try schema.wireSchema(message: message)
         (encoder, validator) = (wire.map(WireEncoder.init), schema.json.map(JSONValidator.init))
         encoder?.keepsDigits = keepsDigits
-        bytes = [0]
-        bytes.append(littleEndian: schema.id.byteSwapped)
-        if let wire, wire.isProtobuf {
-            let name = wire.nodes[wire.root].name
-            guard let path = schema.messages.first(where: { $0.name == name })?.path else {
-                throw SchemaError("the message \(name) is in a referenced schema; use that subject")
-            }
-            for number in path == [0] ? [0] : [path.count] + path {
-                bytes.append(zigzag: Int64(number))
-            }
-        }
+        bytes = try schema.prefix(for: wire)
         (prefixLength, self.isSQL) = (bytes.count, isSQL)
         if isSQL, let column = try? schema.column(message: message), column.hasFreeJSON {
             textual = column

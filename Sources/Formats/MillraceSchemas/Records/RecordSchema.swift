@@ -63,13 +63,32 @@ package struct RecordSchema: Sendable {
 
     /// - Parameter message: the name of a Protobuf message; nil is the first.
     /// - Returns: nil for a JSON Schema.
-    func wireSchema(message: String? = nil) throws(SchemaError) -> WireSchema? {
+    package func wireSchema(message: String? = nil, style: ProtoStyle = ProtoStyle())
+        throws(SchemaError) -> WireSchema?
+    {
         switch body {
         case .avro(let schema): schema
         case .protobuf(let files):
-            try WireSchema(message: message ?? messages.first?.name ?? "", in: files)
+            try WireSchema(message: message ?? messages.first?.name ?? "", in: files, style: style)
         case .json: nil
         }
+    }
+
+    /// What precedes each record.
+    /// - Parameter wire: The result of `wireSchema`.
+    package func prefix(for wire: WireSchema?) throws(SchemaError) -> [UInt8] {
+        var bytes: [UInt8] = [0]
+        bytes.append(littleEndian: id.byteSwapped)
+        guard let wire, wire.isProtobuf else { return bytes }
+
+        let name = wire.nodes[wire.root].name
+        guard let path = messages.first(where: { $0.name == name })?.path else {
+            throw SchemaError("the message \(name) is in a referenced schema; use that subject")
+        }
+        for number in path == [0] ? [0] : [path.count] + path {
+            bytes.append(zigzag: Int64(number))
+        }
+        return bytes
     }
 
     /// The whole value as a column.

@@ -148,8 +148,8 @@ class Type:
             size = len(stored)
             return (bytes([128 + size]) if size < 127 else struct.pack("<BI", 255, size)) + bytes(stored)
         if self.code == "d":
-            # Equal values must have equal bytes: there is one NaN and no negative zero.
-            return struct.pack("<Bd", 9, stored + 0.0 if stored == stored else float("nan"))
+            # The encoding has one NaN.
+            return struct.pack("<Bd", 9, stored if stored == stored else float("nan"))
         zigzag: int = (stored << 1) ^ (stored >> 63)
         size = (zigzag.bit_length() + 7) // 8
         return bytes([size + 1]) + zigzag.to_bytes(size, "little")

@@ -131,8 +131,10 @@ package enum FileOptionTable {
         spark("mergeSchema", .flag, "Infers the schema from all Parquet files."),
         spark("inferTimestampNTZ", .flag, "With `false`, Parquet's local times are `timestamp`."),
         spark("binaryAsString", .choice(["false"]), "Parquet's binary columns stay binary."),
-        spark("datetimeRebaseMode", rebaseModes, "With `legacy`, reading ancient dates fails."),
-        spark("int96RebaseMode", rebaseModes, "With `legacy`, reading ancient timestamps fails."),
+        spark(
+            "datetimeRebaseMode", rebaseModes,
+            "The calendar of ancient values in files not from Spark."),
+        spark("int96RebaseMode", rebaseModes, "The same for INT96 timestamps."),
     ]
 
     private static let sparkAvro: [ConnectorOption] = [
@@ -158,10 +160,10 @@ package enum FileOptionTable {
             "With `dynamic`, an overwrite replaces only the directories that get rows."),
         spark(
             "datetimeRebaseModeInWrite", rebaseModes,
-            "With `legacy`, writing ancient dates fails."),
+            "`legacy` writes ancient values as Spark 2 does."),
         spark(
             "int96RebaseModeInWrite", rebaseModes,
-            "With `legacy`, writing ancient timestamps fails."),
+            "The same as `datetimeRebaseModeInWrite`."),
     ]
 
     private static func spark(

@@ -111,7 +111,7 @@ final class ParquetAssembler {
         assembly.nodes.initialize(from: columns.nodes, count: columns.nodes.count)
         assembly.node_count = columns.nodes.count
         assembly.cursors = cursors
-        assembly.value_bytes_max = SourceBatch.recordBytesMax
+        assembly.value_bytes_max = SQLLimits.valueBytes
         assembly.batch_bytes_max = Self.batchBytesMax
         assembly.context = Unmanaged.passUnretained(self).toOpaque()
         assembly.notify = { context, event, subject in
@@ -165,8 +165,8 @@ final class ParquetAssembler {
             failures[row] = failures[row] ?? "column '\(paths[subject])': a key of the map is NULL"
         case MILLRACE_ASSEMBLY_TOO_LARGE:
             throw BadFile(
-                "a value of the column '\(paths[subject])' exceeds the limit of 32 MiB; leave the "
-                    + "column out of the table")
+                "a value of the column '\(paths[subject])' exceeds the limit of "
+                    + "\(SQLLimits.valueBytes >> 20) MiB; leave the column out of the table")
         default: throw leaves[subject].reader.inconsistency()
         }
     }

@@ -31,7 +31,12 @@ enum ParquetConversion {
             self = .time(unit, 0...Civil.microsPerDay - 1, changesZone: false)
         case (.timestamp(let unit, let isUTC), _) where type.isTimestamp:
             self = .time(unit, dialect.microsRange, changesZone: isUTC != type.isInstant)
-        case (.decimal(_, let scale), _) where type.isNumeric: self = .exact(scale: scale)
+        case (.decimal(_, let scale), _) where type.isNumeric:
+            guard scale <= 38 else { return nil }
+            self = .exact(scale: scale)
+        case (.timestamp(.nanoseconds, _), _) where type == .bigint,
+            (.time(.nanoseconds), _) where type == .bigint:
+            self = .integer(.min ... .max)
         case (.uuid, _) where type == .string: self = .uuid
         case (nil, .bool) where type == .boolean: self = .integer(0...1)
         case (nil, .int32) where type.isNumeric, (nil, .int64) where type.isNumeric:
@@ -62,8 +67,13 @@ extension BadFile {
                 "; if the files differ, declare it as STRING, which also reads numbers, Booleans, "
                 + "dates and times as their text"
         }
+        var shown = "\(stored)"
+        if case .decimal(let precision, let scale) = field.column.logicalType {
+            shown = "DECIMAL(\(precision), \(scale))"
+            if scale > 38 { fix = "a scale above 38 is not supported, so leave the column out" }
+        }
         self.init(
-            "the column '\(field.path)' is \(stored) in the file, and cannot be read as \(type); "
+            "the column '\(field.path)' is \(shown) in the file, and cannot be read as \(type); "
                 + fix)
     }
 }

@@ -1,8 +1,21 @@
 package import MillraceConnectors
-internal import MillraceStreams
+package import MillraceStreams
 package import SQLEngine
 internal import SQLLanguage
 package import SQLValues
+
+/// How ancient dates and timestamps are read if their file does not say it.
+package struct ParquetRebaseOptions {
+    let mode: String?
+    let int96Mode: String?
+    let zone: ZoneRules
+
+    package init(mode: String?, int96Mode: String?, zone: ZoneRules) {
+        self.mode = mode
+        self.int96Mode = int96Mode
+        self.zone = zone
+    }
+}
 
 /// Reads columns of a range of rows of a Parquet file. Names match in any letter case, and
 /// a column that the file lacks is NULL.
@@ -14,10 +27,25 @@ package final class ParquetFileReader {
     package private(set) var nextRow: Int
 
     /// The columns of a file, with the types that Spark gives them.
-    package static func fields(of file: ParquetFile) -> [SQLField] { file.fields.map(field) }
+    package static func fields(of file: ParquetFile) throws -> [SQLField] {
+        try file.fields.map { try field($0, depth: 1) }
+    }
 
-    private static func field(_ stored: ParquetField) -> SQLField {
-        let parts = stored.children.map(field)
+    private static func field(_ stored: ParquetField, depth: Int) throws -> SQLField {
+        guard depth <= SQLLimits.nesting else {
+            throw BadFile(
+                "the column '\(stored.path)' nests more than the limit of \(SQLLimits.nesting) "
+                    + "levels; give a schema without it")
+        }
+        if case .decimal(let precision, let scale) = stored.column.logicalType,
+            precision > 38 || scale > precision
+        {
+            throw DataError(
+                "[DECIMAL_PRECISION_EXCEEDS_MAX_PRECISION] the column '\(stored.path)' has the "
+                    + "precision \(precision) and the scale \(scale), but a decimal has at most 38 "
+                    + "digits; give a schema with a smaller decimal or a double")
+        }
+        let parts = try stored.children.map { try field($0, depth: depth + 1) }
         let type: SQLType =
             switch SQLType(stored.column) {
             case .timestamp: .timestamp(precision: 6)
@@ -38,12 +66,14 @@ package final class ParquetFileReader {
     ///   - paths: Into `fields`, as in `ScanColumn.path`.
     package init(
         _ file: ParquetFile, groups: ArraySlice<Int>, firstRow: Int, fields: [SQLField],
-        paths: [[Int]], isCaseSensitive: Bool, warn: @escaping (String) -> Void
+        paths: [[Int]], isCaseSensitive: Bool, rebase: ParquetRebaseOptions? = nil,
+        warn: @escaping (String) -> Void
     ) throws {
         self.groups = groups
         nextRow = firstRow
         let table = TableDefinition(name: Identifier("file"), columns: fields)
-        let binder = try Self.binder(file, table, isCaseSensitive: isCaseSensitive, warn: warn)
+        var binder = try Self.binder(file, table, isCaseSensitive: isCaseSensitive, warn: warn)
+        binder.rebaseOptions = rebase
         rows = try ParquetRows(binder, paths: paths)
     }
 

@@ -6,6 +6,9 @@ internal import SQLLanguage
 /// Reads vectors of one Parquet leaf column into a column of the engine.
 final class ParquetLeaf {
     private static let parsedBytesMax = 1 << 30
+    private static let nanosecondsCause =
+        "the value has nanoseconds, but times have at most 6 fractional digits; declare the "
+        + "column as BIGINT to read the nanoseconds"
 
     let reader: ParquetColumnReader
     /// Has one row for each entry of the last vector. Its strings may point into the page.
@@ -17,8 +20,8 @@ final class ParquetLeaf {
     private var parse: ((Bytes, _ row: Int) throws(DataError) -> Void)?
     /// Reads the values whose text the column gets.
     private var printed: (leaf: ParquetLeaf, format: FieldText, text: ValueWriter)?
-    /// Nil if the declaration does not ask for nanoseconds, and after the warning.
-    private var warnOfNanoseconds: (() -> Void)?
+    /// Set if the file's dates or timestamps are in another calendar.
+    private var rebase: CalendarRebase?
     private let numbers = UnsafeMutablePointer<Int128>.allocate(capacity: Batch.capacity)
 
     private init(
@@ -49,11 +52,9 @@ final class ParquetLeaf {
             try fitting != nil || field.isAlwaysNull(in: binder.file)
         else { throw BadFile(field, doesNotFit: type) }
         self.init(reader, fitting ?? .ignored, into: column, zone: binder.zone)
-        let warn = { [warn = binder.warn, file = binder.file.entry.path] in
-            warn(
-                "the column '\(field.path)' of \(file) has nanoseconds, which are cut off because "
-                    + "times have at most 6 fractional digits; to keep them, write the column as "
-                    + "integers", "\(field.path), nanoseconds")
+        switch field.column.logicalType {
+        case .date, .timestamp(_, isUTC: true): rebase = binder.rebase(of: field)
+        default: break
         }
         switch conversion {
         case .parsed:
@@ -65,9 +66,8 @@ final class ParquetLeaf {
                 throw BadFile(field, doesNotFit: type)
             }
             let leaf = ParquetLeaf(reader, first, into: Column(stored), zone: zone)
-            leaf.warnOfNanoseconds = warn
+            leaf.rebase = rebase
             printed = (leaf, FieldText(stored), ValueWriter())
-        case .time where type.timePrecision >= 6: warnOfNanoseconds = warn
         default: break
         }
     }
@@ -167,6 +167,7 @@ final class ParquetLeaf {
         switch conversion {
         case .integer(let range):
             column.integers.update(from: integers, count: count)
+            if let rebase, column.type == .date { rebaseDates(count, rebase) }
             guard !Self.contains(range, all: integers, count: count) else { return }
             for index in 0..<count where !range.contains(integers[index]) {
                 overflow(index, "\(integers[index])")
@@ -207,6 +208,15 @@ final class ParquetLeaf {
                 throw BadFile(
                     "\(count) values of the column '\(reader.field.path)' exceed 1 GiB; declare "
                         + "it as STRING")
+            }
+        }
+    }
+
+    private func rebaseDates(_ count: Int, _ rebase: CalendarRebase) {
+        let days = column.integers
+        for index in 0..<count where days[index] < CalendarRebase.firstDay {
+            do { days[index] = try rebase.read(days: days[index]) } catch {
+                fail(index, "\(error)")
             }
         }
     }
@@ -258,25 +268,26 @@ final class ParquetLeaf {
         let precision = column.type.timePrecision
         let truncates = precision < (unit == .milliseconds ? 3 : 6)
         let shifts = changesZone && zone.name != "UTC"
+        let unchanged = rebase == nil ? range : CalendarRebase.firstInstant...range.upperBound
         if unit == .microseconds, !truncates, !shifts,
-            Self.contains(range, all: source, count: count)
+            Self.contains(unchanged, all: source, count: count)
         {
             return target.update(from: source, count: count)
         }
 
-        if unit == .nanoseconds, let warn = warnOfNanoseconds,
-            (0..<count).contains(where: { source[$0] % 1000 != 0 })
-        {
-            warn()
-            warnOfNanoseconds = nil
-        }
         for index in 0..<count {
             var micros = source[index]
             if unit == .milliseconds {
                 if micros.magnitude > Int64.max.magnitude / 1000 { overflow(index, "\(micros)") }
                 micros &*= 1000
             }
-            if unit == .nanoseconds { micros = micros / 1000 - (micros % 1000 < 0 ? 1 : 0) }
+            if unit == .nanoseconds {
+                if micros % 1000 != 0, precision >= 6 { fail(index, Self.nanosecondsCause) }
+                micros = micros / 1000 - (micros % 1000 < 0 ? 1 : 0)
+            }
+            if micros < CalendarRebase.firstInstant, let rebase {
+                do { micros = try rebase.read(micros: micros) } catch { fail(index, "\(error)") }
+            }
             if shifts, range.contains(micros) {
                 micros =
                     isInstant

@@ -15,6 +15,15 @@ struct ParquetBinder {
     var isCaseSensitive = false
     /// Decides the range of dates and timestamps.
     var dialect = SQLDialect.flink
+    var rebaseOptions: ParquetRebaseOptions?
+
+    /// Nil if the dates or timestamps of a field need no conversion.
+    func rebase(of field: ParquetField) -> CalendarRebase? {
+        let mode = field.isINT96 ? rebaseOptions?.int96Mode : rebaseOptions?.mode
+        return .reading(
+            file.sparkMetadata, isINT96: field.isINT96, mode: file.isFromMillrace ? nil : mode,
+            zone: rebaseOptions?.zone ?? zone)
+    }
 
     private var directories: FilePath { FilePath(file.entry.path, of: table) }
 

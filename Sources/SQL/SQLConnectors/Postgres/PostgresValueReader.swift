@@ -151,7 +151,7 @@ private final class CapturedValues: CapturedValueParser {
     }
 
     private func encoded() -> Bytes {
-        out.reset().appendExactly(reader.column, at: 0)
+        out.reset().append(reader.column, at: 0)
         return out.bytes
     }
 }

@@ -74,12 +74,8 @@ final class ChangeScan {
         if old.bytes.elementsEqual(new.bytes) { for _ in 0..<2 { output.removeLastRow() } }
     }
 
-    /// A job that stopped here would never read the row's correction, so it only warns.
     private func report(_ error: DataError) {
         let wiring = context.wiring
-        guard context.query.settings.keepsBadRecords || !wiring.captureRun.isMonitored else {
-            return
-        }
         let key = wiring.subject.pointee.map { String(decoding: $0.key.prefix(200), as: UTF8.self) }
         let row = keyLabels.isEmpty ? "" : " (in the row with key \(key ?? ""))"
         wiring.reject(context.node, DataError("\(error)\(row)"))

@@ -16,7 +16,7 @@ final class JournalRowEncoder {
     /// The result is valid until the next call.
     func record(_ columns: [Column], at row: Int) -> Bytes {
         out.reset(to: headerBytes)
-        for column in columns { out.appendExactly(column, at: row) }
+        for column in columns { out.append(column, at: row) }
         return out.bytes
     }
 }
@@ -108,15 +108,5 @@ extension TypedField {
         case .array: self.init(name, .list, parts: parts())
         case .map: self.init(name, .map, parts: parts())
         }
-    }
-}
-
-extension ValueWriter {
-    /// Appends a `TypedValue`. Unlike `append(_:at:)`, it keeps the sign of a zero.
-    @inline(__always)
-    func appendExactly(_ column: Column, at row: Int) {
-        guard column.storage == .real, !column.nulls[row] else { return append(column, at: row) }
-        append(byte: 9)
-        append(fixed: column.reals[row].bitPattern.littleEndian)
     }
 }

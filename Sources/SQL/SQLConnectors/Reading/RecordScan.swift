@@ -53,6 +53,7 @@ final class RecordScan: WarningScan {
             part.decoder(
                 into: targets, of: table, context.wiring, topic: topic,
                 otherTopic: layout.otherTopics, isKey: isKey,
+                needsAllFields: context.query.settings.starredTables.contains(table.name.text),
                 newFields: isKey ? nil : newFields)
         }
         key = keys.isEmpty ? nil : layout.key.map { decoder($0, keys, isKey: true) }
@@ -373,8 +374,10 @@ final class RecordScan: WarningScan {
 extension RecordLayout.Part {
     fileprivate func decoder(
         into targets: [FieldTarget], of table: TableDefinition, _ wiring: Wiring, topic: String,
-        otherTopic: String?, isKey: Bool, newFields: NewFields?
+        otherTopic: String?, isKey: Bool, needsAllFields: Bool, newFields: NewFields?
     ) -> any RowDecoder {
+        var format = format
+        format.needsAllFields = needsAllFields
         let plain = format.decoder(
             fields, into: targets, spelling: LocalSpelling(format),
             isInferred: table.isInferred && registry == nil, newFields: newFields)

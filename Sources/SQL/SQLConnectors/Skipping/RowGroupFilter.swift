@@ -1,5 +1,6 @@
 package import MillraceConnectors
 internal import MillraceStreams
+internal import SQLEngine
 package import SQLLanguage
 
 /// Selects the row groups of a Parquet file by their statistics.
@@ -10,10 +11,6 @@ struct RowGroupFilter {
         let type: SQLType
         let conversion: ParquetConversion
     }
-
-    /// Writers disagree on the calendar before 1582-10-15, and on time zones before 1900.
-    private static let firstDay: Int64 = -141_427
-    private static let firstTime: Int64 = -2_208_988_800_000_000
 
     private let file: ParquetFile
     private let filter: StoreFilter
@@ -81,7 +78,8 @@ struct RowGroupFilter {
         return summary
     }
 
-    /// Converts a bound as `ParquetLeaf` converts values; nil if it does not fit the type.
+    /// Converts a bound as `ParquetLeaf` converts values; nil if it does not fit the type, or
+    /// is so ancient that its meaning depends on the rebase mode.
     private static func value(_ bound: ParquetStatistics.Bound?, _ source: Source) -> SQLValue? {
         let type = source.type
         switch (bound, source.conversion) {
@@ -92,11 +90,12 @@ struct RowGroupFilter {
             return number.magnitude < limit.magnitude ? .decimal(number) : nil
         case (.exact(let wide), .integer(let range)):
             guard let number = Int64(exactly: wide), range.contains(number) else { return nil }
-            return type != .date || number >= firstDay ? .integer(number) : nil
+            return type != .date || number >= CalendarRebase.firstDay ? .integer(number) : nil
         case (.exact(var wide), .time(let unit, let range, _)):
             if unit == .milliseconds { wide *= 1000 }
             if unit == .nanoseconds { wide = wide / 1000 - (wide % 1000 < 0 ? 1 : 0) }
-            guard let micros = Int64(exactly: wide), range.contains(micros), micros >= firstTime
+            guard let micros = Int64(exactly: wide), range.contains(micros),
+                micros >= CalendarRebase.firstInstant
             else { return nil }
             return .integer(Civil.truncate(micros, precision: min(type.timePrecision, 6)))
         default: return nil

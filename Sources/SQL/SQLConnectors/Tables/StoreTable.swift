@@ -80,6 +80,7 @@ struct StoreTable {
         var call = call
         call["SETTING spark.sql.session.timeZone"] = settings.timeZone
         call["MODE"] = "append"
+        call["SETTING millrace.distinctIDs"] = "\(settings.applies(.distinctDocumentIDs))"
         if call.store == .delta {
             call.add("PARTITION", table.partitionColumns.map { table.columns[$0].name })
         }

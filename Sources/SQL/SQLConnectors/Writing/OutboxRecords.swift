@@ -81,7 +81,7 @@ final class OutboxRecords: RecordEncoder {
         let column = columns[index]
         guard !column.nulls[row] else { return out.appendNull() }
         switch forms[index] {
-        case .column: out.appendExactly(column, at: row)
+        case .column: out.append(column, at: row)
         case .digits:
             withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 24) { buffer in
                 guard let end = buffer.baseAddress.map({ $0 + 24 }) else { return }

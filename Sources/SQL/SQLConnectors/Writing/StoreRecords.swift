@@ -25,13 +25,13 @@ final class StoreRecords: RecordEncoder {
 
     func record(at row: Int, isDeletion: Bool) -> EncodedRecord {
         _ = keyBytes.reset()
-        for index in key { keyBytes.append(columns[index], at: row) }
+        for index in key { keyBytes.append(key: columns[index], at: row) }
         value.reset(to: header.count)
         for index in labels.indices {
             if isDeletion, !key.contains(index) {
                 value.appendNull()
             } else {
-                value.appendExactly(columns[index], at: row)
+                value.append(columns[index], at: row)
             }
         }
         value.append(integer: isDeletion ? 1 : 0)

@@ -55,7 +55,7 @@ final class Upserts {
     func receive(_ batch: Batch, key: [Int]) {
         let keyColumns = key.map { batch.columns[$0] }
         for row in batch.rows {
-            keyBuffer.reset().append(keyColumns, at: row)
+            keyBuffer.reset().append(keys: keyColumns, at: row)
             rowBuffer.reset().append(batch.columns, at: row)
             let details = batch.details[row]
             add(rowBuffer.bytes, key: keyBuffer.bytes, weight: details.weight, details.origin)

@@ -11,6 +11,8 @@ final class ArgumentPacker {
     private let keys: [SortKey]
     private let arguments: [Int]
     private let isRow: Bool
+    /// Whether equal values must have equal bytes.
+    var storesKeys = false
     private let packed = Column(.bytes)
     private let (writer, fields) = (ValueWriter(), ValueWriter())
 
@@ -26,6 +28,7 @@ final class ArgumentPacker {
     func pack(_ columns: [Column], rows: Selection) -> Column {
         packed.arena.reset()
         let values = arguments.map { columns[$0] }
+        let hasReals = values.contains(where: \.hasReals)
         for row in rows {
             writer.reset()
             for key in keys { writer.appendSortable(columns[key.column], at: row, by: key) }
@@ -37,6 +40,7 @@ final class ArgumentPacker {
             } else {
                 writer.append(values, at: row)
             }
+            if storesKeys, hasReals { writer.removeZeroSigns(from: start, of: valueType) }
             writer.append(fixed: UInt32(clamping: writer.count - start).littleEndian)
             packed.set(row, copying: writer.bytes)
         }

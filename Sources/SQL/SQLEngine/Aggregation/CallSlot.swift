@@ -33,13 +33,19 @@ final class CallSlot {
         (self.call, self.offset, self.packer) = (call, offset, packer)
         feeder = ValueFeeder(packer == nil ? type : .bytes)
         requiredColumns = Self.requiredColumns(of: call)
+        let storesKeys = call.isDistinct || context.query.matchesStoredRows
+        packer?.storesKeys = storesKeys
         func history(
             _ reading: HistoryAccumulator.Reading, _ function: (Arena) -> any Accumulator
         ) -> any Accumulator {
             HistoryAccumulator(
-                call, reading, type, isPacked: packer != nil, arena: arena, function: function)
+                call, reading, type, isPacked: packer != nil, storesKeys: storesKeys, arena: arena,
+                function: function)
         }
         var method = call.function.method
+        if case .pinned(let pass, let current, let earlier) = method {
+            method = context.query.settings.applies(pass) ? current : earlier
+        }
         if case .approximate(let make, let exact) = method {
             method = retracts || call.isDistinct ? exact : .invertible(make)
         }
@@ -70,7 +76,7 @@ final class CallSlot {
                     PythonAccumulator(function, context, isIncremental: false, arena: $0)
                 }
             retention = .none
-        case .approximate, .numbering, .lag, .positional:
+        case .approximate, .pinned, .numbering, .lag, .positional:
             preconditionFailure("\(call.name) has no accumulator")
         }
     }

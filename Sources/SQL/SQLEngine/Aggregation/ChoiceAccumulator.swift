@@ -127,7 +127,7 @@ final class ListAccumulator: Accumulator {
         var isTooLong: Bool
     }
 
-    private static let bytesMax = 16 << 20
+    private static let bytesMax = SQLLimits.valueBytes
 
     private let name: String
     private let separator: [UInt8]

@@ -19,7 +19,7 @@ final class CollectionAccumulator: Accumulator {
         var isTooLong: Bool
     }
 
-    private static let bytesMax = 16 << 20
+    private static let bytesMax = SQLLimits.valueBytes
 
     private let call: AggregateCall
     private let form: Form

@@ -66,10 +66,14 @@ final class Combiner {
             return
         }
         let isSingle = keyColumns.count == 1
-        if isSingle, first.storage == .bytes { return assign(rows, texts: first) }
+        if isSingle, first.storage == .bytes, !first.hasReals { return assign(rows, texts: first) }
         withUnsafeTemporaryAllocation(of: Int.self, capacity: rows.count) { ends in
             for (index, row) in rows.enumerated() {
-                if isSingle { key.append(first, at: row) } else { key.append(keyColumns, at: row) }
+                if isSingle {
+                    key.append(key: first, at: row)
+                } else {
+                    key.append(keys: keyColumns, at: row)
+                }
                 ends[index] = key.count
             }
             lookUp(rows, keyEnds: ends)
@@ -116,7 +120,7 @@ final class Combiner {
                     guard let span = span(ofRow: row, times, batch.details, in: windows) else {
                         continue
                     }
-                    key.append(keyColumns, at: row)
+                    key.append(keys: keyColumns, at: row)
                     let slice = windows.slice(of: span)
                     key.append(integer: slice.first)
                     if slice.last != slice.first { key.append(integer: slice.last - slice.first) }
@@ -151,6 +155,7 @@ final class Combiner {
         guard span.isEmpty else { return span }
         if !windows.span(at: time, watermark: .min).isEmpty {
             context.wiring.lateCount.pointee += 1
+            context.noteLate(details[row])
         }
         return nil
     }

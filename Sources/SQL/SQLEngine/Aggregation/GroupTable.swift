@@ -202,7 +202,7 @@ final class GroupTable {
             for row in rows {
                 let group = targets[row].assumingMemoryBound(to: GroupHeader.self)
                 values.add(batch.details[row].weight, call: number, in: group) {
-                    $0.append(arguments, at: row)
+                    $0.append(keys: arguments, at: row)
                 }
             }
         }

@@ -27,12 +27,15 @@ final class HistoryAccumulator: Accumulator {
     private let feeder: ValueFeeder
     /// By value, within `removeDuplicates`.
     private let weights = KeyedTable<Int64>()
+    /// Whether equal values must have equal bytes.
+    private let storesKeys: Bool
     private let (encoded, entry) = (ValueWriter(), ValueWriter())
 
     init(
-        _ call: AggregateCall, _ reading: Reading, _ type: SQLType, isPacked: Bool, arena: Arena,
-        function: (Arena) -> any Accumulator
+        _ call: AggregateCall, _ reading: Reading, _ type: SQLType, isPacked: Bool,
+        storesKeys: Bool, arena: Arena, function: (Arena) -> any Accumulator
     ) {
+        self.storesKeys = storesKeys
         (isDistinct, self.arena, feeder) = (call.isDistinct, arena, ValueFeeder(type))
         (usesFirstOnly, usesLastOnly) = (reading == .first, reading == .last)
         self.isPacked = isPacked
@@ -47,7 +50,11 @@ final class HistoryAccumulator: Accumulator {
     func add(_ input: AccumulatorInput) {
         for row in input.rows {
             encoded.reset()
-            encoded.append(input.values, at: row)
+            if storesKeys {
+                encoded.append(key: input.values, at: row)
+            } else {
+                encoded.append(input.values, at: row)
+            }
             add(encoded.bytes, input.details[row].weight, to: input.state(row, as: State.self))
         }
     }

@@ -3,8 +3,8 @@ internal import SQLValues
 
 /// SUM and AVG of floating-point numbers, and the variances and standard deviations of all numbers.
 ///
-/// Sums have about 106 bits of precision, which limits the error from retractions and from
-/// subtracting squares. NaNs and infinities are counted separately, so they can be retracted.
+/// The sums of the values and of their squares are exact, so neither a retraction nor a large mean
+/// causes an error. NaNs and infinities are counted separately, so they can be retracted.
 final class MomentAccumulator: Accumulator {
     /// What the result is.
     enum Statistic: Equatable {
@@ -19,15 +19,25 @@ final class MomentAccumulator: Accumulator {
         var positiveInfinities: Int64
         /// The values that are -Infinity or NaN.
         var negativeInfinities: Int64
-        var sum: WideReal
-        var squares: WideReal
+        var sum: ExactReal
+        /// The cell of a sum or an average ends before it.
+        var squares: ExactReal
     }
 
     private let name: String
     private let inputScale: Int
     private let (isSum, hasSquares, isSample, isRoot): (Bool, Bool, Bool, Bool)
 
-    init(_ name: String, _ statistic: Statistic, _ type: SQLType) {
+    /// Whether a stored sum has only 106 bits, as in a query without `OptimizerPass.exactSums`.
+    private let roundsState: Bool
+    private let arena: Arena
+    private let scratch = Arena()
+
+    init(
+        _ name: String, _ statistic: Statistic, _ type: SQLType, roundsState: Bool, arena: Arena
+    ) {
+        self.roundsState = roundsState
+        self.arena = arena
         (self.name, inputScale) = (name, type.scaleOrZero)
         isSum = statistic == .sum
         switch statistic {
@@ -37,10 +47,10 @@ final class MomentAccumulator: Accumulator {
         }
     }
 
-    var cellSize: Int { MemoryLayout<State>.size }
+    var cellSize: Int { MemoryLayout<State>.size - (hasSquares ? 0 : MemoryLayout<ExactReal>.size) }
 
     func add(_ input: AccumulatorInput) {
-        let (values, storage) = (input.values, input.values.storage)
+        let (values, storage, arena) = (input.values, input.values.storage, arena)
         for row in input.rows {
             let (state, weight) = (input.state(row, as: State.self), input.details[row].weight)
             let value =
@@ -55,19 +65,44 @@ final class MomentAccumulator: Accumulator {
                 if value.high != .infinity { state.pointee.negativeInfinities &+= weight }
                 continue
             }
-            let weighted = weight == 1 ? value : value * WideReal(high: Double(weight))
-            state.pointee.sum.add(weighted)
-            if hasSquares { state.pointee.squares.add(weighted * value) }
+            if weight == 1, value.low == 0 {
+                state.pointee.sum.add(value.high, in: arena)
+                if hasSquares {
+                    state.pointee.squares.addProduct(value.high, value.high, in: arena)
+                }
+            } else {
+                add(value, weight: Double(weight), to: state)
+            }
         }
     }
 
+    private func add(_ value: WideReal, weight: Double, to state: UnsafeMutablePointer<State>) {
+        func addSquare(_ left: Double, _ right: Double) {
+            let product = left * right
+            state.pointee.squares.addProduct(product, weight, in: arena)
+            state.pointee.squares.addProduct(
+                (-product).addingProduct(left, right), weight, in: arena)
+        }
+        state.pointee.sum.addProduct(value.high, weight, in: arena)
+        if hasSquares { addSquare(value.high, value.high) }
+        guard value.low != 0 else { return }
+
+        state.pointee.sum.addProduct(value.low, weight, in: arena)
+        guard hasSquares else { return }
+        addSquare(2 * value.high, value.low)
+        addSquare(value.low, value.low)
+    }
+
     func write(_ cell: Cell, to writer: ValueWriter) {
-        let state = cell.load(as: State.self)
-        writer.append(integer: state.count)
-        writer.append(integer: state.positiveInfinities)
-        writer.append(integer: state.negativeInfinities)
-        state.sum.write(to: writer)
-        if hasSquares { state.squares.write(to: writer) }
+        func write(_ sum: ExactReal) {
+            if roundsState { sum.rounded.write(to: writer) } else { sum.write(to: writer) }
+        }
+        let state = cell.assumingMemoryBound(to: State.self)
+        writer.append(integer: state.pointee.count)
+        writer.append(integer: state.pointee.positiveInfinities)
+        writer.append(integer: state.pointee.negativeInfinities)
+        write(state.pointee.sum)
+        if hasSquares { write(state.pointee.squares) }
     }
 
     /// Encodes the cell of a sum or an average.
@@ -86,9 +121,12 @@ final class MomentAccumulator: Accumulator {
         let sum = WideReal(high: mean) * WideReal(high: Double(count))
         write(sum, count: count, to: writer)
 
-        var total = sum * WideReal(high: mean)
-        total.add(WideReal(high: squares))
-        total.write(to: writer)
+        var total = ExactReal()
+        let arena = Arena()
+        total.addProduct(sum.high, mean, in: arena)
+        total.addProduct(sum.low, mean, in: arena)
+        total.add(squares, in: arena)
+        withExtendedLifetime(arena) { total.write(to: writer) }
     }
 
     private static func write(_ sum: WideReal, count: Int64, to writer: ValueWriter) {
@@ -103,22 +141,23 @@ final class MomentAccumulator: Accumulator {
         state.pointee.count &+= reader.integer() ?? 0
         state.pointee.positiveInfinities &+= reader.integer() ?? 0
         state.pointee.negativeInfinities &+= reader.integer() ?? 0
-        state.pointee.sum.add(WideReal(from: &reader))
-        if hasSquares { state.pointee.squares.add(WideReal(from: &reader)) }
+        state.pointee.sum.merge(&reader, in: arena)
+        if hasSquares { state.pointee.squares.merge(&reader, in: arena) }
     }
 
     func result(of cell: Cell, into column: Column, at row: Int) throws(DataError) {
-        let state = cell.load(as: State.self)
-        guard state.count > (hasSquares && isSample ? 1 : 0) else {
+        let state = cell.assumingMemoryBound(to: State.self)
+        guard state.pointee.count > (hasSquares && isSample ? 1 : 0) else {
             return column.nulls[row] = true
         }
-        let (isAbove, isBelow) = (state.positiveInfinities > 0, state.negativeInfinities > 0)
+        let isAbove = state.pointee.positiveInfinities > 0
+        let isBelow = state.pointee.negativeInfinities > 0
         if isAbove || isBelow {
             let infinity: Double = isAbove ? .infinity : -.infinity
             return column.set(row, real: hasSquares || isAbove && isBelow ? .nan : infinity)
         }
-        var value = hasSquares ? spread(of: state) : state.sum.high
-        if !hasSquares, !isSum { value /= Double(state.count) }
+        var value = hasSquares ? spread(of: state.pointee) : state.pointee.sum.rounded.high
+        if !hasSquares, !isSum { value /= Double(state.pointee.count) }
         if column.type == .float { value = Double(Float(value)) }
         guard value.isFinite else { throw .aggregateOverflow(name, column.type) }
         if column.storage == .real {
@@ -140,60 +179,20 @@ final class MomentAccumulator: Accumulator {
     /// The variance or the standard deviation.
     private func spread(of state: State) -> Double {
         let count = Double(state.count)
-        let total = state.squares * WideReal(high: count)
+        let (sum, total) = (state.sum.rounded, state.squares.rounded * WideReal(high: count))
         var difference = total
-        difference.add(state.sum * WideReal(high: -state.sum.high, low: -state.sum.low))
-        // A smaller difference is rounding error: the values are equal.
-        if difference.high < total.high * 1e-29 || difference.high < 0 { return 0 }
+        difference.add(sum * WideReal(high: -sum.high, low: -sum.low))
+        if roundsState {
+            // A smaller difference is rounding error: the values are equal.
+            if difference.high < total.high * 1e-29 { return 0 }
+        } else if difference.high < total.high * 1e-13 {
+            difference = ExactReal.spread(
+                count: count, sum: state.sum, squares: state.squares, in: scratch)
+            if scratch.byteCount > 0 { scratch.reset() }
+        }
+        if difference.high <= 0 { return 0 }
         let variance = difference.high / (count * (isSample ? count - 1 : count))
         let unit = Double(Decimals.power(inputScale))
         return isRoot ? variance.squareRoot() / unit : variance / (unit * unit)
-    }
-}
-
-/// A number in double-double arithmetic: the unevaluated sum of two `Double`s.
-private struct WideReal {
-    var high: Double
-    var low = 0.0
-
-    func write(to writer: ValueWriter) {
-        writer.append(real: high)
-        writer.append(real: low)
-    }
-
-    mutating func add(_ other: WideReal) {
-        // A state that is loaded into an empty cell must give exactly the result it gave before.
-        guard high != 0 || low != 0 else { return self = other }
-        let (leading, trailing) = (Self.sum(high, other.high), Self.sum(low, other.low))
-        let partial = Self.sum(leading.high, leading.low + trailing.high)
-        self = Self.sum(partial.high, partial.low + trailing.low)
-    }
-
-    static func * (left: WideReal, right: WideReal) -> WideReal {
-        let product = left.high * right.high
-        let error = (-product).addingProduct(left.high, right.high)
-        return sum(product, error + left.high * right.low + left.low * right.high)
-    }
-
-    /// The exact sum.
-    private static func sum(_ left: Double, _ right: Double) -> WideReal {
-        let sum = left + right
-        let part = sum - left
-        return WideReal(high: sum, low: (left - (sum - part)) + (right - part))
-    }
-}
-
-extension WideReal {
-    init(_ value: Int128) {
-        if value.magnitude < 1 << 53 {
-            self.init(high: Double(Int64(truncatingIfNeeded: value)))
-        } else {
-            let high = Double(value)
-            self.init(high: high, low: Int128(exactly: high).map { Double(value - $0) } ?? 0)
-        }
-    }
-
-    init(from reader: inout ValueReader) {
-        self.init(high: reader.real() ?? 0, low: reader.real() ?? 0)
     }
 }

@@ -42,6 +42,11 @@ extension QueryBuilder {
                     + "declare a WATERMARK for the column, or run the query with --bounded")
         }
         if clock == nil, query.defersResults { return try addBoundedOver(relation, over) }
+        if over.frame.isRange, over.frame.start ?? 0 != 0 || over.frame.end ?? 0 != 0,
+            let first, source.types[first.column].storage != .integer
+        {
+            throw ScriptError("RANGE over fractions requires a batch query; use ROWS")
+        }
 
         let sender = addSender(
             try stream(of: source), keys: over.partition, time: clock == nil ? nil : first?.column)

@@ -8,8 +8,10 @@ final class DistinctSketchAccumulator: Accumulator {
     /// A cell holds an index from 1.
     private var sketches: [HyperLogLog] = []
     private let encoded = ValueWriter()
+    private let form: ComparableForm
 
-    init(_ call: AggregateCall) {
+    init(_ call: AggregateCall, _ type: SQLType) {
+        form = ComparableForm(type)
         guard case .real(let deviation) = call.constants[0],
             let sketch = try? HyperLogLog(relativeSD: deviation)
         else { preconditionFailure("the typing rule checks the error of \(call.name)") }
@@ -35,9 +37,11 @@ final class DistinctSketchAccumulator: Accumulator {
             let index = index(of: input.groups[row] + input.offset)
             switch values.storage {
             case .integer: sketches[index].add(Int(values.integers[row]))
-            case .bytes: sketches[index].add(bytes: UnsafeRawBufferPointer(values.strings[row]))
+            case .bytes:
+                sketches[index].add(
+                    bytes: UnsafeRawBufferPointer(form.content(values.strings[row])))
             case .real, .decimal:
-                encoded.reset().append(values, at: row)
+                encoded.reset().append(key: values, at: row)
                 sketches[index].add(bytes: UnsafeRawBufferPointer(encoded.bytes))
             }
         }

@@ -113,7 +113,7 @@ package final class ArrowColumns {
                 let parts = ValueWriter()
                 let arena = column.arena
                 fill(column.strings) {
-                    appendParts($0, to: parts.reset(), isRow: false)
+                    appendParts($0, to: parts.reset())
                     return arena.copy(parts.bytes)
                 }
                 withExtendedLifetime(parts) {}
@@ -121,25 +121,23 @@ package final class ArrowColumns {
             }
         }
 
-        /// - Parameter isRow: Only the values of a row keep the sign of a zero.
-        func appendParts(_ index: Int, to output: ValueWriter, isRow: Bool) {
+        func appendParts(_ index: Int, to output: ValueWriter) {
             for item in layout == .row ? index..<index + 1 : offset(index)..<offset(index + 1) {
                 for child in 0..<children.count {
-                    children[child].append(item, to: output, keepsSign: isRow)
+                    children[child].append(item, to: output)
                 }
             }
         }
 
-        @inline(__always) private func append(_ index: Int, to output: ValueWriter, keepsSign: Bool)
-        {
+        @inline(__always) private func append(_ index: Int, to output: ValueWriter) {
             guard !isNull(index) else { return output.appendNull() }
             switch layout {
-            case .float, .double: output.append(real: real(index), keepsSign: keepsSign)
+            case .float, .double: output.append(real: real(index))
             case .decimal: output.append(decimal: Self.load(values, index))
             case .bytes: output.append(bytes: bytes(from: index, to: index + 1))
             case .row, .list:
                 let start = output.openNestedValue()
-                appendParts(index, to: output, isRow: false)
+                appendParts(index, to: output)
                 output.closeNestedValue(at: start)
             default: output.append(integer: integer(index))
             }
@@ -175,7 +173,7 @@ package final class ArrowColumns {
     /// Appends all rows in `ValueWriter`'s encoding.
     package func appendRows(to output: ValueWriter) {
         let root = root
-        for row in 0..<root.count { root.appendParts(row, to: output, isRow: true) }
+        for row in 0..<root.count { root.appendParts(row, to: output) }
         withExtendedLifetime(self) {}
     }
 }

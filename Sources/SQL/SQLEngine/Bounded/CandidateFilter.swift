@@ -50,7 +50,7 @@ final class CandidateFilter {
 
         for row in batch.rows {
             key.reset()
-            key.append(partitionColumns, at: row)
+            key.append(keys: partitionColumns, at: row)
             let entry = best.entry(of: key.bytes)
             key.reset()
             for part in sortKeys {

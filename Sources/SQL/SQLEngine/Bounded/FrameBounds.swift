@@ -4,7 +4,7 @@ internal import SQLValues
 /// forward, and are searched only as far as a call needs them.
 final class FrameBounds {
     /// Further from 0 than any position with any offset.
-    private static var nullPosition: Int128 { 1 << 120 }
+    private static var nullPosition: Int128 { .max }
 
     private(set) var current = 0
     private(set) var partitionStart = 0
@@ -16,6 +16,7 @@ final class FrameBounds {
     private let frame: OverSpec.Frame
     /// The column that the offsets of a RANGE frame measure.
     private let rangeKey: SortKey?
+    private let rangeType: SQLType
     /// Converts that column to ascending positions in the unit of the offsets.
     private let rangeFactor: Int64
     /// The rows before these are known to be in the partition, or among the peers.
@@ -29,8 +30,9 @@ final class FrameBounds {
 
     init(_ spec: OverSpec, types: [SQLType], pages: SortedPages) {
         frame = spec.frame
-        rangeKey = spec.order.first.flatMap { types[$0.column].storage == .integer ? $0 : nil }
-        let unit = rangeKey.map { types[$0.column] } == .date ? Civil.microsPerDay : 1
+        rangeKey = spec.order.first.flatMap { types[$0.column].storage != .bytes ? $0 : nil }
+        rangeType = rangeKey.map { types[$0.column] } ?? .null
+        let unit = rangeType == .date ? Civil.microsPerDay : 1
         rangeFactor = rangeKey?.isDescending == true ? -unit : unit
 
         partitionCursor = PageCursor(pages)
@@ -108,7 +110,30 @@ final class FrameBounds {
         guard offset != 0 else { return nil }
 
         let origin = position(of: current, originCursor)
-        return origin.magnitude < Self.nullPosition.magnitude ? origin + Int128(offset) : nil
+        guard origin.magnitude < Self.nullPosition.magnitude else { return nil }
+
+        switch rangeType.storage {
+        case .real:
+            let start = OverSpec.Frame.fraction(offset: Int64(origin))
+            let distance = OverSpec.Frame.fraction(offset: offset)
+            guard !start.isNaN else { return origin }
+            return Self.position(
+                rangeType == .float ? Double(Float(start) + Float(distance)) : start + distance)
+        case .decimal:
+            let farthest = Int128(offset.signum()) * (Self.nullPosition - 1)
+            let distance = OverSpec.Frame.fraction(offset: offset)
+            guard let digits = Decimals.from(distance, scale: rangeType.scale),
+                case (let sum, false) = origin.addingReportingOverflow(digits)
+            else { return farthest }
+            return sum
+        default: return origin + Int128(offset)
+        }
+    }
+
+    /// Has the order of the numbers, in which NaN is the highest.
+    private static func position(_ number: Double) -> Int128 {
+        let size = Int128(OverSpec.Frame.offset(fraction: number.isNaN ? .nan : number))
+        return number < 0 ? -size : size
     }
 
     private func position(of row: Int, _ cursor: PageCursor) -> Int128 {
@@ -118,6 +143,12 @@ final class FrameBounds {
         guard !column.nulls[row - page.first] else {
             return rangeKey.nullsFirst ? -Self.nullPosition : Self.nullPosition
         }
-        return Int128(column.integers[row - page.first]) &* Int128(rangeFactor)
+        let value =
+            switch column.storage {
+            case .real: Self.position(column.reals[row - page.first])
+            case .decimal: column.decimals[row - page.first]
+            default: Int128(column.integers[row - page.first])
+            }
+        return value &* Int128(rangeFactor)
     }
 }

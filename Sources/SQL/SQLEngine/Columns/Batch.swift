@@ -31,6 +31,9 @@ package struct RowDetails {
     package var origin: Origin
     /// The timestamp of the source record; 0 after a shuffle.
     package var recordTime: Int64 = 0
+    /// Whether `watermark` follows from a `WATERMARK FOR` and the partition's own rows. Otherwise
+    /// the idle timeout or the default of `$rowtime` has set it.
+    package var hasDeclaredWatermark = false
 
     package init(weight: Int64 = 1, watermark: Int64 = .min, origin: Origin = .none) {
         (self.weight, self.watermark, self.origin) = (weight, watermark, origin)

@@ -8,6 +8,8 @@ package import SQLValues
 package final class Column {
     package let type: SQLType
     package let storage: SQLType.Storage
+    /// Whether a value can contain a negative zero.
+    package let hasReals: Bool
     package let nulls: UnsafeMutablePointer<Bool>
     /// Holds the bytes that were copied. The column's owner resets it between batches.
     package let arena: Arena
@@ -15,6 +17,7 @@ package final class Column {
 
     package init(_ type: SQLType, arena: Arena = Arena()) {
         (self.type, storage, self.arena) = (type, type.storage, arena)
+        hasReals = type.hasReals
         nulls = .allocate(capacity: Batch.capacity)
         nulls.initialize(repeating: true, count: Batch.capacity)
         let size = Batch.capacity * (storage == .integer || storage == .real ? 8 : 16)

@@ -2,7 +2,8 @@ package import MillraceStreams
 package import SQLValues
 
 /// Encodes values for state, for the exchange, and inside ROW, ARRAY and MAP values. This is a
-/// stored format. Equal values of one type have equal bytes.
+/// stored format. Equal values of one type have equal bytes, except for the sign of a zero, which
+/// `append(key:at:)` removes.
 ///
 /// Each value starts with a tag byte, which is 0 for NULL:
 /// - Integer storage: the tag is 1 + n, then n bytes of the zigzag value, lowest byte first.
@@ -87,18 +88,11 @@ package final class ValueWriter {
         count += size + 1
     }
 
-    /// Negative zero becomes zero, and all NaNs become one.
+    /// All NaNs become one.
     @inline(__always)
     package func append(real: Double) {
         append(byte: 9)
-        append(fixed: Self.canonicalBits(real).littleEndian)
-    }
-
-    /// - Parameter keepsSign: Negative zero stays negative, as in the columns of a result.
-    package func append(real: Double, keepsSign: Bool) {
-        guard real == 0, keepsSign else { return append(real: real) }
-        append(byte: 9)
-        append(fixed: real.bitPattern.littleEndian)
+        append(fixed: (real.isNaN ? Double.nan : real).bitPattern.littleEndian)
     }
 
     /// Starts a nested value, whose parts are appended next.
@@ -189,6 +183,54 @@ package final class ValueWriter {
             let inner = ValueWriter()
             for item in items { inner.append(item) }
             withExtendedLifetime(inner) { append(bytes: inner.bytes) }
+        }
+    }
+
+    /// Appends bytes or NULL.
+    package func append(optional bytes: Bytes?) {
+        if let bytes { append(bytes: bytes) } else { appendNull() }
+    }
+
+    // MARK: Keys
+
+    /// Appends a value so that equal values have equal bytes: a negative zero becomes zero.
+    @inline(__always)
+    package func append(key column: Column, at row: Int) {
+        let first = count
+        append(column, at: row)
+        if column.hasReals { removeZeroSigns(from: first, of: column.type) }
+    }
+
+    @inline(never)
+    package func append(keys columns: [Column], at row: Int) {
+        columns.forEachBorrowed { append(key: $0, at: row) }
+    }
+
+    /// Turns the negative zeros of the value at an offset into zeros.
+    func removeZeroSigns(from first: Int, of type: SQLType) {
+        var reader = ValueReader(Bytes(rebasing: bytes[first...]))
+        removeZeroSigns(&reader, type)
+    }
+
+    /// The same for a buffer with the parts of a nested value.
+    func removeZeroSigns(inPartsOf type: SQLType) { removeZeroSigns(in: bytes, partsOf: type) }
+
+    private func removeZeroSigns(_ reader: inout ValueReader, _ type: SQLType) {
+        if type.isNested { return removeZeroSigns(in: reader.bytes() ?? .empty, partsOf: type) }
+        guard type.storage == .real else {
+            reader.skip()
+            return
+        }
+        guard reader.real() == 0 else { return }
+        // The sign is in the last byte that was read.
+        UnsafeMutablePointer(mutating: reader.rest.baseAddress)?[-1] = 0
+    }
+
+    private func removeZeroSigns(in content: Bytes, partsOf type: SQLType) {
+        let parts = type.children
+        var reader = ValueReader(content)
+        while !reader.isAtEnd, !parts.isEmpty {
+            for part in parts { removeZeroSigns(&reader, part) }
         }
     }
 

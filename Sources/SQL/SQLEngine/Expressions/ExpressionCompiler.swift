@@ -95,9 +95,7 @@ final class ExpressionCompiler {
 
     private func constant(_ expression: BoundExpression, _ value: SQLValue) -> Step {
         // A negative zero equals zero, so it must not share that column.
-        var isShared = true
-        if case .real(let number) = value, number == 0 { isShared = number.sign == .plus }
-
+        let isShared = !expression.hasNegativeZero
         if isShared, let column = constants[expression] { return Step { _ in column } }
         guard !isShared || constants.count < Self.constantsMax else {
             let (result, stored) = (takeRegister(expression.type), ValueWriter())

@@ -60,6 +60,7 @@ package final class ExpressionProgram {
 
     private func evaluate(_ batch: Batch) -> Batch {
         frame.begin(batch.columns)
+        frame.isDivisible = batch.rows.count > 1
         let columns = picks?.map { batch.columns[$0] } ?? outputs.map { $0(batch.rows) }
         return Batch(columns: columns, rows: batch.rows, details: batch.details)
     }
@@ -84,8 +85,10 @@ typealias Evaluator = (Selection) -> Column
 /// What the expressions of a program share while they evaluate a batch.
 final class EvaluationFrame {
     /// The size of one string or nested value that a function computes.
-    static var valueBytesMax: Int { 16 << 20 }
+    static var valueBytesMax: Int { SQLLimits.valueBytes }
+    /// A batch whose values need more is divided.
     private static var batchBytesMax: Int { 128 << 20 }
+    private static var rowBytesMax: Int { 4 * valueBytesMax }
 
     /// Nil while the binder computes a constant.
     let context: OperatorContext?
@@ -104,6 +107,8 @@ final class EvaluationFrame {
     /// The first error of each row that has one. The row's value is NULL from there on.
     private(set) var errors: [Int: any Error] = [:]
     private(set) var isOutOfMemory = false
+    /// Whether the batch can be evaluated again in smaller parts.
+    var isDivisible = false
     var hasLaneFailed = false
     private var rowLists: [RowList] = []
     private var spareRowLists: [RowList] = []
@@ -143,14 +148,19 @@ final class EvaluationFrame {
     /// Checks that a computed value may have this size.
     func checkSize(_ count: Int) throws {
         guard count > Self.valueBytesMax else { return }
-        throw DataError("a computed value is larger than the limit of 16 MiB")
+        throw DataError(
+            "a computed value is larger than the limit of \(Self.valueBytesMax >> 20) MiB; divide "
+                + "the input into several rows")
     }
 
     func allocate(_ count: Int) throws -> UnsafeMutablePointer<UInt8> {
         try checkSize(count)
-        guard arena.byteCount + count <= Self.batchBytesMax else {
+        guard arena.byteCount + count <= (isDivisible ? Self.batchBytesMax : Self.rowBytesMax)
+        else {
             isOutOfMemory = true
-            throw DataError("the computed values need more than the limit of 128 MiB")
+            throw DataError(
+                "the computed values of a row need more than the limit of "
+                    + "\(Self.rowBytesMax >> 20) MiB; divide the input into several rows")
         }
         return arena.allocate(count)
     }

@@ -234,16 +234,14 @@ struct ElementResults {
 }
 
 extension ColumnTargets.Target {
-    /// Sets rows to an argument. As in an encoded value, a negative zero becomes zero.
+    /// Sets rows to an argument.
     fileprivate func fill(_ rows: Range<Int>, with index: Int, of call: RowCall) {
         switch storage {
         case _ where call.isNull(index): for row in rows { self[row].setNull() }
         case .integer: for row in rows { self[row].set(integer: call.integer(index)) }
         case .decimal: for row in rows { self[row].set(decimal: call.decimal(index)) }
         case .bytes: for row in rows { self[row].set(text: call.text(index)) }
-        case .real:
-            let value = call.real(index)
-            for row in rows { self[row].set(real: value == 0 ? 0 : value) }
+        case .real: for row in rows { self[row].set(real: call.real(index)) }
         }
     }
 }

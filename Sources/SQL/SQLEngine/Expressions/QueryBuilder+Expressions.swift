@@ -110,7 +110,8 @@ extension QueryBuilder {
         let state = stateName(kind)
         return addKeyed(
             kind, relation.stateDescription, state: state,
-            exchange: [addSender(input, keys: keys, time: time)], fields: relation.fields,
+            exchange: [addSender(input, keys: keys, time: time, lateness: nil)],
+            fields: relation.fields,
             schemas: StateExpiry.schemas(of: state) + [
                 StateSchema(state, layout: .prefixedKey(at: 0))
             ]

@@ -51,6 +51,7 @@ final class SeriesBuffer {
     private var open: [Part] = []
     private var complete: [[Part]] = []
     private var openRows = 0
+    private var openPartition: Int64?
     /// The parts that Python has received, and how many of their rows have results.
     private var sent: [Part] = []
     private var filled = (parts: 0, rows: 0)
@@ -81,12 +82,26 @@ final class SeriesBuffer {
         program.run(batch) { input, arguments in
             var rest = arguments.rows
             while !rest.isEmpty, !hasFailed {
+                let rows = rowsOfOnePartition(rest, arguments.columns)
                 if open.last?.rows.isFull ?? true { beginPart() }
-                let count = add(rest, of: input, arguments.columns, to: open[open.count - 1])
+                let count = add(rows, of: input, arguments.columns, to: open[open.count - 1])
                 rest = Selection(rebasing: rest[count...])
                 if openRows == rowsMax { endSeries() }
             }
         }
+    }
+
+    /// The first rows. If the function follows partitions, a new one ends the open Series.
+    private func rowsOfOnePartition(_ all: Selection, _ arguments: [Column]) -> Selection {
+        guard let pickled = function.pickled, pickled.followsPartitions,
+            pickled.keywords.last == PickledFunction.partitionKeyword
+        else { return all }
+
+        let partitions = arguments[arguments.count - 2].integers
+        let partition = partitions[all[0]]
+        if exchange(&openPartition, with: partition) != partition, !open.isEmpty { endSeries() }
+        return Selection(
+            rebasing: all.prefix(Self.copiedRowsMax).prefix { partitions[$0] == partition })
     }
 
     /// Copies the first rows, as far as they fit into the part and into its Series.

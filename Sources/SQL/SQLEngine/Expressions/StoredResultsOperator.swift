@@ -59,7 +59,7 @@ final class StoredResultsOperator {
     private func process(_ batch: Batch, keys: [Int], _ transform: (Batch) -> Void) {
         let keyColumns = keys.map { batch.columns[$0] }
         func entryKey(_ row: Int) -> Bytes {
-            scratch.reset().append(keyColumns, at: row)
+            scratch.reset().append(keys: keyColumns, at: row)
             key.reset().append(key: scratch.bytes)
             scratch.reset().append(batch.columns, at: row)
             return key.append(bytes: scratch.bytes).bytes

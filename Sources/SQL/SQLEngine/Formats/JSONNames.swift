@@ -19,8 +19,7 @@ final class JSONNames {
     private let entries: UnsafeMutableBufferPointer<Entry>
     /// How many objects were read, by the label of the first field that is read from them.
     let visits: UnsafeMutablePointer<Int>
-    private var losses: [(field: String, text: String)] = []
-    /// The labels in `losses`. An object with undeclared members has the complement of its list's.
+    /// The labels whose microseconds are in `newFields`.
     private var reported: Set<Int> = []
 
     private let newFields: NewFields?
@@ -142,16 +141,28 @@ final class JSONNames {
     // MARK: Inferred tables
 
     /// Reports the members of an object that the sample did not have.
-    func noteUndeclared(in json: ScannedJSON, object: Int, list: Int) {
+    /// - Parameter needsAll: Whether the query has asked for all columns with a star.
+    func noteUndeclared(in json: ScannedJSON, object: Int, list: Int, needsAll: Bool)
+        throws(DataError)
+    {
         if let newFields { return note(newFields, in: json, object: object, list: list) }
-        guard !hasLoss(~list) else { return }
+
         let declared = tree.declarations[list]
         let prefix = tree.labels[list].name.dropLast(declared.name.count)
-        let extra = Self.names(in: json, object: object).first { name in
-            !declared.siblings.contains { Self.isAlike(name.utf8, Self.folded($0)) }
+        guard needsAll || !prefix.isEmpty else { return }
+
+        var next = object + 2
+        while next < json.extent(object) {
+            defer { next = json.after(next + 1) }
+            let name = json.bytes(next)
+            guard json.entries[next + 1].kind != .null,
+                !declared.siblings.contains(where: {
+                    name.elementsEqual($0.utf8) || Self.isAlike(name, Self.folded($0))
+                })
+            else { continue }
+            let shown = String(decoding: name.prefix(60), as: UTF8.self)
+            throw Self.loss("the field '\(prefix)\(shown)' has no column")
         }
-        guard let extra else { return }
-        addLoss(~list, "the field '\(prefix)\(extra.prefix(60))' is left out")
     }
 
     /// A member that is null loses nothing, and does not show its type.
@@ -176,38 +187,34 @@ final class JSONNames {
     }
 
     /// Reports that a timestamp has more digits than its inferred type.
-    func noteMicroseconds(of label: Int) {
-        guard let newFields else { return noteChangedValue(of: label, "cuts off microseconds") }
+    func noteMicroseconds(of label: Int) throws(DataError) {
+        guard let newFields else { return try noteChangedValue(of: label, "cuts off microseconds") }
         guard reported.insert(label).inserted else { return }
         newFields.note("\(tree.labels[label].name) (its microseconds)")
     }
 
-    /// Reports that a field's inferred type has changed a value.
-    func noteChangedValue(of label: Int, _ change: @autoclosure () -> String) {
-        guard !hasLoss(label) else { return }
+    /// Stops at a value that a field's inferred type would change.
+    func noteChangedValue(of label: Int, _ change: String) throws(DataError) {
         let field = tree.labels[label]
-        addLoss(label, "the field '\(field.name)' is \(field.type), which \(change())")
+        let text = "the field '\(field.name)' is \(field.type), which \(change)"
+        guard newFields != nil else { throw Self.loss(text) }
+        throw DataError("\(text); declare another type")
     }
 
-    private func hasLoss(_ key: Int) -> Bool { reported.contains(key) }
-
-    private func addLoss(_ key: Int, _ text: String) {
-        reported.insert(key)
-        let fix =
-            "; the columns were inferred from a sample, so declare the table (SHOW CREATE TABLE "
-            + "prints a declaration to edit)"
-        losses.append(("", newFields == nil ? text + fix : text))
+    private static func loss(_ text: String) -> DataError {
+        DataError(
+            "\(text); the columns were inferred from a sample, so declare the table (SHOW CREATE "
+                + "TABLE prints a declaration to edit)")
     }
 
     var warnings: [(field: String, text: String)] {
-        losses
-            + entries.enumerated().compactMap { label, entry in
-                guard let (list, found) = entry.firstMiss, entry.misses == visits[list] else {
-                    return nil
-                }
-                let path = tree.labels[label].name
-                let text = "no record so far has the field '\(path)', so it is NULL; the first has "
-                return (path, text + found)
+        entries.enumerated().compactMap { label, entry in
+            guard let (list, found) = entry.firstMiss, entry.misses == visits[list] else {
+                return nil
             }
+            let path = tree.labels[label].name
+            let text = "no record so far has the field '\(path)', so it is NULL; the first has "
+            return (path, text + found)
+        }
     }
 }

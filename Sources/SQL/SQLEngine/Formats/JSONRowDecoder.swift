@@ -106,7 +106,8 @@ final class JSONRowDecoder: RowDecoder {
             }
         }
         if checksLosses, json.count(of: object) > found, start.pointee.readsAllSiblings {
-            names.noteUndeclared(in: json, object: object, list: list)
+            try names.noteUndeclared(
+                in: json, object: object, list: list, needsAll: format.needsAllFields)
         }
     }
 
@@ -158,7 +159,7 @@ final class JSONRowDecoder: RowDecoder {
             if type.isNested {
                 if try readNested(field.pointee, in: json, value: value, row: row) { return }
             } else if column._withUnsafeGuaranteedRef({ set($0, type, json, value, row: row) }) {
-                if checksLosses { checkLoss(field, json, value) }
+                if checksLosses { try checkLoss(field, json, value) }
                 return
             } else if respell(field.pointee, json, value, row: row) {
                 return
@@ -182,20 +183,22 @@ final class JSONRowDecoder: RowDecoder {
         return field.type.parse(standard, into: column, at: row)
     }
 
-    /// Warns if an inferred type has fewer digits than a value.
+    /// Stops if an inferred type has fewer digits than a value.
     @inline(__always)
-    private func checkLoss(_ field: UnsafePointer<JSONField>, _ json: ScannedJSON, _ value: Int) {
+    private func checkLoss(_ field: UnsafePointer<JSONField>, _ json: ScannedJSON, _ value: Int)
+        throws(DataError)
+    {
         let (type, entry) = (field.pointee.type, json.entries[value])
         if type.kind == .double, entry.kind == .long || entry.scale == 0 && entry.word > 1 << 53 {
             guard let exact = Int128(String(decoding: json.literal(value), as: UTF8.self)),
                 Int128(exactly: Double(exact)) != exact
             else { return }
-            names.noteChangedValue(of: field.pointee.label, "rounds \(exact)")
+            try names.noteChangedValue(of: field.pointee.label, "rounds \(exact)")
         } else if type.kind == .timestamp || type.kind == .timestampLTZ, type.precision < 6,
             json.extent(value) > 23, json.bytes(value)[23] &- 0x30 <= 9,
             let time = ValueText.parseTimestamp(json.bytes(value)), time.micros % 1000 != 0
         {
-            names.noteMicroseconds(of: field.pointee.label)
+            try names.noteMicroseconds(of: field.pointee.label)
         }
     }
 

@@ -37,12 +37,14 @@ package struct RowFormat: Hashable, Sendable {
     package var timestampUnit: TimestampFormat?
     package var allowsComments = false
     package var isLittleEndian = false
+    /// Whether a record of an inferred table must have no field that the sample lacked.
+    package var needsAllFields = false
 
     package init(_ kind: Kind) { self.kind = kind }
 
     /// Creates a decoder for records with these fields.
     /// - Parameter isInferred: whether the fields come from a sample, so that a value which they
-    ///   cannot hold causes a warning.
+    ///   cannot hold is an error.
     package func decoder(
         _ fields: [SQLField], into targets: [FieldTarget], spelling: (any ValueSpelling)? = nil,
         isInferred: Bool = false, newFields: NewFields? = nil

@@ -30,6 +30,8 @@ package final class AggregateFunction: Hashable, Sendable {
         case keyed(Make)
         /// A sketch. It cannot remove values, so with retractions the exact method replaces it.
         case approximate(Make, exact: Method)
+        /// The first method, unless the query's state is pinned to a plan without the pass.
+        case pinned(OptimizerPass, Method, otherwise: Method)
         case python(PythonFunction)
         /// A row's position in its `OVER` partition.
         case numbering(RankSpec.Numbering)
@@ -245,8 +247,8 @@ extension AggregateFunction {
     static let listing = Method.ordered(.all) { call, _, arena in
         ListAccumulator(call.name, separator: call.constants.first, arena: arena)
     }
-    private static let distinctSketch = Method.approximate(
-        { call, _, _ in DistinctSketchAccumulator(call) }, exact: .distinct(counting))
+    static let distinctSketch = Method.approximate(
+        { call, type, _ in DistinctSketchAccumulator(call, type) }, exact: .distinct(counting))
     private static let quantileSketch = Method.approximate(
         { call, _, _ in QuantileSketchAccumulator(call) }, exact: percentiles(interpolating: false))
 
@@ -261,16 +263,21 @@ extension AggregateFunction {
     }
 
     private static func summing(isAverage: Bool) -> Method {
-        .invertible { call, type, _ in
-            if type.storage == .real {
-                return MomentAccumulator(call.name, isAverage ? .average : .sum, type)
-            }
-            return ExactSumAccumulator(call.name, isAverage: isAverage, type)
+        moment(isAverage ? .average : .sum) { call, type, _ in
+            ExactSumAccumulator(call.name, isAverage: isAverage, type)
         }
     }
 
-    private static func moment(_ statistic: MomentAccumulator.Statistic) -> Method {
-        .invertible { call, type, _ in MomentAccumulator(call.name, statistic, type) }
+    /// - Parameter exact: computes the statistic of integers and decimals instead.
+    static func moment(_ statistic: MomentAccumulator.Statistic, exact: Make? = nil) -> Method {
+        func method(roundsState: Bool) -> Method {
+            .invertible { call, type, arena in
+                if let exact, type.storage != .real { return exact(call, type, arena) }
+                return MomentAccumulator(
+                    call.name, statistic, type, roundsState: roundsState, arena: arena)
+            }
+        }
+        return .pinned(.exactSums, method(roundsState: false), otherwise: method(roundsState: true))
     }
 
     static func choosing(_ rule: ChoiceAccumulator.Rule) -> Make {

@@ -7,11 +7,15 @@ extension Functions {
 
     private static let arraySearches: [ScalarFunction] = [
         .function("ARRAY_CONTAINS", .withElement(.boolean), traits: [.acceptsNull, .neverFails]) {
-            $0.withElement { call, values, wanted in call.set(boolean: values.contains(wanted)) }
+            let equal = $0.operands[1].type.equality()
+            return $0.withElement { call, values, wanted in
+                call.set(boolean: values.contains { equal($0.bytes, wanted.bytes) })
+            }
         },
         .function("ARRAY_POSITION", .withElement(.int), traits: .neverFails) {
-            $0.withElement { call, values, wanted in
-                let found = values.enumerated().first { $0.element == wanted }
+            let equal = $0.operands[1].type.equality()
+            return $0.withElement { call, values, wanted in
+                let found = values.enumerated().first { equal($0.element.bytes, wanted.bytes) }
                 call.set(integer: Int64((found?.offset ?? -1) + 1))
             }
         },
@@ -34,8 +38,11 @@ extension Functions {
             }
         },
         .function("ARRAY_REMOVE", .withElement(nil), traits: .acceptsNull) {
-            $0.editing { values, element, output in
-                for value in values where value != element { output.append(raw: value.bytes) }
+            let equal = $0.operands[1].type.equality()
+            return $0.editing { values, element, output in
+                for value in values where !equal(value.bytes, element.bytes) {
+                    output.append(raw: value.bytes)
+                }
             }
         },
         .function("ARRAY_REVERSE", .sameArrays(1...1)) { site in
@@ -275,9 +282,9 @@ extension FunctionFactory {
                     "SEQUENCE cannot get from \(first) to \(call.integer(1)) in steps of \(step)")
             }
             let steps: Int128 = distance == 0 ? 0 : distance / step
-            guard steps < 1_000_000 else {
+            guard steps < 25_000_000 else {
                 throw DataError(
-                    "SEQUENCE would have \(steps + 1) elements, more than the limit of 1,000,000")
+                    "SEQUENCE would have \(steps + 1) elements, more than the limit of 25,000,000")
             }
             for index in 0...Int(steps) {
                 output.append(integer: Int64(first + Int128(index) * step))
@@ -287,23 +294,27 @@ extension FunctionFactory {
 
     /// The first occurrence of each element of the arguments.
     fileprivate func distinctValues() -> RowFunction {
-        let indices = operands.indices
+        let forms = operands.map { ComparableForm($0.type) }
         let seen = ElementSet()
         return building { call, output in
             seen.removeAll()
-            for index in indices { seen.appendNew(call.values(index), to: output) }
+            for index in forms.indices {
+                seen.appendNew(forms[index].parts(call.text(index)), to: output)
+            }
         }
     }
 
     fileprivate func selection(keepsCommon: Bool) -> RowFunction {
         let others = ElementSet()
         let seen = ElementSet()
+        let forms = operands.map { ComparableForm($0.type) }
         return building { call, output in
-            others.replace(with: call.values(1))
-            guard keepsCommon else { return others.appendNew(call.values(0), to: output) }
+            let values = forms[0].parts(call.text(0))
+            others.replace(with: forms[1].parts(call.text(1)))
+            guard keepsCommon else { return others.appendNew(values, to: output) }
 
             seen.removeAll()
-            for value in call.values(0) where others.contains(value) && seen.insert(value) {
+            for value in values where others.contains(value) && seen.insert(value) {
                 output.append(raw: value.bytes)
             }
         }

@@ -317,13 +317,19 @@ extension FunctionFactory {
         func sign<Value: Comparable>(_ left: Value, _ right: Value) -> Int {
             left < right ? -1 : left == right ? 0 : 1
         }
+        let forms = (ComparableForm(operands[0].type), ComparableForm(operands[0].type))
         switch operands[0].type.storage {
         case .integer: return { sign($0.integer($1), $0.integer($2)) }
         case .bytes where operands[0].type.containsMap:
             let type = operands[0].type
             return {
-                let (left, right) = (type.canonical($0.text($1)), type.canonical($0.text($2)))
+                let left = type.canonical(forms.0.content($0.text($1)))
+                let right = type.canonical(forms.1.content($0.text($2)))
                 return left == right ? 0 : left.lexicographicallyPrecedes(right) ? -1 : 1
+            }
+        case .bytes where operands[0].type.hasReals:
+            return {
+                compareBytes(forms.0.content($0.text($1)), forms.1.content($0.text($2))).signum()
             }
         case .bytes: return { compareBytes($0.text($1), $0.text($2)).signum() }
         case .real:
@@ -351,13 +357,14 @@ extension FunctionFactory {
         let values = operands.dropFirst().compactMap(\.literalValue)
         let (hasNull, storage) = (values.contains(.null), operands[0].type.storage)
         let (members, key) = (KeyedTable<Bool>(), frame.scratch)
+        let form = ComparableForm(operands[0].type)
         for value in values {
             key.reset().append(value)
-            _ = members.entry(KeyBytes(key.bytes), initial: true)
+            _ = members.entry(KeyBytes(form.value(key.bytes)), initial: true)
         }
         return { call in
             call.append(0, storage, to: key.reset())
-            let isMember = members.find(KeyBytes(key.bytes)) != nil
+            let isMember = members.find(KeyBytes(form.value(key.bytes))) != nil
             if isMember || !hasNull { call.set(boolean: isMember) }
         }
     }

@@ -158,10 +158,11 @@ extension FunctionFactory {
                 if position == 1 { $0.set(from: &reader, storage) }
             }
         }
+        let equal = operands[1].type.equality()
         return {
             $0.append(1, keyStorage, to: key.reset())
             var reader = ValueReader($0.text(0))
-            while !reader.isAtEnd, compareBytes(reader.skip(), key.bytes) != 0 { reader.skip() }
+            while !reader.isAtEnd, !equal(reader.skip(), key.bytes) { reader.skip() }
             $0.set(from: &reader, storage)
         }
     }
@@ -171,12 +172,13 @@ extension FunctionFactory {
         let (key, other) = (ValueWriter(), ValueWriter())
         let keys = stride(from: 0, to: operands.count, by: 2).map { operands[$0].literalValue }
         let mayRepeat = isMap && Set(keys.compactMap(\.self)).count < keys.count
+        let equal = (operands.first?.type ?? .null).equality()
         // If a key repeats, its last value is used.
         func isReplaced(_ index: Int, _ call: RowCall) -> Bool {
             call.append(index, storages[0], to: key.reset())
             return stride(from: index + 2, to: storages.count, by: 2).contains {
                 call.append($0, storages[0], to: other.reset())
-                return compareBytes(key.bytes, other.bytes) == 0
+                return equal(key.bytes, other.bytes)
             }
         }
         return { [frame] call in

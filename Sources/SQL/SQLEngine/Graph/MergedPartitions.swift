@@ -1,3 +1,5 @@
+internal import MillraceStreams
+
 /// The partitions of another system whose records share one journal partition. Each has its own
 /// watermark, so the order in which they were merged makes no row late.
 package final class MergedPartitions {
@@ -29,6 +31,9 @@ final class MergedWatermarks {
     fileprivate let other: MergedWatermarks?
     private let journalMark: () -> UnsafeMutablePointer<Int64>
     private var marks: [Int64: Int64] = [:]
+    private var futures: [Int64: FutureTimes] = [:]
+    /// The journal's watermark, which a batch can advance when it ends.
+    private var lastJournalMark: UnsafeMutablePointer<Int64>?
 
     /// - Parameter journalMark: Returns the watermark of the journal partition that is being read.
     init(
@@ -51,11 +56,26 @@ final class MergedWatermarks {
         }
     }
 
+    /// That of the current partition.
+    var future: FutureTimes {
+        get { futures[partition] ?? FutureTimes() }
+        set { futures[partition] = newValue }
+    }
+
+    func endBatch(_ wiring: Wiring) {
+        for partition in Array(futures.keys) {
+            marks[partition] = futures[partition]?.endBatch(at: marks[partition] ?? .min, wiring)
+        }
+        if let lastJournalMark { advance(lastJournalMark) }
+    }
+
+    private func advance() { advance(journalMark()) }
+
     /// Moves the journal's watermark to the slowest active partition, or past all idle ones.
-    private func advance() {
+    private func advance(_ mark: UnsafeMutablePointer<Int64>) {
+        lastJournalMark = mark
         guard let active else { return }
         let reached = active.lazy.map { self.marks[$0] ?? .min }.min() ?? marks.values.max()
-        let mark = journalMark()
         mark.pointee = max(mark.pointee, reached ?? .min)
     }
 }

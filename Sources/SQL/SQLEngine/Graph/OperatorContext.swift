@@ -21,6 +21,9 @@ package struct QueryContext: Sendable {
     /// Creates a lane's connection to Python.
     package let makeFunctionHost: @Sendable () -> any FunctionHost
 
+    /// Whether a retraction must find its row by its bytes, so that rows are stored as keys are.
+    var matchesStoredRows: Bool { settings.dialect != .spark && !settings.isBounded }
+
     package init(
         settings: QuerySettings, zone: ZoneRules, defersResults: Bool,
         makeFunctionHost: @escaping @Sendable () -> any FunctionHost
@@ -180,6 +183,20 @@ package final class OperatorContext {
     /// Reports a row as a bad record. The caller drops the row.
     package func reject(_ details: RowDetails, _ error: any Error) {
         withSubject(details) { wiring.reject(node, error) }
+    }
+
+    /// Reports a row that is dropped as late. It goes to the errors topic, unless the query has
+    /// declared the watermark that it missed.
+    func noteLate(_ details: RowDetails) {
+        guard !details.hasDeclaredWatermark else { return }
+        withSubject(details) { wiring.onUndeclaredLateness(node, 1) }
+    }
+
+    /// Counts the rows of a partial result that reached this lane after their windows had closed.
+    /// The receiver has already counted the element as one row.
+    func countLate(rows: Int) {
+        wiring.lateCount.pointee &+= rows &- 1
+        if rows > 0 { wiring.onUndeclaredLateness(node, rows) }
     }
 
     /// Makes a row's source record the one that `body` rejects.

@@ -173,17 +173,21 @@ package final class QueryBuilder {
 
     /// Adds a node that sends each row to the lane that owns its key. The element's key has the key
     /// columns; its value has the weight and then all columns, both as `ValueWriter` encodes them.
-    /// - Parameter time: the column for the element's time. The receiver's watermark then waits for
-    ///   this input. A NULL there is a bad record.
+    /// - Parameters:
+    ///   - time: the column for the element's time. The receiver's watermark then waits for this
+    ///     input. A NULL there is a bad record.
+    ///   - lateness: the receiver drops rows that are more than this many milliseconds behind
+    ///     their watermark. With nil, it drops none.
     package func addSender(
-        _ input: RowStream, keys: [Int], time: Int? = nil, route: ExchangeInput.Route = .key
+        _ input: RowStream, keys: [Int], time: Int? = nil, lateness: Int64? = 0,
+        route: ExchangeInput.Route = .key
     ) -> ExchangeInput {
         let role: Node.Role = time == nil ? .plain : .timed
         let sender = addStep("send", input: input, fields: [], role: role) { context in
             let (sender, made) = (
                 context.wiring.sender(context.node), context.wiring.counter(context.node)
             )
-            let block = sender.block
+            let (block, matchesRows) = (sender.block, context.query.matchesStoredRows)
             let (key, value) = (ValueWriter(), ValueWriter())
             return { batch in
                 let (keyColumns, times) = (
@@ -197,13 +201,21 @@ package final class QueryBuilder {
                         continue
                     }
                     key.reset()
-                    key.append(keyColumns, at: row)
+                    key.append(keys: keyColumns, at: row)
                     value.reset()
                     value.append(integer: details.weight)
-                    value.append(batch.columns, at: row)
+                    if matchesRows {
+                        value.append(keys: batch.columns, at: row)
+                    } else {
+                        value.append(batch.columns, at: row)
+                    }
+                    let time = times?.integers[row].flooredMilliseconds
+                    if let time, let lateness, time + lateness < details.watermark {
+                        context.noteLate(details)
+                    }
                     ExchangeElement(
-                        time: times?.integers[row].flooredMilliseconds ?? 0,
-                        watermark: details.watermark, origin: details.origin, key: key.bytes,
+                        time: time ?? 0, watermark: details.watermark, origin: details.origin,
+                        key: key.bytes,
                         value: value.bytes
                     ).append(to: block)
                 }

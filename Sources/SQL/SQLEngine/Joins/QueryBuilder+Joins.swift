@@ -36,15 +36,20 @@ extension QueryBuilder {
     }
 
     /// The inputs of the exchange: the right side, then the left.
+    /// - Parameter dropsLate: whether the join drops the late rows of each side.
     private func senders(
-        _ relation: Relation, _ join: JoinSpec, left: Int?, right: Int?
+        _ relation: Relation, _ join: JoinSpec, left: Int?, right: Int?,
+        dropsLate: (left: Bool, right: Bool) = (true, true)
     ) throws(ScriptError) -> [ExchangeInput] {
         let (first, second) = (
             try stream(of: relation.inputs[0]), try stream(of: relation.inputs[1])
         )
         return [
-            addSender(second, keys: join.keys.map(\.right), time: right),
-            addSender(first, keys: join.keys.map(\.left), time: left),
+            addSender(
+                second, keys: join.keys.map(\.right), time: right,
+                lateness: dropsLate.right ? 0 : nil),
+            addSender(
+                first, keys: join.keys.map(\.left), time: left, lateness: dropsLate.left ? 0 : nil),
         ]
     }
 
@@ -53,7 +58,9 @@ extension QueryBuilder {
         _ relation: Relation, _ join: JoinSpec, times: (left: Int, right: Int)?
     ) throws(ScriptError) -> RowStream {
         let clock = relation.inputs[0].fields.firstIndex { $0.clock != nil }
-        let exchange = try senders(relation, join, left: times?.left ?? clock, right: times?.right)
+        let exchange = try senders(
+            relation, join, left: times?.left ?? clock, right: times?.right,
+            dropsLate: (times != nil, false))
         if times == nil {
             job.tableTopics.formUnion(
                 topics(before: exchange[0].writer).subtracting(topics(before: exchange[1].writer)))

@@ -153,10 +153,12 @@ package struct OperatorText {
     }
 
     func text(_ over: OverSpec) -> String {
-        let isNumeric = over.order.first.map { relation.inputs[0].types[$0.column].isInteger }
+        let type = over.order.first.map { relation.inputs[0].types[$0.column] } ?? .null
         func distance(_ amount: Int64?) -> String {
             guard let amount else { return "unbounded" }
-            return over.frame.isRange && isNumeric != true ? PlanText.duration(amount) : "\(amount)"
+            guard over.frame.isRange, !type.isInteger else { return "\(amount)" }
+            return type.isNumeric && amount != 0
+                ? "\(OverSpec.Frame.fraction(offset: amount))" : PlanText.duration(amount)
         }
         let frame =
             (over.frame.isRange ? "range=" : "rows=") + distance(over.frame.start.map { -$0 })

@@ -135,6 +135,15 @@ package struct OverSpec: Hashable, Sendable {
             (self.isRange, self.start, self.end) = (isRange, start, end)
         }
 
+        /// The offset for an order column with fractions. Negating it negates the distance.
+        package static func offset(fraction distance: Double) -> Int64 {
+            Int64(bitPattern: distance.magnitude.bitPattern)
+        }
+
+        static func fraction(offset: Int64) -> Double {
+            Double(offset.signum()) * Double(bitPattern: offset.magnitude)
+        }
+
         package static func rows(preceding: Int64?) -> Frame {
             Frame(isRange: false, start: preceding.map { -$0 }, end: 0)
         }

@@ -94,7 +94,7 @@ extension Relation {
     private var countsRows: Bool {
         func counts(_ expression: BoundExpression) -> Bool {
             if case .python(let function) = expression.kind,
-                function.pickled?.evaluation == .seriesIterator
+                function.pickled?.staysInProcess == true
             {
                 return true
             }

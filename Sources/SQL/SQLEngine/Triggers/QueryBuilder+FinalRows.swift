@@ -25,7 +25,7 @@ extension QueryBuilder {
             return { columns, row, total in
                 swap(&key, &previous)
                 key.reset()
-                for column in keys { key.append(columns[column], at: row) }
+                for column in keys { key.append(key: columns[column], at: row) }
                 if keys.isEmpty || compareBytes(key.bytes, previous.bytes) != 0 {
                     share = index * min(Int64(count), total) / total
                 }

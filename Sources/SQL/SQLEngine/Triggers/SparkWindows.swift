@@ -36,6 +36,12 @@ extension Kernel {
         }
     }
 
+    /// Returns a time without its mark as an event time, so that no watermark applies to it.
+    package static let unmarkedTime = Kernel("UNMARKED_TIME", traits: .neverFails) {
+        (_: FunctionFactory) -> RowFunction in
+        { call in call.set(integer: call.integer(0)) }
+    }
+
     /// Converts the text of a session's gap to microseconds, with days of 24 hours.
     package static let sessionGap = gapPart("SESSION_GAP") { $0.fixedMicroseconds }
     package static let sessionGapDays = gapPart("SESSION_GAP_DAYS") { $0.days }

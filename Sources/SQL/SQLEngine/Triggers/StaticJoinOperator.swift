@@ -59,7 +59,7 @@ final class StaticJoinOperator {
         let keyColumns = join.keys.map { batch.columns[side == .left ? $0.left : $0.right] }
         key.reset()
         let ends = batch.rows.map { row in
-            key.append(keyColumns, at: row)
+            key.append(keys: keyColumns, at: row)
             return key.count
         }
 

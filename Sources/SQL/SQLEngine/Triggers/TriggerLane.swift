@@ -26,12 +26,15 @@ package struct TriggerReport: Sendable {
         package var maximum = Int64.min
         package var count: Int64 = 0
         var sum: Int128 = 0
+        /// The maximum of the times that are not far ahead of their records.
+        var usualMaximum = Int64.min
 
         package var average: Int64 { count == 0 ? 0 : Int64(sum / Int128(count)) }
 
         mutating func add(_ other: EventTimes) {
             (minimum, maximum) = (min(minimum, other.minimum), max(maximum, other.maximum))
             (count, sum) = (count + other.count, sum + other.sum)
+            usualMaximum = max(usualMaximum, other.usualMaximum)
         }
     }
 
@@ -72,12 +75,13 @@ extension TriggerReport.EventTimes: Codable {
         func next() throws -> Int64 { try numbers.decode(Int64.self) }
         (minimum, maximum, count) = (try next(), try next(), try next())
         sum = Int128(try next()) << 64 | Int128(UInt64(bitPattern: try next()))
+        usualMaximum = try next()
     }
 
     package func encode(to encoder: any Encoder) throws {
         var numbers = encoder.unkeyedContainer()
         let halves = [sum >> 64, sum].map { Int64(truncatingIfNeeded: $0) }
-        try numbers.encode(contentsOf: [minimum, maximum, count] + halves)
+        try numbers.encode(contentsOf: [minimum, maximum, count] + halves + [usualMaximum])
     }
 }
 

@@ -1,4 +1,3 @@
-internal import MillraceBase
 internal import MillraceStreams
 internal import SQLValues
 
@@ -8,11 +7,11 @@ final class WatermarkOperator {
     private let context: OperatorContext
     private let column: Int
     private let delay: Int64
-    /// The first lane stores the watermark of all lanes.
+    /// The first lane stores the watermark of all lanes, and the number of consecutive triggers
+    /// whose rows were all in the future.
     private let store: StateStore
     private let (key, value) = (StoreKey().append(bucket: 0), ValueWriter())
     private var seen = TriggerReport.EventTimes()
-    private var hasWarned = false
 
     static func schemas(of state: String) -> [StateSchema] {
         [StateSchema(state, layout: .bucket(lanes: 1))]
@@ -26,35 +25,22 @@ final class WatermarkOperator {
 
     func receive(_ batch: Batch) {
         let (nulls, values) = (batch.columns[column].nulls, batch.columns[column].integers)
-        let ahead = context.query.settings.eventTimeAhead
+        let ahead = context.query.settings.eventTimeAhead ?? FutureTimes.tolerance
+        let now = context.lane.triggers.times.timestamp
         var times = seen
         for row in batch.rows {
             // Spark counts NULL as the start of 1970.
             let time = nulls[row] ? 0 : values[row].flooredMilliseconds
-            if let ahead, isInFuture(time, of: batch.details[row], by: ahead) { continue }
-
-            let weight = batch.details[row].weight
+            let (weight, record) = (batch.details[row].weight, batch.details[row].recordTime)
             (times.minimum, times.maximum) = (min(times.minimum, time), max(times.maximum, time))
             times.count &+= weight
             times.sum &+= Int128(time) &* Int128(weight)
+            if time - ahead <= (record > 0 ? record : now) {
+                times.usualMaximum = max(times.usualMaximum, time)
+            }
         }
         seen = times
         context.emit(batch)
-    }
-
-    /// A row without a Kafka timestamp is compared with the time of its trigger.
-    private func isInFuture(_ time: Int64, of row: RowDetails, by ahead: Int64) -> Bool {
-        let record = row.recordTime > 0 ? row.recordTime : context.lane.triggers.times.timestamp
-        guard time - ahead > record else { return false }
-
-        if !hasWarned {
-            hasWarned = true
-            context.wiring.warn(
-                "event time \(Timestamp(time).bounded.rfc3339) is further ahead than "
-                    + "spark.millrace.maxEventTimeAhead; such rows are processed, but do not move "
-                    + "the watermark")
-        }
-        return true
     }
 
     func takeTimes() -> TriggerReport.EventTimes {
@@ -65,16 +51,51 @@ final class WatermarkOperator {
     /// - Parameter times: those of all lanes in this trigger.
     /// - Returns: the stream's watermark in milliseconds.
     func advance(by times: TriggerReport.EventTimes) -> Int64 {
-        if context.lane.triggers.times.resetsWatermark {
-            value.reset().append(integer: 0)
-            store.put(key.bytes, value.bytes)
+        let trigger = context.lane.triggers.times
+        var (watermark, storedStreak): (Int64, Int64?) = (0, nil)
+        store.get(key.bytes) {
+            var reader = ValueReader($0)
+            watermark = reader.integer() ?? 0
+            storedStreak = reader.integer()
         }
+        if trigger.resetsWatermark {
+            watermark = 0
+            storedStreak = nil
+            store.put(key.bytes, encode(watermark: 0, streak: nil))
+        }
+        guard times.count > 0 else { return watermark }
 
-        var watermark: Int64 = 0
-        store.get(key.bytes) { watermark = ValueReader.integer(in: $0, column: 0) }
-        guard times.count > 0, times.maximum - delay > watermark else { return watermark }
-        value.reset().append(integer: times.maximum - delay)
-        store.put(key.bytes, value.bytes)
-        return times.maximum - delay
+        // Without a streak, the watermark shows whether the query has seen usual times.
+        let (limit, known) = (Int64(FutureTimes.batchesUntilFollowed), trigger.watermark)
+        let highest = max(watermark, known)
+        let isFresh = highest == 0 || highest > trigger.timestamp + FutureTimes.tolerance
+        var streak = storedStreak ?? (isFresh ? limit : 0)
+        // A late row does not interrupt a stream that runs in the future, and neither does NULL.
+        let hasUsualTime = times.usualMaximum > (streak == limit ? watermark : 0)
+        streak = hasUsualTime ? 0 : min(streak + 1, limit)
+        let follows = streak == limit && context.query.settings.eventTimeAhead == nil
+        let greatest = follows ? times.maximum : max(times.usualMaximum, 0)
+        if greatest < times.maximum { warnOfFutureTime() }
+
+        let next = max(watermark, greatest - delay)
+        if next != watermark || streak != storedStreak {
+            store.put(key.bytes, encode(watermark: next, streak: streak))
+        }
+        return next
+    }
+
+    private func encode(watermark: Int64, streak: Int64?) -> Bytes {
+        value.reset().append(integer: watermark)
+        if let streak { value.append(integer: streak) }
+        return value.bytes
+    }
+
+    private func warnOfFutureTime() {
+        guard context.query.settings.eventTimeAhead != nil else {
+            return context.wiring.warn(FutureTimes.warning)
+        }
+        context.wiring.warn(
+            "an event time is further ahead than spark.millrace.maxEventTimeAhead; such rows are "
+                + "processed, but do not move the watermark")
     }
 }

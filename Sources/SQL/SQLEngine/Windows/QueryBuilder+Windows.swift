@@ -15,7 +15,9 @@ extension QueryBuilder {
             }
         }
         try requireClosing(windows, source)
-        let sender = addSender(input, keys: partition, time: windows.hasClock ? window.time : nil)
+        let sender = addSender(
+            input, keys: partition, time: windows.hasClock ? window.time : nil,
+            lateness: windows.size - 1)
         return addSessions(
             relation, AggregationSpec([], of: source), windows, from: sender, buffersRows: true)
     }

@@ -122,8 +122,7 @@ final class SessionOperator {
     private func countLateRows(_ element: ExchangeElement) {
         var reader = ValueReader(element.value ?? .empty)
         _ = WindowSpan(from: &reader)
-        // The receiver has counted the element as one late row.
-        context.wiring.lateCount.pointee &+= Int(reader.integer() ?? 1) &- 1
+        context.countLate(rows: Int(reader.integer() ?? 1))
     }
 
     private func receiveRow(_ element: ExchangeElement) {

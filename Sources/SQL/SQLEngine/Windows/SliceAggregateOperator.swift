@@ -62,8 +62,7 @@ final class SliceAggregateOperator {
         let watermark = context.wiring.arrival(context.node).pointee
         let span = windows.openPart(of: WindowSpan(from: &reader), at: watermark)
         if !span.isEmpty { add(reader.rest, key: element.key, span: span) }
-        // The receiver has counted the element as one late row.
-        context.wiring.lateCount.pointee &+= (span.isEmpty ? Int(reader.integer() ?? 1) : 0) &- 1
+        context.countLate(rows: span.isEmpty ? Int(reader.integer() ?? 1) : 0)
     }
 
     private func add(_ partial: Bytes, key: Bytes, span: WindowSpan) {

@@ -84,6 +84,8 @@ protocol Dialect: AnyObject {
     var allowsDescendingPercentiles: Bool { get }
     /// Whether a number in a `RANGE` frame over dates counts days.
     var countsDaysInRanges: Bool { get }
+    /// Whether a `RANGE` frame can measure floating-point numbers and decimals.
+    var measuresFractionsInRanges: Bool { get }
     /// Checks the window of a function that requires `OVER`.
     func checkWindow(_ window: OverSyntax, of function: Identifier) throws(ScriptError)
     /// A value with the same order that a sort can compare.

@@ -13,6 +13,7 @@ final class MillraceDialect: Dialect {
     let matchesCommutedKeys = false
     let allowsNumericHaving = false
     let countsDaysInRanges = false
+    let measuresFractionsInRanges = false
     let allowsDescendingPercentiles = false
     let hasExtendedCorrelation = false
     let decidesMembership = false
@@ -106,6 +107,10 @@ final class MillraceDialect: Dialect {
         switch item {
         case .all(let qualifier, let position):
             let columns = try expand(qualifier, at: position, in: select)
+            for relation in PlanGraph([select.rows.relation]).relations {
+                guard case .scan(let table, _) = relation.kind, table.isInferred else { continue }
+                select.binder.catalog.settings.starredTables.insert(table.name.text)
+            }
             for (_, value) in columns where select.positions[value] == nil {
                 select.positions[value] = position
             }

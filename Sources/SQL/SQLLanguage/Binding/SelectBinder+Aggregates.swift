@@ -150,9 +150,11 @@ extension SelectBinder {
             return min(days, 1 << 22) * Civil.microsPerDay
         }
         if type.isNumeric, !type.isInteger {
+            if dialect.measuresFractionsInRanges {
+                return OverSpec.Frame.offset(fraction: try fraction(amount, word))
+            }
             throw ScriptError(
-                dialect.errorPrefix("UNSUPPORTED_FEATURE")
-                    + "RANGE with a number requires ORDER BY one integer, and \(type) is not "
+                "RANGE with a number requires ORDER BY one integer, and \(type) is not "
                     + "supported; CAST the column, or use ROWS", at: amount.position)
         }
         if case .literal(let value, let literal) = amount.kind, literal.isNumeric, !type.isTemporal
@@ -175,6 +177,25 @@ extension SelectBinder {
         }
         // No two times are further apart, and sums with this length cannot overflow.
         return min(length, 1 << 60)
+    }
+
+    private func fraction(_ amount: ExpressionSyntax, _ word: String) throws(ScriptError) -> Double
+    {
+        var number = Double.nan
+        if case .literal(let value, let type) = amount.kind, type.isNumeric {
+            switch value {
+            case .integer(let integer): number = Double(integer)
+            case .real(let real): number = real
+            case .decimal(let digits): number = Decimals.double(digits, scale: type.scale)
+            default: break
+            }
+        }
+        guard number >= 0, number.isFinite else {
+            throw ScriptError(
+                "RANGE over a number requires a number of 0 or more before \(word)",
+                at: amount.position)
+        }
+        return number
     }
 
     /// The order in which windows are computed. One that looks ahead emits rows after their

@@ -1,7 +1,7 @@
 /// A resolved `GROUP BY` clause.
 struct Groups {
     /// The most grouping sets of one query. Each is a separate aggregation.
-    static let setsMax = 256
+    static let setsMax = 1024
 
     /// `TUMBLE(…)`, `HOP(…)` or `SESSION(…)` among the keys.
     struct Window {

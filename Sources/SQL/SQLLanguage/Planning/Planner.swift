@@ -43,7 +43,9 @@ package enum Planner {
         _ pushToScans: (PlanGraph) -> PlanGraph
     ) throws(ScriptError) -> QueryPlan {
         let spark = SparkOperatorSelection(mode: settings.outputMode)
-        var bound = PlanGraph(try spark.prepare(outputs.map(\.relation)))
+        var roots = outputs.map(\.relation)
+        if settings.dialect == .spark { roots = SparkCalls.rewritten(roots, settings: settings) }
+        var bound = PlanGraph(try spark.prepare(roots))
         if factors, let roots = CommonConditions.factor(bound) { bound = PlanGraph(roots) }
         let followsSpark = settings.applies(.watermarkFilters) && settings.outputMode != nil
         if followsSpark { bound = PlanGraph(bound.rootsWithoutUnusedBarriers) }

@@ -4,7 +4,7 @@ extension FunctionReference {
     ///
     /// Positions start at 1. Positions and lengths count Unicode code points.
     ///
-    /// A computed string or nested value can have up to 16 MiB, and those of one row 128 MiB in one
+    /// A computed string or nested value can have up to 256 MiB, and those of one row 1 GiB in one
     /// operator. A row that exceeds a limit is a bad record.
     static let strings: [Entry] = [
         Entry(

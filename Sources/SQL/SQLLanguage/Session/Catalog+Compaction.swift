@@ -5,6 +5,10 @@ extension Catalog {
     func planWithCompactedTopics(
         _ plan: () throws(ScriptError) -> QueryPlan
     ) throws(ScriptError) -> QueryPlan {
+        // Only the stars of views outlast a statement.
+        let starred = settings.starredTables
+        defer { settings.starredTables = starred }
+
         let warningCount = warnings.count
         let first = Result(catching: plan)
         let compacted = entries.filter { $1.isInferred && $1.table?.isUpdating == true }

@@ -17,7 +17,7 @@ package final class Catalog {
     }
 
     /// The columns that an inferred table has for the timestamp and the key of a record.
-    package static let (timeColumn, keyColumn) = ("$rowtime", "$key")
+    package static let (timeColumn, keyColumn) = (TableDefinition.timeColumn, "$key")
 
     /// Whether `*` leaves a table's column out.
     package static func isHidden(_ name: String) -> Bool { name == timeColumn || name == keyColumn }

@@ -5,7 +5,6 @@ internal import SQLLanguage
 // Compares the addresses of a script's tables with the command's cluster.
 extension Cluster {
     private static let setting = "SET 'pipeline.kafka-servers' = 'program'"
-    private static let idTimeout = Duration.seconds(5)
 
     private static func brokers(_ list: [BrokerAddress]) -> Set<String> {
         Set(
@@ -31,20 +30,33 @@ extension Cluster {
     /// does not respond, it counts as another cluster, which only workers may be able to reach.
     func isReached(at servers: String) -> Bool {
         if hasAddress(in: servers) { return true }
-        guard let settings = Self.settings(withoutLogin: servers) else { return false }
         let isSame = try? call { own in
-            let other = try await Admin.open(settings)
-            let id = try? await other.reportedClusterID(within: Self.idTimeout)
-            await other.close()
-            return try await own.reportedClusterID() == id && id != ""
+            try await own.reportedClusterID() == ProgramAddresses(servers).clusterID()
         }
         return isSame ?? false
     }
 
+    private func requireOwn(_ access: KafkaAccess) throws(ScriptError) {
+        guard let servers = access.servers, !hasAddress(in: servers) else { return }
+
+        let addresses = ProgramAddresses(servers)
+        let isOwn = try? call {
+            try await addresses.stand(for: $0, hasLogin: !access.security.isEmpty)
+        }
+        // The query itself reports that the command's cluster is unavailable.
+        guard isOwn == false else { return }
+        throw ScriptError(
+            "'properties.bootstrap.servers' = '\(addresses.entries.joined(separator: ","))' is not "
+                + "the cluster of the command or job; to use that address, \(Self.setting), or "
+                + "else remove the option")
+    }
+
     /// Describes the options of `kafka` tables that have no effect.
     /// - Throws: if two addresses would both stand for the command's cluster. The query could then
-    ///   copy a topic to itself.
-    func warnings(aboutIgnored options: [KafkaAccess]) throws(ScriptError) -> [String] {
+    ///   copy a topic to itself. Also if an address names another cluster.
+    func warnings(
+        aboutIgnored options: [KafkaAccess], settings: QuerySettings
+    ) throws(ScriptError) -> [String] {
         let addresses = options.compactMap(\.servers)
         if let first = addresses.first,
             let second = addresses.first(where: {
@@ -56,6 +68,8 @@ extension Cluster {
                     + "\(Self.setting), or else give all tables the same "
                     + "'properties.bootstrap.servers'")
         }
+        if settings.applies(.namedClusters) { for access in options { try requireOwn(access) } }
+
         let ignored =
             Set(addresses).sorted().filter { !hasAddress(in: $0) }
             .map { "'properties.bootstrap.servers' = '\($0)'" }

@@ -73,7 +73,10 @@ final class JobScript: ScriptEnvironment {
         }
         do {
             try plan.addNodes(to: job, directory: script.directory, tables: tables)
-            if !isFrozen { warnings += try cluster.warnings(aboutIgnored: tables.ignoredAccess) }
+            if !isFrozen {
+                warnings += try cluster.warnings(
+                    aboutIgnored: tables.ignoredAccess, settings: plan.settings)
+            }
             if !isFrozen, !tables.registries.isEmpty {
                 let registryURL = RegistryAccess.ofShell.url
                 guard registryURL != nil || !tables.registries.contains(nil) else {

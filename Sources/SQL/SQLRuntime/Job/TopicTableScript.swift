@@ -40,7 +40,7 @@ package struct TopicTableScript {
             ]
             if !inferred.primaryKey.isEmpty { sink["sink.stateless"] = "true" }
             if let previous { try keep(Self.tables(in: previous), topic: topic, options: options) }
-            source["scan.new-fields"] = source["scan.new-fields"] ?? "warn"
+            source["scan.new-fields"] = source["scan.new-fields"] ?? "stop"
             for (key, value) in options {
                 if key.hasPrefix("scan.") { source[key] = value } else { sink[key] = value }
             }

@@ -15,6 +15,7 @@ extension JobBundle {
 
         pins[.sparkTypes] = "false"
         pins[.jdbcTimeRule] = "instant"
+        pins[.replacedServers] = "all"
         settings[Self.exactFunctionsKey] = nil
         ignoredSettings = [Self.exactFunctionsKey]
 

@@ -32,7 +32,7 @@ final class MaterializedRows {
             key.reset()
             for part in order { key.appendSortable(batch.columns[part.column], at: row, by: part) }
             let sortBytes = key.count
-            key.append(batch.columns, at: row)
+            key.append(keys: batch.columns, at: row)
             var old: Int64 = 0
             store.get(key.bytes) {
                 var reader = ValueReader($0)

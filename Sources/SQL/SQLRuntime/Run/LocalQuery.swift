@@ -70,7 +70,8 @@ package final class LocalQuery {
                 LaneOutput.of($0.wiring).receiver(of: rows.fields)
             }
         }
-        ignoredOptions = try cluster.warnings(aboutIgnored: tables.ignoredAccess)
+        ignoredOptions = try cluster.warnings(
+            aboutIgnored: tables.ignoredAccess, settings: query.settings)
         placement = LanePlacement(query, plan, serialTopics: tables.serialTopics, isBatch: isBatch)
     }
 

@@ -129,7 +129,7 @@ package final class LocalSinks {
             ?? header("topic").map {
                 "\($0)-\(header("partition") ?? "")@\(header("offset") ?? "")"
             }
-        let more = letters == Self.lettersShown ? " (further bad records are only counted)" : ""
+        let more = letters == Self.lettersShown ? " (further such records are only counted)" : ""
         Console.warn("skipped \(place ?? "a row"): \(header("cause") ?? "")\(more)")
     }
 

@@ -75,6 +75,9 @@ extension QueryPlan {
                         + "`millrace sql`", at: output.relation.position)
             }
         }
+        job.keepsLateRecords =
+            job.nodes.contains { $0.role == .eventTime }
+            && job.nodes.contains { !$0.timeWriters.isEmpty }
         if settings.keepsStateOnDisk || !settings.isStateBackendSet && !job.capture.tables.isEmpty {
             job.state = .rocksDB(memory: settings.stateMemory, standbys: settings.standbys)
         }

@@ -84,12 +84,3 @@ package final class ShellEnvironment: ScriptEnvironment {
         try PythonRuntime(directory: directory, settings: settings).function(name, path: path)
     }
 }
-
-extension RegistryAccess {
-    /// `millrace` puts the values of its flags into the environment.
-    static var ofShell: RegistryAccess {
-        RegistryAccess(
-            url: environmentVariable("MILLRACE_SCHEMA_REGISTRY").flatMap { $0.isEmpty ? nil : $0 },
-            caFile: nil, secretsDirectory: environmentVariable("MILLRACE_SECRETS_DIR"))
-    }
-}

@@ -16,6 +16,15 @@ package struct PickledFunction: Hashable, Sendable {
         case groupIterator = 216
     }
 
+    /// How calls can affect later ones. _millrace/spark/classic/closures.py finds that out.
+    package enum Memory: Sendable {
+        case none
+        /// It changes a variable or a collection outside itself, which may only be a cache.
+        case variables
+        /// It has a random generator or an iterator.
+        case sequence
+    }
+
     /// The keyword of a last argument or key that goes to `TaskContext`, and not to the function.
     package static let partitionKeyword = "$partition"
 
@@ -32,6 +41,16 @@ package struct PickledFunction: Hashable, Sendable {
     package var nullability = Nullability()
     /// False after `asNondeterministic()`.
     package var isDeterministic = true
+    /// Whether a call must not get the rows of two partitions, nor a copy of the function.
+    package var followsPartitions = false
+    /// Whether one process must get all rows in their order.
+    package var isSequential = false
+
+    package var memory: Memory {
+        let start = code.prefix(64)
+        if start.contains(Array("millrace-memory:sequence".utf8)) { return .sequence }
+        return start.contains(Array("millrace-memory:variables".utf8)) ? .variables : .none
+    }
 
     package init(
         _ evaluation: Evaluation, code: ArraySlice<UInt8>, version: String, paths: [String],
@@ -43,6 +62,8 @@ package struct PickledFunction: Hashable, Sendable {
 
     package static func == (left: Self, right: Self) -> Bool {
         left.evaluation == right.evaluation && left.interpreter === right.interpreter
+            && left.followsPartitions == right.followsPartitions
+            && left.isSequential == right.isSequential
             && left.keywords == right.keywords && left.code.count == right.code.count
             && left.code.withUnsafeBufferPointer { first in
                 // The code includes broadcast values, so it can be large.
@@ -51,6 +72,9 @@ package struct PickledFunction: Hashable, Sendable {
                 }
             }
     }
+
+    /// Whether a query keeps it in one process until its input ends.
+    package var staysInProcess: Bool { isSequential || evaluation == .seriesIterator }
 
     package func hash(into hasher: inout Hasher) { hasher.combine(code.count) }
 }

@@ -7,6 +7,16 @@ package enum OptimizerPass: String, CaseIterable, Codable, Sendable {
     case watermarkFilters
     /// Ends a `LIMIT` without `ORDER BY` after its rows, instead of keeping a top-N.
     case earlyLimits
+    /// Stores floating-point sums without rounding, so that removing a value leaves no error.
+    case exactSums
+    /// Computes `approx_count_distinct` with Spark's sketch.
+    case sparkDistinctCounts
+    /// Refuses a SQL table whose ignored address leads to another Kafka cluster.
+    case namedClusters
+    /// Ignores the watermark for a window over a column from before `withWatermark`, as Spark does.
+    case unmarkedWindows
+    /// Stops a SQL job at a key whose document id another key could have too.
+    case distinctDocumentIDs
 }
 
 /// A PySpark setting that shapes a stream's state or the rows in its sink. A checkpoint or a bundle
@@ -20,6 +30,8 @@ package enum PinnedSetting: String, CaseIterable, Sendable {
     case mysqlTimeRule = "spark.millrace.mysql.timeRule"
     /// The form of a date without a pattern in the name of an Elasticsearch index.
     case indexDates = "spark.millrace.elasticsearch.indexDates"
+    /// Which of a program's Kafka addresses stand for the cluster of the job or command.
+    case replacedServers = "spark.millrace.kafka.replacedServers"
 
     /// The first one is the default.
     package var validValues: [String] {
@@ -27,6 +39,7 @@ package enum PinnedSetting: String, CaseIterable, Sendable {
         case .sparkTypes: ["true", "false"]
         case .jdbcTimeRule, .mysqlTimeRule: ["driver", "instant"]
         case .indexDates: ["iso", "epoch_millis"]
+        case .replacedServers: ["local", "all"]
         }
     }
 

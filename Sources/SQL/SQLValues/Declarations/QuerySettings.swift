@@ -59,7 +59,7 @@ package struct QuerySettings: Hashable, Sendable {
     package var skipsLostRecords = false
     /// `pipeline.accept-repeated-rows`.
     package var acceptRepeatedRows: String?
-    /// `pipeline.max-event-time-ahead` in milliseconds; nil only warns about such times.
+    /// `pipeline.max-event-time-ahead` in milliseconds. With nil, `FutureTimes` applies.
     package var eventTimeAhead: Int64?
     /// `state.backend.type` is `rocksdb`.
     package var keepsStateOnDisk = false
@@ -72,6 +72,8 @@ package struct QuerySettings: Hashable, Sendable {
     /// Whether each Kafka source and sink uses the address and login of its own options:
     /// `pipeline.kafka-servers` or `spark.millrace.kafka.servers` is `program`.
     package var usesProgramServers = false
+    /// The inferred tables whose columns a star selects.
+    package var starredTables: Set<String> = []
     /// `pipeline.name`.
     package var jobName: String?
     /// `python.executable`.

@@ -70,6 +70,8 @@ package struct ScriptError: Error, Hashable, CustomStringConvertible {
 /// The limits of a script. Each has its own error message.
 package enum SQLLimits {
     package static let scriptBytes = 1 << 20
+    /// A string or a nested value. A record of a file has the same limit.
+    package static let valueBytes = 256 << 20
     /// The depth of expressions, types, queries and joins.
     package static let nesting = 200
     /// The columns of a query or a table, the fields of a ROW, and the arguments of a function.

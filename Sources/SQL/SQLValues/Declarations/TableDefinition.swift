@@ -23,6 +23,9 @@ package struct SQLOption: Hashable, Sendable {
 /// What a connector needs to know about a table. Computed columns and the watermark are not here:
 /// they are relations above the scan.
 package struct TableDefinition: Hashable, Sendable {
+    /// The hidden column of an undeclared topic that has the record's timestamp.
+    package static let timeColumn = "$rowtime"
+
     /// A column that comes from a record's timestamp, offset, headers and so on.
     package struct Metadata: Hashable, Sendable {
         package var field: SQLField

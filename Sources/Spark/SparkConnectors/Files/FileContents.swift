@@ -15,7 +15,9 @@ final class FileContents {
     private var parquet: ParquetRowWriter?
     private var avro: AvroRowWriter?
     private let footer: [String: String]
-    private var calendar: LegacyCalendar?
+    /// Set if ancient dates and timestamps are written in the rebase mode LEGACY.
+    private var rebase: (calendar: CalendarRebase, types: [SQLType])?
+    private let rebased = ValueWriter()
     private var records: SparkRecordEncoder?
     private var header: [UInt8] = []
     private var ending: [UInt8] = []
@@ -28,7 +30,8 @@ final class FileContents {
     /// - Parameter footer: The key-value metadata of a Parquet file.
     init(_ fields: [SQLField], options: FileOptions, footer: [String: String]) throws {
         let format = options.format
-        self.footer = footer
+        let calendar = try options.rebaseInWrite()
+        self.footer = footer.merging(CalendarRebase.metadata(of: calendar)) { own, _ in own }
         reader = SpanReader(columnCount: fields.count)
         let name = (options["compression"] ?? options["codec"])?.lowercased()
         let isParquet = format == .parquet
@@ -42,7 +45,7 @@ final class FileContents {
         guard !isParquet else {
             suffix = codec.suffix + ".parquet"
             parquet = ParquetRowWriter(fields, compression: codec.pages)
-            calendar = LegacyCalendar(fields.map(\.type), options: options, isRead: false)
+            rebase = calendar.map { ($0, fields.map(\.type)) }
             return
         }
         suffix = (format == .text ? ".txt" : ".\(format)") + codec.suffix
@@ -58,13 +61,13 @@ final class FileContents {
         header = Array(buffer.bytes) + ending
     }
 
-    init(_ layout: AvroLayout, options: FileOptions) {
+    init(_ layout: AvroLayout) {
         suffix = layout.suffix
         footer = [:]
         reader = SpanReader(columnCount: layout.type.children.count)
         header = layout.blocks.header
         avro = AvroRowWriter(layout)
-        calendar = LegacyCalendar(layout.type.children, options: options, isRead: false)
+        rebase = layout.rebase.map { ($0, layout.type.children) }
     }
 
     /// Writes one file. Its bytes do not depend on the number of encoders.
@@ -90,14 +93,32 @@ final class FileContents {
             joining: rowGroups, properties: encoders[0].footer, to: output)
     }
 
+    private static var recordTooLong: DataError {
+        DataError(
+            "a row exceeds the limit of \(SQLLimits.valueBytes >> 20) MiB for a record, so its "
+                + "file could not be read; write Parquet, or divide the row")
+    }
+
+    /// The row as the file stores it. It is valid until the next call.
+    private func stored(_ row: Bytes) throws -> Bytes {
+        guard let (calendar, types) = rebase else { return row }
+        try calendar.write(row: row, types: types, to: rebased.reset())
+        return rebased.bytes
+    }
+
     private func encode(_ piece: [RowSpan], isFirst: Bool) throws {
-        let (buffer, records, ending, calendar) = (buffer, records, ending, calendar)
+        let (buffer, records, ending) = (buffer, records, ending)
         let output: FileOutput = { buffer.append(raw: $0.assumingMemoryBound(to: UInt8.self)) }
         buffer.reset()
         if let parquet {
             try parquet.start { _ in }
             for span in piece {
-                if let calendar { try reader.forEachRow(in: span) { try calendar.check(row: $0) } }
+                guard rebase == nil else {
+                    try reader.forEachRow(in: span) {
+                        try parquet.add(rows: stored($0), to: output)
+                    }
+                    continue
+                }
                 try parquet.add(rows: span.bytes, to: output)
                 reader.didRead(span)
             }
@@ -107,21 +128,20 @@ final class FileContents {
         if isFirst { try header.withUnsafeBytes(output) }
         if let avro {
             for span in piece {
-                try reader.forEachRow(in: span) { row in
-                    try calendar?.check(row: row)
-                    try avro.add(row, to: output)
-                }
+                try reader.forEachRow(in: span) { try avro.add(stored($0), to: output) }
             }
             return try avro.finishBlock(to: output)
         }
         for span in piece {
             try reader.forEachRow(in: span) { row in
+                let start = buffer.count
                 if let records {
                     try records.append(row, to: buffer)
                 } else {
                     var reader = ValueReader(row)
                     buffer.append(raw: reader.bytes() ?? .empty)
                 }
+                guard buffer.count - start <= SQLLimits.valueBytes else { throw Self.recordTooLong }
                 ending.withUnsafeBufferPointer { buffer.append(raw: $0) }
             }
         }
@@ -130,5 +150,14 @@ final class FileContents {
             buffer.reset()
             try output(member)
         }
+    }
+}
+
+extension FileOptions {
+    /// Nil unless a rebase mode of the write is LEGACY.
+    func rebaseInWrite() throws -> CalendarRebase? {
+        let modes = [self["datetimerebasemodeinwrite"], self["int96rebasemodeinwrite"]]
+        guard modes.contains(where: { $0?.lowercased() == "legacy" }) else { return nil }
+        return CalendarRebase(zone: try SparkZones.rules(named: timeZone))
     }
 }

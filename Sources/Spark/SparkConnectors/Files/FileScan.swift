@@ -344,13 +344,13 @@ final class FileScan: SparkRuntime.RowReader {
         var binding = try AvroBinding(blocks.schema, options: table.options)
         let reader = try binding.reader(of: fields, targets: targets)
         let columns = targets.map(\.column)
-        let calendar = LegacyCalendar(
-            columns.map(\.type), options: table.options, isRead: true,
-            isMarked: blocks.hasLegacyCalendar)
+        let rebase = CalendarRebase.reading(
+            blocks.sparkMetadata, mode: table.options["datetimerebasemode"],
+            zone: try SparkZones.rules(named: table.options.timeZone))
 
         return { [unowned self] in
             let hasMore = try blocks.read(with: reader, into: output, complete: complete)
-            try calendar?.check(columns, count: output.count)
+            try rebase?.read(columns, count: output.count)
             return hasMore
         }
     }
@@ -361,16 +361,17 @@ final class FileScan: SparkRuntime.RowReader {
     ) throws -> Step {
         let reader = try ParquetFileReader(
             rest.file, groups: rest.unread, firstRow: rest.nextRow, fields: fields,
-            paths: targets.map(\.path), isCaseSensitive: table.options.isCaseSensitive, warn: warn)
-        let calendar = LegacyCalendar(
-            targets.map(\.column.type), options: table.options, isRead: true)
+            paths: targets.map(\.path), isCaseSensitive: table.options.isCaseSensitive,
+            rebase: ParquetRebaseOptions(
+                mode: table.options["datetimerebasemode"],
+                int96Mode: table.options["int96rebasemode"],
+                zone: try SparkZones.rules(named: table.options.timeZone)), warn: warn)
         let metadata = ValueWriter()
         for value in file.metadata { metadata.append(value) }
         let fixedCount = metadata.count
         return { [unowned self] in
             // The output is empty, so the rows get the same positions in it.
             let count = try reader.read()
-            try calendar?.check(reader.columns, count: count)
             output.addRows(count)
             for (column, value) in constants { column.setFirst(count, repeating: value) }
 

@@ -188,11 +188,12 @@ struct FileSchema {
             do {
                 let parquet = try ParquetFile(file.entry, in: file.store)
                 let own = FooterSchema.applying(
-                    parquet.sparkSchema, to: ParquetFileReader.fields(of: parquet))
+                    parquet.sparkSchema, to: try ParquetFileReader.fields(of: parquet))
                 declared += own.filter(\.nullability.hasMetadata)
                 var found = own.map { SQLField($0.name, $0.type) }
-                if !options.flag("infertimestampntz", default: true), try !Self.hasSparkTypes(file)
-                {
+                // The files of Spark and Millrace keep the types of their DataFrame.
+                let hasSparkTypes = parquet.sparkSchema != nil || parquet.isFromMillrace
+                if !options.flag("infertimestampntz", default: true), !hasSparkTypes {
                     found = found.map { SQLField($0.name, Self.withInstants($0.type)) }
                 }
                 fields = try merged(fields, found, file)
@@ -205,17 +206,6 @@ struct FileSchema {
             .analysis,
             "[UNABLE_TO_INFER_SCHEMA] no Parquet file at the path has readable columns; give a "
                 + "schema")
-    }
-
-    /// Whether Spark or Millrace wrote a Parquet file, which then keeps the types of its DataFrame.
-    private static func hasSparkTypes(_ file: ListedFile) throws -> Bool {
-        let end = file.entry.size - 8
-        let length = (try file.store.read(file.entry, at: end, count: 4) ?? []).reversed()
-            .reduce(0) { $0 << 8 | Int($1) }
-        let footer = try file.store.read(file.entry, at: end - Int64(length), count: length) ?? []
-        return [ParquetFile.sparkSchemaKey, "millrace version"].contains {
-            footer.firstRange(of: Array($0.utf8)) != nil
-        }
     }
 
     private static func withInstants(_ type: SQLType) -> SQLType {

@@ -86,7 +86,7 @@ package struct FileWrite: Sendable {
     private var dataFields: [SQLField] { dataColumns.map { fields[$0] } }
 
     func contents() throws -> FileContents {
-        if let avro { return FileContents(avro, options: options) }
+        if let avro { return FileContents(avro) }
         return try FileContents(dataFields, options: options, footer: footer)
     }
 

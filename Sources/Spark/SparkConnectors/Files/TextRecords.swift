@@ -77,7 +77,9 @@ final class TextRecords {
     }
 
     private func isSkipped(_ record: Bytes) -> Bool {
-        skipsBlanks && (record.allSatisfy { $0 <= 0x20 } || record.first == comment)
+        guard skipsBlanks else { return false }
+        let isBlank = hasMultilineValues ? record.isEmpty : record.allSatisfy { $0 <= 0x20 }
+        return isBlank || record.first == comment
     }
 
     private func emit(
@@ -114,8 +116,9 @@ final class TextRecords {
             warn("only the first record of \(url) is read; remove the option multiLine")
         }
         var changed = converted(record)
-        if hasMultilineValues, record.contains(0x0D) {
-            changed = (changed ?? Array(record)).replacing([0x0D, 0x0A], with: [0x0A])
+        // As in Spark, only the file's own line ending becomes LF inside quotes.
+        if hasMultilineValues, record.contains(0x0D), let ending = splitter.lineEnding {
+            changed = (changed ?? Array(record)).replacing(ending, with: [0x0A])
         }
         guard let changed else { return try body(record) }
         try changed.withUnsafeBufferPointer(body)

@@ -48,12 +48,12 @@ extension AggregateFunction {
     /// Functions with the method and the rule of one of Flink's.
     /// - Parameter type: replaces the type of the result.
     private static func spark(
-        _ names: [String], like original: String, type: SQLType? = nil,
+        _ names: [String], like original: String, type: SQLType? = nil, method: Method? = nil,
         operands convert: (@Sendable (FunctionCall) throws(ScriptError) -> [BoundExpression])? = nil
     ) -> [AggregateFunction] {
         guard let model = flinkTable.first(where: { $0.name == original }) else { return [] }
         return spark(
-            names, model.method, isDistinct: model.isDistinct, empty: model.emptyResult
+            names, method ?? model.method, isDistinct: model.isDistinct, empty: model.emptyResult
         ) { call throws(ScriptError) in
             let operands = try convert?(call) ?? call.operands
             let result = try model.rule(
@@ -77,16 +77,20 @@ extension AggregateFunction {
             summing(["AVG", "MEAN"], isAverage: true, .byMode),
             summing(["TRY_AVG"], isAverage: true, .null),
             spark(["COUNT_IF"], like: "COUNT_IF", operands: converting([.boolean])),
-            spark(["APPROX_COUNT_DISTINCT"], like: "APPROX_COUNT_DISTINCT"),
+            spark(["APPROX_COUNT_DISTINCT"], like: "APPROX_COUNT_DISTINCT", method: distinctCount),
         ].joined())
+
+    private static let distinctCount: Method = {
+        let make: Make = { HyperLogLogPlusAccumulator($0, $1, arena: $2) }
+        return .pinned(
+            .sparkDistinctCounts, .approximate(make, exact: .counted(make)),
+            otherwise: distinctSketch)
+    }()
 
     private static func summing(
         _ names: [String], isAverage: Bool, _ failure: Failure
     ) -> [AggregateFunction] {
-        let method = Method.invertible { call, type, _ in
-            if type.storage == .real {
-                return MomentAccumulator(call.name, isAverage ? .average : .sum, type)
-            }
+        let method = moment(isAverage ? .average : .sum) { call, type, _ in
             let overflow = call.constants.first?.stringValue.flatMap(SumOverflow.init)
             return ExactSumAccumulator(
                 call.name, isAverage: isAverage, type, overflow: overflow ?? .sparkError)

@@ -137,12 +137,12 @@ extension SparkFunctions {
     /// NULL if there is no common element but a NULL could be one. A third operand that is NULL
     /// gives NULL.
     /// `overlap` with an array of one element that is not NULL.
-    private static func containsElement(_ call: RowCall) {
-        var elements = ValueReader(call.text(0))
+    private static func contains(_ wanted: Bytes, in array: Bytes, _ call: RowCall) {
+        var elements = ValueReader(array)
         var hasNull = false
         while !elements.isAtEnd {
             let element = elements.skip()
-            if element.hasSameBytes(as: call.text(1)) { return call.set(boolean: true) }
+            if element.hasSameBytes(as: wanted) { return call.set(boolean: true) }
             if element[0] == 0 { hasNull = true }
         }
         if !hasNull { call.set(boolean: false) }
@@ -150,17 +150,21 @@ extension SparkFunctions {
 
     /// `array_contains` adds its element as a third operand, so that a NULL gives NULL.
     private static let overlap = Kernel("ARRAYS_OVERLAP", traits: .neverFails) { site in
-        if site.operands.count == 3 { return containsElement }
+        let left = ComparableForm(site.operands[0].type)
+        let right = ComparableForm(site.operands[1].type)
+        if site.operands.count == 3 {
+            return { contains(right.content($0.text(1)), in: left.content($0.text(0)), $0) }
+        }
 
         let others = ElementSet()
         return { call in
             var hasNull = false
             others.removeAll()
-            for value in call.values(1) {
+            for value in right.parts(call.text(1)) {
                 if value.isNull { hasNull = true } else { _ = others.insert(value) }
             }
 
-            for value in call.values(0) {
+            for value in left.parts(call.text(0)) {
                 if others.contains(value) { return call.set(boolean: true) }
                 if value.isNull { hasNull = true }
             }

@@ -117,9 +117,7 @@ extension SparkFunctions {
                     }
                     call.append(index, types[index].storage, to: value.reset())
                     var reader = ValueReader(value.bytes)
-                    var argument = reader.value(types[index])
-                    // The encoding has no negative zero.
-                    if case .real = argument { argument = .real(call.real(index)) }
+                    let argument = reader.value(types[index])
                     output.append(text: try field.text(argument, types[index], shown))
                     try frame.checkSize(output.count)
                 }

@@ -7,9 +7,7 @@ extension SparkFunctions {
         hashing("HASH", .int) { bytes, seed in
             Int64(Int32(bitPattern: Murmur3.hash(bytes, seed: UInt32(truncatingIfNeeded: seed))))
         },
-        hashing("XXHASH64", .bigint) { bytes, seed in
-            Int64(bitPattern: XXHash64.hash(bytes, seed: UInt64(bitPattern: seed)))
-        },
+        hashing("XXHASH64", .bigint, SparkHasher.xxHash64),
         .spark("CRC32", of: [.bytes], gives: .bigint, traits: .neverFails) { _ in
             let table = (0..<256).map { (byte: UInt32) -> UInt32 in
                 (0..<8).reduce(byte) { sum, _ in sum >> 1 ^ (sum & 1 == 1 ? 0xEDB8_8320 : 0) }
@@ -27,23 +25,8 @@ extension SparkFunctions {
         _ name: String, _ type: SQLType, _ hash: @escaping @Sendable (Bytes, Int64) -> Int64
     ) -> ScalarFunction {
         let kernel = Kernel(name, traits: [.acceptsNull, .neverFails]) { site in
-            let (types, encoded, input) = (site.operands.map(\.type), ValueWriter(), ValueWriter())
-            func add(_ reader: inout ValueReader, _ type: SQLType, to sum: inout Int64) {
-                guard type.storage == .bytes else {
-                    if input.reset().append(hashed: reader.value(type), type) {
-                        sum = hash(input.bytes, sum)
-                    }
-                    return
-                }
-                guard let content = reader.bytes() else { return }
-                guard type.isNested else { return sum = hash(content, sum) }
-                var (parts, index) = (ValueReader(content), 0)
-                let children = type.children
-                while !parts.isAtEnd {
-                    add(&parts, children[index % children.count], to: &sum)
-                    index += 1
-                }
-            }
+            let (types, encoded) = (site.operands.map(\.type), ValueWriter())
+            let hasher = SparkHasher(hash)
             let isText = types.map { $0 == .string || $0 == .bytes }
             return { call in
                 var sum: Int64 = 42
@@ -55,7 +38,7 @@ extension SparkFunctions {
 
                     call.append(index, types[index].storage, to: encoded.reset())
                     var reader = ValueReader(encoded.bytes)
-                    add(&reader, types[index], to: &sum)
+                    hasher.add(&reader, types[index], to: &sum)
                 }
                 call.set(integer: sum)
             }
@@ -70,6 +53,35 @@ extension SparkFunctions {
     }
 }
 
+/// Hashes encoded values as Spark does. The hash of each part is the seed for the next.
+struct SparkHasher {
+    static let xxHash64: @Sendable (Bytes, Int64) -> Int64 = { bytes, seed in
+        Int64(bitPattern: XXHash64.hash(bytes, seed: UInt64(bitPattern: seed)))
+    }
+
+    private let hash: (Bytes, Int64) -> Int64
+    private let input = ValueWriter()
+
+    init(_ hash: @escaping (Bytes, Int64) -> Int64) { self.hash = hash }
+
+    func add(_ reader: inout ValueReader, _ type: SQLType, to sum: inout Int64) {
+        guard type.storage == .bytes else {
+            if input.reset().append(hashed: reader.value(type), type) {
+                sum = hash(input.bytes, sum)
+            }
+            return
+        }
+        guard let content = reader.bytes() else { return }
+        guard type.isNested else { return sum = hash(content, sum) }
+        var (parts, index) = (ValueReader(content), 0)
+        let children = type.children
+        while !parts.isAtEnd {
+            add(&parts, children[index % children.count], to: &sum)
+            index += 1
+        }
+    }
+}
+
 extension ValueWriter {
     /// Appends the bytes that Spark hashes for a number; returns false for NULL.
     fileprivate func append(hashed value: SQLValue, _ type: SQLType) -> Bool {
@@ -78,8 +90,9 @@ extension ValueWriter {
             (.integer(let number), .timestampLTZ), (.integer(let number), .dayTimeInterval):
             append(fixed: number)
         case (.integer(let number), _): append(fixed: Int32(truncatingIfNeeded: number))
-        case (.real(let number), .float): append(fixed: Float(number))
-        case (.real(let number), _): append(fixed: number)
+        // Adding zero turns a negative zero into zero.
+        case (.real(let number), .float): append(fixed: Float(number + 0))
+        case (.real(let number), _): append(fixed: number + 0)
         case (.decimal(let number), .decimal(...18, _)):
             append(fixed: Int64(truncatingIfNeeded: number))
         case (.decimal(let number), _):

@@ -148,9 +148,19 @@ extension SparkFunctions {
             site.type.children[0], SparkText(zone: site.frame.zone, isForDisplay: true)
         )
         let seen = ElementSet()
-        return { call in
+        let (hasReals, form, output) = (type.hasReals, ComparableForm(type), ValueWriter())
+        return { [frame = site.frame] call in
+            // As in Spark, a key has no negative zero.
+            var entries = call.text(0)
+            if hasReals {
+                output.reset()
+                for (index, part) in call.values(0).enumerated() {
+                    output.append(raw: index % 2 == 0 ? form.value(part.bytes) : part.bytes)
+                }
+                entries = output.bytes
+            }
             seen.removeAll()
-            for (index, key) in call.values(0).enumerated() where index % 2 == 0 {
+            for (index, key) in EncodedValues(entries).enumerated() where index % 2 == 0 {
                 if key.isNull {
                     throw DataError("[NULL_MAP_KEY] a map key cannot be NULL; use coalesce")
                 }
@@ -161,7 +171,7 @@ extension SparkFunctions {
                         + "\(shown.show(reader.value(type), type).prefix(60)) "
                         + "occurs more than once; remove the duplicates from the input")
             }
-            call.set(text: call.text(0))
+            if hasReals { try call.set(copying: entries, frame) } else { call.set(text: entries) }
         }
     }
 

@@ -174,8 +174,8 @@ final class VectorSlot {
         numbers.withUnsafeMutableBufferPointer { [values = vector.values, output] buffer in
             let raw = UnsafeMutableRawBufferPointer(buffer)
             for place in values.indices {
-                // As in `append(real:)`, there is one NaN and no negative zero.
-                let value = values[place].isNaN ? Double.nan : values[place] + 0
+                // As in `append(real:)`, there is one NaN.
+                let value = values[place].isNaN ? Double.nan : values[place]
                 raw.storeBytes(of: value, toByteOffset: 9 * place + 1, as: Double.self)
             }
             output.append(bytes: Bytes(rebasing: buffer[..<size]))

@@ -75,7 +75,7 @@ struct ModelFiles {
     private static func checkSizes(of rows: StoredRows, _ fields: [SparkField], _ params: Params)
         throws
     {
-        let (limit, encoded) = (SourceBatch.recordBytesMax, ValueWriter())
+        let (limit, encoded) = (SQLLimits.valueBytes, ValueWriter())
         guard rows.byteCount > limit else { return }
         for row in rows {
             for (value, field) in zip(row, fields) {

@@ -7,12 +7,13 @@ extension Analysis {
     /// The plan in which those functions read the partitions, wherever Spark's are known.
     func resolvingPartitionIDs(in plan: Relation) throws -> Relation {
         try plan.rewritten { original, inputs in
-            let relation = original.replacingInputs(inputs)
+            var relation = original.replacingInputs(inputs)
             guard inputs.count == 1 else { return relation }
             if case .spark(.python(let call)) = relation.kind {
                 return try passingPartition(to: relation, call)
             }
 
+            relation = markingFunctions(of: relation)
             let partition = BoundExpression.column(inputs[0].fields.count, .int)
             var showsPartition = false
             var needsOrder = false
@@ -21,7 +22,8 @@ extension Analysis {
                     relation.canPassPartition(to: function)
                 {
                     showsPartition = true
-                    if function.takesSeries, !relation.isStreaming { needsOrder = true }
+                    let seesOrder = function.takesSeries || function.pickled?.isSequential == true
+                    if seesOrder, !relation.isStreaming { needsOrder = true }
                     return BoundExpression(
                         .python(function.takingPartition), call.operands + [partition],
                         type: call.type)

@@ -24,12 +24,51 @@ extension Analysis {
     }
 }
 
+extension Analysis {
+    /// Marks the scalar functions of a batch operator whose results can depend on how rows are
+    /// divided. As in Spark, each partition that the program chose then has its own calls.
+    func markingFunctions(of relation: Relation) -> Relation {
+        guard !relation.isStreaming else { return relation }
+
+        lazy var count =
+            (try? PartitionTracer(analysis: self).trace(relation.inputs[0]))?.partitioning
+            .chosenCount
+        var isChanged = false
+        let kind = relation.kind.replacingCalls(includingPython: true) { call in
+            guard case .python(var function) = call.kind, function.seesPartitions,
+                var pickled = function.pickled
+            else { return nil }
+
+            pickled.followsPartitions = count ?? 1 > 1
+            pickled.isSequential =
+                pickled.memory == .sequence || pickled.memory == .variables && count != nil
+            guard pickled != function.pickled else { return nil }
+
+            isChanged = true
+            function.pickled = pickled
+            return BoundExpression(.python(function), call.operands, type: call.type)
+        }
+        guard isChanged else { return relation }
+        return Relation(
+            kind, inputs: relation.inputs, fields: relation.fields, at: relation.position)
+    }
+}
+
 extension PythonFunction {
-    /// Whether its code names `partitionId`, and it does not get the partition yet.
+    /// Whether it is a scalar function that can notice the end of a partition, and is not marked.
+    var seesPartitions: Bool {
+        guard let pickled, !pickled.followsPartitions, !pickled.isSequential else { return false }
+        return takesSeries
+            || [.rows, .arrowRows].contains(pickled.evaluation) && pickled.memory != .none
+    }
+
+    /// Whether it follows partitions or names `partitionId`, and does not get the partition yet.
     var needsPartition: Bool {
         guard let pickled, pickled.evaluation != .aggregate,
             !pickled.keywords.contains(PickledFunction.partitionKeyword)
         else { return false }
+
+        if pickled.followsPartitions { return true }
 
         // The code precedes the function's variables, which can be large.
         let name = Array("partitionId".utf8)

@@ -18,6 +18,8 @@ package struct BatchNumbering: Sendable {
     /// Nil without a checkpoint.
     private var checkpointID: String?
     private var accepted: String?
+    /// Nil without a checkpoint.
+    package private(set) var written: WrittenVersions?
 
     /// For a write without a checkpoint.
     init() {}
@@ -29,6 +31,7 @@ package struct BatchNumbering: Sendable {
         planStamp = log.planStamp
         self.checkpointID = checkpointID
         self.accepted = accepted
+        written = checkpointID == nil ? nil : WrittenVersions(log.writtenVersions)
     }
 
     /// The id with which the query continues.

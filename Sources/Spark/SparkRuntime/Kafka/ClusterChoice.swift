@@ -1,6 +1,7 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceStreamCore
+internal import SQLConnectors
 internal import SparkWire
 internal import Synchronization
 
@@ -26,6 +27,8 @@ final class ClusterChoice: Sendable {
         /// Whether a list of addresses resolves. It is looked up once, so that a failure of the
         /// name server cannot send a later write to another cluster.
         var resolves: [String: Bool] = [:]
+        /// Whether an endpoint stands for the cluster that the job or command names.
+        var isReplaced: [KafkaEndpoint: Bool] = [:]
         /// The first of the program's addresses that stands for the command's cluster.
         var firstAddress: String?
     }
@@ -53,11 +56,35 @@ final class ClusterChoice: Sendable {
     /// - Parameters:
     ///   - options: Those of each source and sink that share the query's connections.
     ///   - parent: The route of the streaming query whose static side this is.
+    ///   - replacesAll: Whether any name that does not resolve stands for the command's cluster.
     func route(
-        for options: [[String: String]], checkpoint: CheckpointLocation? = nil,
-        within parent: Route? = nil
+        for options: [[String: String]], checkpoint: CheckpointLocation?, within parent: Route?,
+        replacesAll: Bool
     ) throws -> Route {
-        try checked(choice(for: options, checkpoint: checkpoint, within: parent), for: checkpoint)
+        let chosen = try choice(
+            for: options, checkpoint: checkpoint, within: parent, replacesAll: replacesAll)
+        return try checked(chosen, for: checkpoint)
+    }
+
+    /// Whether an endpoint names another cluster than the job or the command does. It is decided
+    /// once, so that an outage cannot send a later write to another cluster.
+    func namesOtherCluster(_ endpoint: KafkaEndpoint) throws -> Bool {
+        guard isCommandNamed, let servers = endpoint.servers,
+            !KafkaEndpoint.overlap(servers, command.address)
+        else { return false }
+        if let known = state.withLock({ $0.isReplaced[endpoint] }) { return !known }
+
+        let client = TopicClient(command, timeout: Self.searchTime) { false }
+        let hasLogin = !endpoint.security.isEmpty
+        let found = try client.retrying {
+            try client.call {
+                try await ProgramAddresses(servers).stand(for: $0, hasLogin: hasLogin)
+            }
+        }
+        return state.withLock { state in
+            state.isReplaced[endpoint] = state.isReplaced[endpoint] ?? found
+            return state.isReplaced[endpoint] == false
+        }
     }
 
     private func checked(_ chosen: Route, for checkpoint: CheckpointLocation?) throws -> Route {
@@ -84,7 +111,8 @@ final class ClusterChoice: Sendable {
     }
 
     private func choice(
-        for options: [[String: String]], checkpoint: CheckpointLocation?, within parent: Route?
+        for options: [[String: String]], checkpoint: CheckpointLocation?, within parent: Route?,
+        replacesAll: Bool
     ) throws -> Route {
         let endpoints = options.map(KafkaEndpoint.init)
         guard !endpoints.isEmpty else { return Route(cluster: command) }
@@ -112,7 +140,8 @@ final class ClusterChoice: Sendable {
         }
         let isBound = checkpoint?.file.cluster != nil || wasOnDefault == false
         if isBound { state.withLock { $0.resolves[servers] = $0.resolves[servers] ?? true } }
-        guard isBound || isDefault || resolves(servers) else {
+        let isUnresolved = !isBound && !isDefault && !resolves(servers)
+        if isUnresolved, replacesAll || ProgramAddresses(servers).hasOnlyContainerNames {
             return try commandRoute(endpoints, "its host name does not resolve")
         }
         if endpoint.servers == nil, state.withLock({ !$0.clusters.isEmpty }) {
@@ -122,6 +151,12 @@ final class ClusterChoice: Sendable {
             isUnrecordedOnDefault(checkpoint, unlessOn: { try cluster(for: endpoint) }, servers)
         {
             return try commandRoute(endpoints, Self.reason(staying: checkpoint))
+        }
+        guard !isUnresolved else {
+            throw SparkError(
+                .illegalArgument,
+                "the host in \(Self.key)=\(KafkaEndpoint.display(servers)) does not resolve; "
+                    + "correct the option, or remove it to use \(command.address)")
         }
         if isDefault { try noteCommandAddress(endpoint.servers) }
         let hasOptions = endpoint.servers != nil || !endpoint.security.isEmpty
@@ -306,7 +341,7 @@ final class ClusterChoice: Sendable {
     private func resolves(_ servers: String) -> Bool {
         if let known = state.withLock({ $0.resolves[servers] }) { return known }
         let subject = "the name server to resolve \(Self.key)=\(KafkaEndpoint.display(servers))"
-        let found = command.waiting(for: subject) { KafkaEndpoint.resolves(servers) }
+        let found = command.waiting(for: subject) { ProgramAddresses(servers).resolves }
         return state.withLock { state in
             state.resolves[servers] = state.resolves[servers] ?? found
             return state.resolves[servers] ?? found

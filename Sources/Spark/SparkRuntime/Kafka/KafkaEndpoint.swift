@@ -1,6 +1,6 @@
 internal import MillraceBase
 internal import MillraceClient
-internal import MillraceNet
+internal import SQLConnectors
 internal import SparkWire
 
 /// The address, TLS and SASL options of a Kafka source or sink.
@@ -57,36 +57,19 @@ struct KafkaEndpoint: Hashable {
 
     // MARK: Lists of addresses
 
-    /// Each `HOST:PORT` of a list, without a scheme or a login.
-    private static func entries(of list: String) -> [String] {
-        let afterLogin = list.split(separator: "@").last ?? ""
-        return afterLogin.split(separator: ",").map {
-            String($0.split(separator: "/").last ?? "").trimmed
-        }
-    }
-
     /// A list for messages and checkpoints.
     static func display(_ list: String) -> String {
-        entries(of: list).joined(separator: ",").escapedForDisplay()
+        ProgramAddresses(list).entries.joined(separator: ",").escapedForDisplay()
     }
 
     /// Whether two lists have a broker in common.
     static func overlap(_ first: String, _ second: String) -> Bool {
         func brokers(_ list: String) -> Set<String> {
             Set(
-                entries(of: list.lowercased()).map {
+                ProgramAddresses(list.lowercased()).entries.map {
                     $0.hasPrefix("127.0.0.1:") ? "localhost" + $0.dropFirst(9) : $0
                 })
         }
         return first == second || !brokers(first).isDisjoint(with: brokers(second))
-    }
-
-    /// Whether any host name of a list resolves. This can block.
-    static func resolves(_ list: String) -> Bool {
-        entries(of: list).contains { entry in
-            // A placeholder such as `host1:port1` is not a valid address.
-            let host = BrokerAddress(entry[...])?.host ?? String(entry.prefix { $0 != ":" })
-            return (try? Resolver.resolve(host: host, port: 9092)) != nil
-        }
     }
 }

@@ -5,7 +5,8 @@ internal import MillraceStreamCore
 internal import SQLValues
 internal import SparkWire
 
-// With `spark.millrace.kafka.servers=program`, each source and sink has its own cluster.
+// A source or sink has its own cluster with `spark.millrace.kafka.servers=program`, and if it names
+// another one than the job or command.
 extension TopicClient {
     /// Creates the client of one Kafka source or sink, and sends no request. Without the setting,
     /// it has the command's cluster until `ClusterChoice.route` has chosen the query's.
@@ -32,8 +33,9 @@ extension TopicClient {
         } catch let error as ClientError {
             throw SparkError(
                 .runtime,
-                "cannot use the Kafka cluster at \(cluster.address): \(error); check the kafka.* "
-                    + "options of the source or sink")
+                "cannot use the Kafka cluster at \(cluster.address): \(error); check "
+                    + "\(KafkaEndpoint.addressKey) and the other kafka.* options"
+            )
         }
     }
 
@@ -70,8 +72,22 @@ extension ClusterChoice {
             + (sink.map { [($0.options, $0.client)] } ?? [])
         let clients = members.map(\.1)
         guard settings.usesProgramServers else {
-            let shared = try route(for: members.map(\.0), checkpoint: checkpoint, within: parent)
-            for client in clients { client.route = shared }
+            let replacesAll = settings[.replacedServers] == "all"
+            var sharing: [([String: String], TopicClient)] = []
+            for (options, client) in members {
+                let endpoint = KafkaEndpoint(options)
+                if !replacesAll, try namesOtherCluster(endpoint) {
+                    client.route = try ownRoute(for: endpoint)
+                    if !client.cluster.hasResponded { _ = try client.clusterIdentity() }
+                } else {
+                    sharing.append((options, client))
+                }
+            }
+
+            let shared = try route(
+                for: sharing.map(\.0), checkpoint: checkpoint, within: parent,
+                replacesAll: replacesAll)
+            for (_, client) in sharing { client.route = shared }
             return shared
         }
         // The error of a wrong login must name its cluster.

@@ -4,6 +4,10 @@ internal import SQLValues
 
 // The claims of 0.5.0 and earlier have no pins.
 extension QueryClaim {
+    private static let passesOfPreviousRelease: [OptimizerPass] = [
+        .commonConditions, .watermarkFilters, .earlyLimits,
+    ]
+
     /// The pins with which the checkpoint has run. The query's next claim stores them.
     /// - Parameters:
     ///   - relation: The query, before it is planned.
@@ -12,8 +16,10 @@ extension QueryClaim {
         of relation: Relation, _ settings: QuerySettings, name: String, warn: (String) -> Void
     ) -> Pins {
         var pins = Pins()
+        pins.passes = Self.passesOfPreviousRelease
         pins[.sparkTypes] = "false"
         pins[.jdbcTimeRule] = "instant"
+        pins[.replacedServers] = "all"
 
         if hasDriverTimes == nil {
             pins[.mysqlTimeRule] = "instant"
@@ -51,7 +57,7 @@ extension QueryClaim {
 
     /// During a rolling upgrade, a worker of 0.5.0 can still take the query over.
     mutating func describePinsToPreviousRelease() {
-        isReleased = pins?.passes != OptimizerPass.allCases
+        isReleased = !Self.passesOfPreviousRelease.allSatisfy { pins?.passes.contains($0) == true }
         hasDriverTimes = pins?[.mysqlTimeRule] == "driver" ? true : nil
     }
 }

@@ -22,25 +22,17 @@ private final class DecodedRows: ArrowValueSink {
     private let builder: StoredRows.Builder
     private let writer = ValueWriter()
     @exclusivity(unchecked) private var rowCount = 0
-    @exclusivity(unchecked) private var depth = 0
 
     init(_ types: [SQLType]) { builder = StoredRows.Builder(types: types) }
 
     func appendNull() { writer.appendNull() }
     func append(integer: Int64) { writer.append(integer: integer) }
-    func append(real: Double) { writer.append(real: real, keepsSign: depth == 0) }
+    func append(real: Double) { writer.append(real: real) }
     func append(decimal: Int128) { writer.append(decimal: decimal) }
     func append(bytes: Bytes) { writer.append(bytes: bytes) }
 
-    func beginNested() -> Int {
-        depth += 1
-        return writer.openNestedValue()
-    }
-
-    func endNested(_ start: Int) {
-        depth -= 1
-        writer.closeNestedValue(at: start)
-    }
+    func beginNested() -> Int { writer.openNestedValue() }
+    func endNested(_ start: Int) { writer.closeNestedValue(at: start) }
 
     func endRow() {
         rowCount += 1

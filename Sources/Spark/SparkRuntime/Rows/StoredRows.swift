@@ -200,14 +200,7 @@ package final class StoredRows: FixedRows, Sequence {
         }
 
         package func append(_ row: [SQLValue]) {
-            for index in types.indices {
-                let value = index < row.count ? row[index] : .null
-                if case .real(let real) = value {
-                    writer.append(real: real, keepsSign: true)
-                } else {
-                    writer.append(value)
-                }
-            }
+            for index in types.indices { writer.append(index < row.count ? row[index] : .null) }
             endRows(1)
         }
 
@@ -291,24 +284,5 @@ package final class StoredRows: FixedRows, Sequence {
             }
             return true
         }
-    }
-}
-
-extension ValueWriter {
-    /// Appends a row as `StoredRows` holds it.
-    @inline(__always)
-    package func appendExactly(_ columns: [Column], at row: Int) {
-        for column in columns {
-            if column.storage == .real, !column.nulls[row] {
-                append(real: column.reals[row], keepsSign: true)
-            } else {
-                append(column, at: row)
-            }
-        }
-    }
-
-    /// Appends bytes or NULL.
-    package func append(optional bytes: Bytes?) {
-        if let bytes { append(bytes: bytes) } else { appendNull() }
     }
 }

@@ -54,8 +54,13 @@ extension QueryDraft {
             location?.isEmbedded = true
         }
 
+        var settings = definition.settings
+        if usesTopics, clusters.isCommandNamed, try storedQueryReplacesAllServers() {
+            settings.pinned[PinnedSetting.replacedServers.rawValue] = "all"
+        }
+
         client.route = try clusters.route(
-            kafka.all, sink: output.sharedSink, settings: definition.settings,
+            kafka.all, sink: output.sharedSink, settings: settings,
             checkpoint: location?.isEmbedded == true ? nil : location)
         guard let location else { return }
 
@@ -69,6 +74,19 @@ extension QueryDraft {
         let own = embedded ?? embeddedLog(in: location)
         embedded = own
         client.route = .init(cluster: own.cluster, replacedServers: client.route.replacedServers)
+    }
+
+    /// Reads that pin before the others, because the clusters are chosen first.
+    private func storedQueryReplacesAllServers() throws(SparkError) -> Bool {
+        let options = kafka.all.map(\.options.all) + (output.sharedSink.map { [$0.options] } ?? [])
+        let namesOther = options.compactMap { KafkaEndpoint($0).servers }.contains {
+            !KafkaEndpoint.overlap($0, environment.cluster.address)
+        }
+        guard namesOther, let location, !location.isEmbedded,
+            let claim = try storedClaim(at: location)
+        else { return false }
+
+        return claim.pins?[.replacedServers] ?? "all" == "all"
     }
 
     private func embeddedLog(

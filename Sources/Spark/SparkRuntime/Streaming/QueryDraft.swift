@@ -104,7 +104,7 @@ final class QueryDraft {
     }
 
     /// Nil for a new checkpoint, and for a damaged one, which the run reports when it opens it.
-    private func storedClaim(at location: CheckpointLocation) throws(SparkError) -> QueryClaim? {
+    func storedClaim(at location: CheckpointLocation) throws(SparkError) -> QueryClaim? {
         guard !location.isNewDirectory else { return nil }
 
         do {

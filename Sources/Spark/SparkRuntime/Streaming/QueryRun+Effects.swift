@@ -54,7 +54,10 @@ extension QueryRun {
         case .compute:
             let (work, query) = try running(work)
             try compute(work, in: query)
-        case .callSink: try output.deliver(numbering)
+        case .callSink:
+            let batch = numbering
+            try output.deliver(batch)
+            log.writtenVersions = batch.written?.stored
         case .commit:
             let (work, query) = try running(work)
             do { work.copyOffsets = try commit(query, loaded?.states, work.progress) } catch {

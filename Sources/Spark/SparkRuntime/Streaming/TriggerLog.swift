@@ -136,6 +136,8 @@ struct TriggerLog: Codable, Equatable, Sendable {
     /// A trigger runs even without data after this time, because a group then times out.
     var nextTimeout: Int64?
     var rows: RowTotals?
+    /// As in `WrittenVersions`.
+    var writtenVersions: [String: Int64]?
     /// Set if the query has started with `multipleWatermarkPolicy=max`.
     var followsFastestStream: Bool?
     /// The value of `spark.millrace.watermarkReset` that was last applied.

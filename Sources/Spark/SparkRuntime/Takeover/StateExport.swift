@@ -68,7 +68,7 @@ struct StateExport {
 
     private func open(_ entry: FileEntry) throws -> ParquetFileReader {
         let file = try ParquetFile(entry, in: checkpoint.store)
-        let fields = ParquetFileReader.fields(of: file)
+        let fields = try ParquetFileReader.fields(of: file)
         let groups = file.rowGroups.indices.filter { file.rowGroups[$0].rows > 0 }
         return try ParquetFileReader(
             file, groups: groups[...], firstRow: 0, fields: fields,
@@ -91,7 +91,7 @@ struct StateExport {
             let file = try reportingDamage(in: entry.path) {
                 try ParquetFile(entry, in: checkpoint.store)
             }
-            layouts.insert(ParquetFileReader.fields(of: file).map(\.type))
+            layouts.insert(try ParquetFileReader.fields(of: file).map(\.type))
             rowCount += file.rowGroups.sum(of: \.rows)
         }
 

@@ -100,9 +100,10 @@ struct UnsafeValues {
         switch type {
         case .float:
             let bits = UInt32(truncatingIfNeeded: try integer(at: offset, size: 4))
-            out.append(real: Double(Float(bitPattern: bits)))
+            // The value may be part of a key, which has no negative zero.
+            out.append(real: Double(Float(bitPattern: bits)) + 0)
         case .double:
-            out.append(real: Double(bitPattern: UInt64(bitPattern: try integer(at: offset))))
+            out.append(real: Double(bitPattern: UInt64(bitPattern: try integer(at: offset))) + 0)
         case .decimal(let precision, _) where precision <= 18:
             out.append(decimal: Int128(try integer(at: offset)))
         case .decimal:

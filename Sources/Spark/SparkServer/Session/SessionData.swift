@@ -131,7 +131,7 @@ final class SessionData: FrameEnvironment, Sendable {
     }
     var function: FunctionRequest? { RequestScope.current?.function }
     /// As in `FunctionSink`, if the request comes from the function of a query.
-    var runningBatch: String? {
+    var runningBatch: BatchNumbering? {
         function.flatMap { request in functionSinks.withLock { $0[request.runID] } }?.runningBatch
     }
     var python: any PythonInterpreter { pool }

@@ -33,10 +33,8 @@ final class FunctionSink: Sendable {
         process?.begin(runID: query.runID)
     }
 
-    /// Describes the batch that is in the function, for its writes to Delta tables.
-    var runningBatch: String? {
-        state.read { $0.batch == nil ? nil : $0.numbering }?.descriptionForFunction
-    }
+    /// The batch that is in the function, for its writes to Delta tables.
+    var runningBatch: BatchNumbering? { state.read { $0.batch == nil ? nil : $0.numbering } }
 
     // MARK: The query's thread
 

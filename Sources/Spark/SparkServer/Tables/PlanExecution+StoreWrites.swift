@@ -18,7 +18,12 @@ extension PlanExecution {
         call.add("PARTITION", request.strings(.partitioningColumns))
         call["MODE"] = request.saveMode == .errorIfExists ? "error" : "\(request.saveMode)"
         call["SETTING \(SessionConfig.ansiKey)"] = "\(session.querySettings.isANSI)"
-        if call.store == .delta { call["SETTING millrace.batch"] = session.data.runningBatch }
+        let batch = call.store == .delta ? session.data.runningBatch : nil
+        call["SETTING millrace.batch"] = batch?.descriptionForFunction
+        let transaction = transaction(of: call)
+        if let written = transaction.flatMap({ batch?.written?.version(in: $0.destination) }) {
+            call["SETTING millrace.batch.written"] = "\(written)"
+        }
 
         for attempt in 1...Self.attemptsMax {
             let pin =
@@ -34,6 +39,9 @@ extension PlanExecution {
             }
         }
 
+        if let transaction {
+            batch?.written?.record(transaction.version, in: transaction.destination)
+        }
         try resetTransaction(after: call)
         let path = call["PATH 0"] ?? call["path"]
         session.server.refreshPersisted { table in
@@ -68,6 +76,17 @@ extension PlanExecution {
             ? ["[DELTA_PROTOCOL_CHANGED]", "[DELTA_METADATA_CHANGED]"]
             : ["[DELTA_CONCURRENT_", "[ICEBERG_CONCURRENT_CHANGE]"]
         return pin?.scans.isEmpty != true && conditions.contains { error.message.hasPrefix($0) }
+    }
+
+    /// The `txnVersion` of a write to a Delta table.
+    private func transaction(of call: DataSourceCall) -> (destination: String, version: Int64)? {
+        func option(_ name: String) -> String? {
+            call[name.lowercased()] ?? session.setting("spark.databricks.delta.write.\(name)")
+        }
+        guard let path = call["PATH 0"] ?? call["path"], let application = option("txnAppId"),
+            let version = option("txnVersion").flatMap({ Int64($0) })
+        else { return nil }
+        return ("\(path) \(application)", version)
     }
 
     /// Follows Delta's setting by which the session's `txnVersion` applies to one write.

@@ -68,7 +68,7 @@ final class TableCatalog: Sendable {
         call.add(settings: data.config.valuesAndPins, timeZone: data.settings.timeZone)
         call.add("VIEW", views)
         call["FUNCTION"] = scope?.function?.runID
-        call["BATCH"] = data.runningBatch
+        call["BATCH"] = data.runningBatch?.descriptionForFunction
         call["CHECK"] = server.options.job?.isCheck == true ? "" : nil
         let words = try call.words()
         let id = randomUUID()

@@ -38,6 +38,9 @@ public final class Job {
     /// Whether sources are named after something else, so that a new name does not ask to read
     /// their input again.
     package var namesSourcesImplicitly = false
+    /// Whether records go to the errors topic if a watermark that the job has not declared makes
+    /// them late. This is for jobs that have no `late` streams.
+    package var keepsLateRecords = false
     package var vocabulary = Vocabulary.swift
     package var registry: RegistryAccess?
     package private(set) var warnings: [String] = []

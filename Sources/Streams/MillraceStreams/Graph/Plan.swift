@@ -29,6 +29,8 @@ public struct Plan: Sendable {
     package let capture: Capture?
     package var captureRun = CaptureRun()
     package let namesSourcesImplicitly: Bool
+    package let keepsLateRecords: Bool
+    package var hasErrorsTopic: Bool { badRecords == .deadLetter || keepsLateRecords }
     package let vocabulary: Vocabulary
     package let registry: RegistryAccess?
 
@@ -45,6 +47,7 @@ public struct Plan: Sendable {
         (connectorBacklogBytes, registry) = (job.connectorBacklogBytes, job.registry)
         (badRecords, lostRecords) = (job.badRecords, job.lostRecords)
         acceptRepeatedRows = job.acceptRepeatedRows
+        keepsLateRecords = job.keepsLateRecords
         (idleTimeout, advanceWhenIdle) = (job.idleTimeout, job.advanceWhenIdle)
         (warnings, state, migrations) = (job.warnings, job.state, job.migrations)
         (startingPoints, tableTopics) = (job.startingPoints, job.tableTopics)

@@ -50,7 +50,7 @@ package final class ExchangeReceiver {
             count += 1
             if element.time < limit {
                 wiring.lateCount.pointee += 1
-                if let late = handlers.late { run(element, late) }
+                run(element, handlers.late ?? noteLate)
             } else {
                 if queue.isEmpty, wiring.hasBudget, process(element) { return }
                 entry.reset().append(byte: UInt8(input)).append(bytes: encoded)
@@ -62,6 +62,11 @@ package final class ExchangeReceiver {
         waiting = queue
         if !isValid { wiring.fail(node, MalformedBlock()) }
         return count
+    }
+
+    /// An element that was on time in its own partition is late because that partition was idle.
+    private func noteLate(_ element: ExchangeElement) {
+        if element.time >= element.watermark { wiring.onUndeclaredLateness(node, 1) }
     }
 
     private func prefetch(_ block: Bytes, from element: Bytes) {

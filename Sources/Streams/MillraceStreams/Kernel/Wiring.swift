@@ -44,12 +44,15 @@ public final class Wiring {
     /// The `countByValue` operators of texts, by their input node.
     var textCounters: [Int: UnsafeMutablePointer<TextCounter>] = [:]
     private var cells: [() -> Void] = []
-    private let partitions: Int
+    let partitions: Int
     private let timedSources: Set<Int>
     private var random: SeededGenerator
     /// What became of records that no element could be made of, or that a function refused.
     package var onReject: (_ node: Int, any Error) -> Void = { _, _ in }
 
+    /// Receives the subject of an operator that drops it as late, although the job has not declared
+    /// the watermark that made it so.
+    package var onUndeclaredLateness: (_ node: Int, _ rows: Int) -> Void = { _, _ in }
     /// Receives errors after which the batch must not be committed.
     package var onFailure: (_ node: Int, any Error) -> Void = { _, _ in }
     /// Conditions that the job's author should know about, each once.
@@ -165,6 +168,7 @@ public final class Wiring {
         (senders, receivers, evictions, pendingKeys) = ([:], [:], [], [])
         (peers, afterRestore, afterRead, attachment) = ([:], [], [], nil)
         (onReject, onFailure) = ({ _, _ in }, { _, _ in })
+        onUndeclaredLateness = { _, _ in }
         (sourceOrigin, openStoredEntries, textCounters) = ({ .none }, nil, [:])
         (conditions, pendingBytes, prerequisites, snapshotChecks) = ([], [], [], [])
         (stateStores, finishers) = ([:], [:])

@@ -138,8 +138,9 @@ extension DataStream where Element: ~Escapable {
     ///   - outOfOrderness: how far behind the latest of its partition an element may be and still
     ///     be on time.
     ///   - aheadOfRecord: how far an element's time may be ahead of its record's. What is further
-    ///     ahead is a bad record: it would close all windows before it. With nil, the first time
-    ///     that is over an hour ahead causes a warning.
+    ///     ahead is a bad record: it would close all windows before it. With nil, an element
+    ///     that is over an hour ahead is processed, but does not move the watermark while other
+    ///     elements arrive.
     @inlinable
     public func eventTime(
         _ time: @escaping @Sendable (Element) -> Timestamp, outOfOrderness: Duration = .zero,
@@ -152,12 +153,16 @@ extension DataStream where Element: ~Escapable {
             let (marks, now, partition) = (wiring.clock(id), wiring.now, wiring.partition)
             let made = wiring.counter(id)
             let check = wiring.cell(EventTimeCheck(allowedAhead: ahead))
+            let (future, endBatch) = wiring.futureTimes(id)
+            wiring.onFlush(id, endBatch)
             return { element, recordTime in
                 let time = time(element)
-                guard
-                    check.pointee.isUsual(time, record: recordTime)
-                        || check.pointee.accepts(time, record: recordTime, wiring, node: id)
-                else { return }
+                var isAhead = false
+                if !check.pointee.isUsual(time, record: recordTime) {
+                    let verdict = check.pointee.examine(time, record: recordTime, wiring, node: id)
+                    guard verdict != .rejected else { return }
+                    isAhead = verdict == .ahead
+                }
                 let mark = marks + partition.pointee
                 let outer = now.pointee
                 now.pointee = mark.pointee
@@ -165,7 +170,13 @@ extension DataStream where Element: ~Escapable {
                 output(&element, time)
                 now.pointee = outer
                 let reached = time.rawValue - disorder
-                if reached > mark.pointee { mark.pointee = reached }
+                if isAhead {
+                    mark.pointee = future[partition.pointee].advance(
+                        to: reached, from: mark.pointee, record: recordTime.rawValue)
+                } else {
+                    future[partition.pointee].hasUsualTime = true
+                    if reached > mark.pointee { mark.pointee = reached }
+                }
             }
         }
     }

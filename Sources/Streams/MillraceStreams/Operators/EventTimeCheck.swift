@@ -3,17 +3,22 @@ public import MillraceBase
 /// Rejects event times that cannot be right, and warns once about those that look wrong.
 @usableFromInline
 package struct EventTimeCheck {
+    /// What an event time means for its element and for the watermark.
+    @usableFromInline
+    package enum Verdict { case usual, ahead, rejected }
+
     /// The years 1998 to 2103 in seconds, which are January and February 1970 in milliseconds.
     @inlinable static var secondsStart: Int64 { 900_000_000 }
     @usableFromInline var secondsCount: UInt64 = 3_300_000_000
     /// A time further ahead of its record needs a closer look.
-    @usableFromInline var usualAhead: Int64
+    @usableFromInline let usualAhead: Int64
     private let allowedAhead: Int64?
 
     /// - Parameter allowedAhead: how far a time may be ahead of its record's, in milliseconds.
     @usableFromInline
     package init(allowedAhead: Int64?) {
-        (self.allowedAhead, usualAhead) = (allowedAhead, allowedAhead ?? 3_600_000)
+        self.allowedAhead = allowedAhead
+        usualAhead = allowedAhead ?? FutureTimes.tolerance
     }
 
     /// Whether the time needs neither an error nor a warning.
@@ -24,14 +29,13 @@ package struct EventTimeCheck {
     }
 
     /// Handles a time that is not usual.
-    /// - Returns: false if the element was rejected.
     @usableFromInline
-    package mutating func accepts(
+    package mutating func examine(
         _ time: Timestamp, record: Timestamp, _ wiring: Wiring, node: Int
-    ) -> Bool {
+    ) -> Verdict {
         guard time.isSupported else {
             wiring.reject(node, FormatError(Self.outOfRange(time)))
-            return false
+            return .rejected
         }
         if UInt64(truncatingIfNeeded: time.rawValue - Self.secondsStart) < secondsCount {
             secondsCount = 0
@@ -39,19 +43,13 @@ package struct EventTimeCheck {
                 "event time \(time.rawValue) is \(time.rfc3339) in milliseconds; if it is in "
                     + "seconds, read the topic with .json(timestamps: .seconds)")
         }
-        guard time.rawValue - record.bounded.rawValue > usualAhead else { return true }
+        guard time.rawValue - record.bounded.rawValue > usualAhead else { return .usual }
         if allowedAhead != nil {
             wiring.reject(node, FutureTime(time: time, record: record))
-            return false
+            return .rejected
         }
         // A result of an aggregation has no timestamp to compare with.
-        guard record.rawValue > 0 else { return true }
-        usualAhead = .max
-        wiring.warn(
-            "event time \(time.rfc3339) is over an hour ahead of its record's timestamp "
-                + "\(record.rfc3339) and makes earlier records late; to reject such records, "
-                + "pass aheadOfRecord: to eventTime")
-        return true
+        return record.rawValue > 0 ? .ahead : .usual
     }
 
     private static func outOfRange(_ time: Timestamp) -> String {

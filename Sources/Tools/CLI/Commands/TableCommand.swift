@@ -30,7 +30,7 @@ enum TableCommand {
                 "Set an option of the iceberg connector"),
             Flag(
                 "new-fields", .choice(["warn", "stop"]),
-                "Drop a field without a column and warn, or stop until it has one (default: warn)"),
+                "Drop a field without a column and warn, or stop until it has one (default: stop)"),
             Flag(
                 "sample", .text("PARTITION:OFFSET"), repeated: true,
                 "Also take the columns from this record"),

@@ -12,7 +12,7 @@ from typing import Any
 import grpc
 import pyspark
 from pyspark.errors import PySparkException
-from pyspark.errors.exceptions import base, captured, connect
+from pyspark.errors.exceptions import captured, connect
 from pyspark.errors.exceptions.connect import SparkException, SparkRuntimeException, StreamingQueryException
 from pyspark.sql.connect.client import core
 
@@ -72,10 +72,6 @@ def add_java_class(error: Any) -> None:
 
 
 def install_errors() -> None:
-    # The client raises none of the classes for errors from Java. They have the same base classes as its own.
-    for name, kind in list(vars(captured).items()):
-        if isinstance(kind, type) and issubclass(kind, captured.CapturedException) and hasattr(base, name):
-            setattr(captured, name, getattr(base, name))
     captured.CapturedException = pyspark.sql.utils.CapturedException = connect.SparkConnectGrpcException
 
     @wraps(core, "convert_exception")

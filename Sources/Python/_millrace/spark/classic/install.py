@@ -1,6 +1,7 @@
 """Applies all changes to the client."""
 from __future__ import annotations
 
+import copy
 import os
 import pickle
 from collections.abc import Callable
@@ -12,7 +13,7 @@ from pyspark.sql.connect.plan import PythonDataSource
 from pyspark.sql.connect.udf import UserDefinedFunction
 
 from _millrace.spark import shared
-from _millrace.spark.classic import streams
+from _millrace.spark.classic import closures, streams
 from _millrace.spark.classic.binding import install_binding
 from _millrace.spark.classic.context import add_python_path, install_context
 from _millrace.spark.classic.delta import install_delta
@@ -23,6 +24,7 @@ from _millrace.spark.classic.learning import install_releases
 from _millrace.spark.classic.modules import install_modules
 from _millrace.spark.classic.observations import install_observations
 from _millrace.spark.classic.patching import wraps
+from _millrace.spark.classic.registry import install_registry
 from _millrace.spark.classic.results import install_results
 from _millrace.spark.classic.sessions import install_sessions
 from _millrace.spark.classic.stages import install_stages
@@ -37,6 +39,13 @@ class EncodedFunction(PythonUDF):  # type: ignore[misc]
 
     def to_plan(self, session: Any) -> Any:
         return self.message
+
+    def marked(self, mark: bytes) -> EncodedFunction:
+        if not mark:
+            return self
+        message = copy.copy(self.message)
+        message.command = mark + message.command
+        return EncodedFunction(message, self.description)
 
     def __repr__(self) -> str:
         return self.description
@@ -65,7 +74,8 @@ def install_functions() -> None:
         if vars(udf).get("_encoded") is None:
             # Its return type is already parsed, which is all that needs a session.
             udf._encoded = EncodedFunction(call._function.to_plan(None), repr(call._function))
-        call._function = udf._encoded
+            udf._memory = closures.memory_of(udf.func)
+        call._function = udf._encoded.marked(closures.mark(udf._memory))
         return call
 
 
@@ -74,6 +84,7 @@ def install(url: str, settings: dict[str, str], paths: list[str]) -> None:
     install_sessions(url, settings)
     install_context()
     install_errors()
+    install_registry()
     install_frames()
     install_results()
     install_observations()

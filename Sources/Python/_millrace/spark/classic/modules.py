@@ -8,6 +8,7 @@ import sys
 import pyspark
 import pyspark.find_spark_home
 import pyspark.sql
+from pyspark.errors.exceptions import base, captured
 
 from _millrace.spark import finder
 from _millrace.spark.classic.context import SparkContext
@@ -41,6 +42,13 @@ def install_twins() -> None:
                     setattr(owner, twin.__name__, twin)
 
 
+def install_exceptions() -> None:
+    """The client raises none of the classes for errors from Java. They have the same base classes as its own."""
+    for name, kind in list(vars(captured).items()):
+        if isinstance(kind, type) and issubclass(kind, captured.CapturedException) and hasattr(base, name):
+            setattr(captured, name, getattr(base, name))
+
+
 def find_spark_home() -> str:
     return os.environ.get("SPARK_HOME") or os.path.dirname(pyspark.__file__)
 
@@ -49,6 +57,7 @@ def install_modules() -> None:
     provide_classes(pyspark, SparkContext)
     provide_companions(pyspark)
     install_twins()
+    install_exceptions()
     pyspark.SQLContext, pyspark.HiveContext = pyspark.sql.SQLContext, pyspark.sql.HiveContext
     for name in pyspark.__all__:
         if name != "RDD" and not hasattr(pyspark, name):

@@ -304,9 +304,13 @@ class SeriesFunction:
 
     def apply_to_partitions(self, arguments: Sequence[pandas.Series], partitions: pandas.Series) -> pyarrow.Array:
         results = []
+        if partitions.nunique() == 1:
+            self.spec.enter(int(partitions.iloc[0]))
+            return self.apply(arguments, len(partitions))
+
         positions = partitions.groupby(partitions).indices
         for partition, rows in positions.items():
-            task_context.enter(int(partition))
+            self.spec.enter(int(partition))
             results.append(self.apply(select_rows(arguments, rows), len(rows)))
         return pyarrow.concat_arrays(results).take(numpy.concatenate(list(positions.values())).argsort())
 
@@ -340,7 +344,7 @@ class SeriesFunction:
     def iterate_partitions(self, inputs: Iterator[object]) -> Iterator[pyarrow.Array]:
         for partition, runs in itertools.groupby(partition_runs(inputs), lambda run: run[0]):
             self.partition = partition
-            task_context.enter(partition)
+            self.spec.enter(partition)
             yield from self.iterate(values for _, values in runs)
 
     def end_input(self) -> bytes:

@@ -3,7 +3,6 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from _millrace.spark import shared
@@ -13,6 +12,8 @@ if TYPE_CHECKING:
 
 # The keyword of the argument or the key that has the partition.
 KEYWORD = "$partition"
+# Starts the text that marks a function whose calls can affect each other.
+MEMORY = "millrace-memory:"
 
 
 @functools.cache
@@ -34,12 +35,3 @@ def enter(partition: int | None) -> None:
     """Set the partition of the following calls. None means that it is not known."""
     task = context_of(partition)
     task._setTaskContext(task)
-
-
-def taking_partition(function: Callable[..., object]) -> Callable[..., object]:
-    """The function with the partition as a further, last argument."""
-    def call(*values: int) -> object:
-        enter(values[-1])
-        return function(*values[:-1])
-
-    return call

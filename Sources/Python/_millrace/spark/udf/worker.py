@@ -161,9 +161,11 @@ def apply_context(context: dict[str, Any]) -> None:
 
 
 def unpickle(data: bytes, keywords: list[str]) -> Callable[..., Any]:
-    """The data is the function and its type. Under `spark submit`, the program's context precedes them."""
+    """The data is the function and its type. Under `spark submit`, a mark and the program's context can precede them."""
     stream = io.BytesIO(data)
     content = pickle.load(stream)
+    if isinstance(content, str):
+        content = pickle.load(stream)
     if isinstance(content, dict):
         apply_context(content)
         content = pickle.load(stream)
@@ -193,7 +195,23 @@ class Spec:
         self.inputs, self.results, self.state = (self.values.read_type(tokens) for _ in range(3))
         # The keywords of the last arguments or keys, which the server has added.
         self.hidden = [name for name in keywords if name in (task_context.KEYWORD, "$key")]
-        self.function = unpickle(reader.data[reader.offset:], keywords[:len(keywords) - len(self.hidden)])
+        data = reader.data[reader.offset:]
+        load = functools.partial(unpickle, data, keywords[:len(keywords) - len(self.hidden)])
+        self.function = load()
+        self.reload = load if self.hidden and task_context.MEMORY.encode() in bytes(data[:64]) else None
+        self.partition: int | None = None
+
+    def enter(self, partition: int) -> None:
+        """As in Spark, each partition gets a fresh copy of a function whose calls can affect each other."""
+        task_context.enter(partition)
+        if self.reload and self.partition not in (None, partition):
+            self.function = self.reload()
+        self.partition = partition
+
+    def call_in_partition(self, *values: int) -> object:
+        """The last argument is the partition."""
+        self.enter(values[-1])
+        return self.function(*values[:-1])
 
 
 class RowFunction:
@@ -202,7 +220,7 @@ class RowFunction:
     def __init__(self, spec: Spec) -> None:
         self.function, self.values, kind = spec.function, spec.values, spec.results[0].dataType
         if spec.hidden:
-            self.function = task_context.taking_partition(self.function)
+            self.function = spec.call_in_partition
         self.inputs = [(self.values.raw_type(field.dataType), self.values.to_python(field.dataType)) for field in spec.inputs]
         self.result, self.is_raw = self.values.raw_type(kind), self.values.needs_no_conversion(kind)
         convert = self.values.from_python(kind)

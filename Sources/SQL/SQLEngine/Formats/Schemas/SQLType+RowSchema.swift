@@ -12,7 +12,9 @@ extension SQLType {
             let digits = unit == .milliseconds ? 3 : 6
             self = isUTC ? .timestampLTZ(precision: digits) : .timestamp(precision: digits)
         case (.decimal(let precision, let scale), _):
-            self = .decimal(precision: precision, scale: scale)
+            // A file can declare more digits than any decimal has.
+            let isValid = (1...38).contains(precision) && (0...precision).contains(scale)
+            self = isValid ? .decimal(precision: precision, scale: scale) : .double
         case (.binary, _): self = .bytes
         case (.list(let element), _): self = .array(SQLType(element))
         case (.map(let key, let value), _): self = .map(key: SQLType(key), value: SQLType(value))

@@ -19,6 +19,7 @@ final class SparkDialect: Dialect {
     let matchesCommutedKeys = true
     let allowsNumericHaving = true
     let countsDaysInRanges = true
+    let measuresFractionsInRanges = true
     let allowsDescendingPercentiles = true
     let hasExtendedCorrelation = true
     let decidesMembership = true

@@ -13,8 +13,8 @@ final class AvroRecords {
     }
 
     let schema: WireSchema
-    /// Whether Spark has marked the file's ancient dates as Julian.
-    let hasLegacyCalendar: Bool
+    /// The header's entries from Spark.
+    let sparkMetadata: [String: String]
     private let codec: AvroCodec
     /// Nil in a piece, which has all its blocks in `detached`.
     private let file: AvroBlockReader?
@@ -25,9 +25,7 @@ final class AvroRecords {
         let file = try AvroBlockReader(listed.entry, in: listed.store)
         self.file = file
         codec = file.codec
-        hasLegacyCalendar =
-            file.metadata["org.apache.spark.legacyDateTime"] != nil
-            || file.metadata["org.apache.spark.version"]?.hasPrefix("2.") == true
+        sparkMetadata = file.metadata.filter { $0.key.hasPrefix(CalendarRebase.keyPrefix) }
 
         do { schema = try WireSchema(avroOfFile: file.schema) } catch {
             throw BadFile(avroDamage: "\(error)")
@@ -36,7 +34,7 @@ final class AvroRecords {
 
     private init(pieceOf other: AvroRecords) {
         schema = other.schema
-        hasLegacyCalendar = other.hasLegacyCalendar
+        sparkMetadata = other.sparkMetadata
         codec = other.codec
         file = nil
     }

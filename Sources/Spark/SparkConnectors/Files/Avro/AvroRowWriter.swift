@@ -17,6 +17,7 @@ struct AvroLayout: Sendable {
     let type: SQLType
     let schema: WireSchema
     let blocks: AvroBlockWriter
+    let rebase: CalendarRebase?
     /// The end of the files' names.
     let suffix: String
 
@@ -33,8 +34,10 @@ struct AvroLayout: Sendable {
                 "writing avro files with the compression '\(name)'",
                 instead: "use snappy, deflate, zstandard or uncompressed")
         }
+        rebase = try options.rebaseInWrite()
         blocks = AvroBlockWriter(
-            schema: text, codec: codec, level: try Self.level(of: codec, in: session))
+            schema: text, codec: codec, level: try Self.level(of: codec, in: session),
+            metadata: CalendarRebase.metadata(of: rebase))
         suffix = codec == .null ? ".avro" : ".\(name).avro"
     }
 

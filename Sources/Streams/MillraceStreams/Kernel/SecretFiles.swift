@@ -1,5 +1,4 @@
 internal import Glibc
-package import MillraceStreams
 
 /// Reads secrets from a directory that has one file for each.
 package struct SecretFiles: Sendable {
@@ -64,6 +63,14 @@ package struct SecretFiles: Sendable {
 }
 
 extension RegistryAccess {
+    /// `millrace` puts the values of its flags into the environment.
+    package static var ofShell: RegistryAccess {
+        func variable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
+        return RegistryAccess(
+            url: variable("MILLRACE_SCHEMA_REGISTRY").flatMap { $0.isEmpty ? nil : $0 },
+            caFile: nil, secretsDirectory: variable("MILLRACE_SECRETS_DIR"))
+    }
+
     package init(url: String?, caFile: String?, secretsDirectory: String?) {
         let files = SecretFiles(directory: secretsDirectory)
         self.init(url: url, caFile: caFile) { try files.value(of: $0) }
