@@ -260,6 +260,23 @@ struct DashboardTests {
         #expect(test.rows("top") == ["b=2.0", "a=1.0"])
     }
 
+    @Test func oneWindowInTheFutureDoesNotFreezeAPanel() throws {
+        let job = Scores { _, scores in
+            scores.keyBy { Windowed(start: $0.time, end: $0.time, key: $0.player) }
+                .to(.dashboard("D", .top("top") { $0.points ?? 0 }))
+        }
+        let test = try JobTest(job)
+        let year2100: Int64 = 4_102_444_800_000
+
+        for time in [1000, year2100, 2000, year2100 + 1] {
+            try test.send(["t\(time)": 1], at: time)
+        }
+        #expect(test.rows("top") == ["t2000=1.0"])
+
+        for step: Int64 in [2, 3] { try test.send(["later": 1], at: year2100 + step) }
+        #expect(test.rows("top") == ["later=1.0"])
+    }
+
     @Test func windowFarAheadOfTheResultsIsReported() throws {
         // Window keys without a watermark, so that earlier windows are not late.
         let job = Scores { _, scores in

@@ -27,6 +27,8 @@ final class PanelPublisher {
 
     private var (isLoaded, isDefined, hasChanges) = (false, false, false)
     private var hasReportedGap = false
+    /// The windows far in the future that have had results since the last usual result.
+    private var strayWindows: Set<Int64> = []
     private var (count, sequence, window) = (0, Int64(0), Int64.min)
     private var sum = ExactSum()
     /// The published rows of a top list or a number.
@@ -56,6 +58,7 @@ final class PanelPublisher {
         wiring.spend(3 * change.key.count + 2 * change.value.count + 2 * Wiring.leastWork)
         if panel.showsLatestWindow {
             guard change.time >= window else { return warnIfFarBehind(change) }
+            guard !isStrayFuture(change.time) else { return }
             if change.time > window {
                 entries.start(window: change.time)
                 (window, count, sum) = (change.time, 0, ExactSum())
@@ -66,6 +69,19 @@ final class PanelPublisher {
         let old = entries[key]
         let value = panel.hasLines ? lines(old?.value ?? [], after: change) : change.value
         replace(old, by: value.isEmpty ? nil : Entry(key: key, rank: rank(change), value: value))
+    }
+
+    /// Whether a window is far ahead of both the clock and the shown window, as after one wrong
+    /// event time. The panel follows if several such windows arrive, and no other.
+    private func isStrayFuture(_ time: Int64) -> Bool {
+        let limit = wiring.wallTime.pointee + FutureTimes.tolerance
+        guard time > limit, window > .min, window <= limit, time - Self.gapMillisMax > window else {
+            if !strayWindows.isEmpty { strayWindows = [] }
+            return false
+        }
+
+        strayWindows.insert(time)
+        return strayWindows.count < FutureTimes.batchesUntilFollowed
     }
 
     private func warnIfFarBehind(_ change: PanelChange) {
