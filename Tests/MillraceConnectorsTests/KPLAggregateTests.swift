@@ -9,14 +9,15 @@ import Testing
     private let valid = "84mawgoBYQoBYhIBNRoKCAAaAXgiAwoBdBoHCAEQABoBeUgBKFBW66Gd1mbey8HfLL5nLA=="
 
     private func read(
-        _ base64: String, misrouted: KinesisMisroutedAggregates = .drop,
+        _ base64: String, misrouted: KinesisMisroutedAggregates = .drop, isSplit: Bool = false,
         change: (inout [UInt8]) -> Void = { _ in }
     ) throws -> KinesisConsumer {
         var data = Array(try #require(Data(base64Encoded: base64)))
         change(&data)
-        let server = FakeKinesis(shards: 2)
-        server.put(data)
-        server.put("next")
+        let server = FakeKinesis(shards: isSplit ? 1 : 2)
+        if isSplit { server.split(0) }
+        server.put(data, shard: isSplit ? 1 : 0)
+        server.put("next", shard: isSplit ? 1 : 0)
         let consumer = KinesisConsumer(server)
         consumer.misrouted = misrouted
         try consumer.readToEnd()
@@ -36,11 +37,12 @@ import Testing
     }
 
     /// The MD5 of key b is in the upper half of the hash keys.
-    @Test func anAggregateWithAKeyOfAnotherShardIsDropped() throws {
+    @Test func anAggregateWithAKeyOfAnotherShardIsDroppedAfterAResharding() throws {
         let aggregate = "84mawgoBYQoBYhoFCAAaAXgaBQgBGgF5sAMZCa51iRypSs7C7M4xJQ=="
-        #expect(try read(aggregate, misrouted: .keep).values == ["x", "y", "next"])
+        #expect(try read(aggregate, misrouted: .keep, isSplit: true).values == ["x", "y", "next"])
+        #expect(try read(aggregate).values == ["x", "y", "next"])
         #expect(try read(aggregate, misrouted: .reject).records.first?.rejection != nil)
-        let consumer = try read(aggregate)
+        let consumer = try read(aggregate, isSplit: true)
         #expect(consumer.values == ["next"])
         #expect(consumer.context.counters["misrouted_aggregates"] == 1)
     }

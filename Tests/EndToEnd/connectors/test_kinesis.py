@@ -113,8 +113,8 @@ class ScriptedScenario(Scenario):
             lines = [self.new_line() for _ in range(3)]
             for shard in server.open_shards():
                 own = [line for line in lines if server.shard_of(line[0]) is shard]
-                # The KPL sends an aggregate again if it has reached the wrong shard.
-                if own and own != lines:
+                # The KPL sends an aggregate again if a resharding has led it to the wrong shard.
+                if own and own != lines and shard.parents:
                     server.put(shard, "a", aggregate(lines))
                 if own:
                     server.put(shard, "a", aggregate(own))

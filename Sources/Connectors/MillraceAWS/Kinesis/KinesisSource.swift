@@ -14,7 +14,8 @@ public enum KinesisStart: Hashable, Sendable {
 
 /// What a Kinesis source does with a KPL aggregate that has a hash key outside its shard's range.
 public enum KinesisMisroutedAggregates: Hashable, Sendable {
-    /// Drops it with a warning, because the KPL sends such records again.
+    /// Drops it with a warning if a resharding has created its shard, because the KPL then sends
+    /// its records again. In any other shard, it is read.
     case drop
     /// Reads it. Use this if the stream's distribution strategy was `AUTO` when it was written.
     case keep

@@ -212,7 +212,9 @@ final class ShardMerger {
         _ record: KinesisRecord, of cursor: ShardCursor, to batch: inout SourceBatch
     ) throws {
         let (location, time) = (cursor.id + ":" + record.sequence, Timestamp(record.arrival))
-        let checksRange = shards.summary?.usesHashKeys == true && misrouted != .keep
+        // Only a resharding makes the KPL choose a wrong shard and send the records again.
+        let isKept = misrouted == .keep || misrouted == .drop && cursor.listing?.parents == []
+        let checksRange = shards.summary?.usesHashKeys == true && !isKept
         let hashKeys = checksRange ? cursor.listing?.hashKeys : nil
         switch try KPLAggregate.unpack(record.data, hashKeys: hashKeys ?? 0...UInt128.max) {
         case .plain:
