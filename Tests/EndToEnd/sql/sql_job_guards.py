@@ -110,6 +110,21 @@ def check_warnings_of_a_job(sql):
     sql.job("cancel", "windows")
 
 
+def check_rows_that_a_default_makes_late(sql):
+    now = int(time.time()) * 1000
+    sql.topic("disorder", [])
+    producer = Producer({"bootstrap.servers": sql.bootstrap})
+    for number, age in enumerate([120_000, 0, 110_000]):
+        producer.produce("disorder", json.dumps({"n": number}), timestamp=now - age)
+    assert producer.flush(60) == 0
+
+    script = """INSERT INTO per_second SELECT window_start, SUM(n) AS n
+        FROM TUMBLE(TABLE disorder, DESCRIPTOR(`$rowtime`), INTERVAL '1' SECOND) GROUP BY window_start, window_end;"""
+    sql.job("submit", sql.write("disordered", script))
+    sql.wait_for_rows("SELECT n FROM `disordered.errors`", [{"n": 2}])
+    sql.job("cancel", "disordered")
+
+
 def check_compacted_topic(sql):
     sql.topic("totals", [(json.dumps({"k": k}), {"k": k, "n": n}) for k, n in [("a", 1), ("b", 5), ("a", 3)]],
               **{"cleanup.policy": "compact"})
@@ -164,7 +179,7 @@ def main():
     options.millrace = str(options.dir / "bin/millrace")
     sql = Jobs(options, workers=1)
     for check in (check_lookup_waits_for_its_files, check_job_continues_past_a_bad_file, check_event_times,
-                  check_warnings_of_a_job, check_compacted_topic, check_diagnoses):
+                  check_warnings_of_a_job, check_rows_that_a_default_makes_late, check_compacted_topic, check_diagnoses):
         check(sql)
     print("SQL job guards: ok")
 

@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
+from confluent_kafka.admin import NewPartitions
 from harness.waiting import wait_until
 
 from sql.sql_support import difference
@@ -183,6 +184,14 @@ def test_inferred_columns_stop_at_what_they_would_lose(sql):
     assert len(sql.rows("SELECT id, ts, tags FROM coupons")) == 2002
     sql.topic("wide", [(None, {"n": 9007199254740993}), (None, {"n": 1.0})])
     fails(sql, "SELECT SUM(n) FROM wide", "rounds 9007199254740993")
+
+
+def test_a_new_partition_stops_a_running_query(sql):
+    sql.topic("growing", [(None, {"id": 1})])
+    with following(sql, "SELECT id FROM growing") as expect:
+        expect([(1,)])
+        sql.cluster.admin.create_partitions([NewPartitions("growing", 2)])["growing"].result(30)
+        expect([(1,)], "millrace: partition growing-1 is new")
 
 
 def test_csv_output_reads_back(sql):

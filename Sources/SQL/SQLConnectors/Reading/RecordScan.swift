@@ -25,6 +25,7 @@ final class RecordScan: WarningScan {
     /// The columns of the primary key, if it identifies the rows that records replace.
     private let primaryKey: [(name: String, column: Column)]
     private let tableName: String
+    private let isInferred: Bool
     private let layout: RecordLayout
     private let topic: String
     private let topicHash: UInt32
@@ -43,6 +44,7 @@ final class RecordScan: WarningScan {
         columns: [ScanColumn], types: [SQLType], topic: String, isJournal: Bool
     ) {
         (self.context, self.layout, topicHash) = (context, layout, Origin.hash(ofTopic: topic))
+        isInferred = table.isInferred
         let newFields = layout.newFields.map { _ in NewFields() }
         (self.topic, self.newFields) = (layout.otherTopics ?? topic, newFields)
         output = context.makeOutput(types)
@@ -353,7 +355,8 @@ final class RecordScan: WarningScan {
         guard !format.ignoresErrors, !layout.value.format.ignoresErrors else {
             return context.lane.skippedRecords += 1
         }
-        var advice = format.optionPrefix.map {
+        // An inferred table has no options to set.
+        var advice = (isInferred ? nil : format.optionPrefix).map {
             "; to ignore such errors, set '\($0)ignore-parse-errors' = 'true'"
         }
         if format.kind == .parsedCSV {

@@ -100,16 +100,16 @@ struct TopicInput: Sendable {
     }
 
     private static func reportNewPartitions(
-        _ initial: Set<NamedPartition>, admin: Admin, to queues: InputQueues
+        _ known: Set<NamedPartition>, admin: Admin, to queues: InputQueues
     ) async {
-        var known = initial
-        let names = Set(initial.map(\.topic)).sorted()
+        let names = Set(known.map(\.topic)).sorted()
         while !queues.isClosed {
             for topic in (try? await admin.readableTopics(names)) ?? [] {
                 for part in topic.partitions {
                     let partition = NamedPartition(topic.name ?? "", part.partitionIndex)
-                    guard known.insert(partition).inserted else { continue }
-                    queues.warn("partition \(partition) is new; restart the query to read it")
+                    guard !known.contains(partition) else { continue }
+                    let fix = "restart the query to read it, or submit it as a job"
+                    return queues.fail(ShellError("partition \(partition) is new; \(fix)"))
                 }
             }
             try? await Task.sleep(for: metadataInterval)
