@@ -34,7 +34,8 @@ class Cluster:
     def reporting(self, action: str, path: str) -> Iterator[None]:
         try:
             yield
-        except (OSError, RuntimeError, ValueError) as error:
+        # The library's exception classes depend on its version.
+        except Exception as error:  # noqa: BLE001
             # A Java stack trace can follow.
             cause = re.split(r"\n|\\n", str(error))[0]
             kind = next((kind for name, kind in ERRORS.items() if isinstance(error, kind) or name in cause), OSError)
