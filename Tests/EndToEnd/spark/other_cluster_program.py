@@ -6,6 +6,7 @@ from pyspark.sql import SparkSession
 
 spark = SparkSession.builder.getOrCreate()
 SETTING, ADDRESS = "spark.millrace.kafka.servers", "kafka.bootstrap.servers"
+REPLACED = "spark.millrace.kafka.replacedServers"
 OWN = {ADDRESS: sys.argv[2]}
 OTHER = {ADDRESS: sys.argv[3], "kafka.security.protocol": "SASL_PLAINTEXT", "kafka.sasl.mechanism": "SCRAM-SHA-512",
          "kafka.sasl.jaas.config": 'ScramLoginModule required username="admin" password="${secret:other}";'}
@@ -81,6 +82,20 @@ def named():
     refused(lambda: finish(to_topic(stream(OWN, "in", failOnDataLoss="false"), OWN, "exact")), "now reads cluster", OWN[ADDRESS])
     wrong = {**OTHER, "kafka.sasl.jaas.config": 'ScramLoginModule required username="admin" password="horse";'}
     refused(lambda: read(wrong, "in"), OTHER[ADDRESS], "SASL_AUTHENTICATION_FAILED")
+
+
+def pinned():
+    """A checkpoint keeps the rule with which it started, as one of an earlier release does."""
+    for rule in ("all", None):
+        write(values("own"), {}, "pinned")
+        if rule:
+            spark.conf.set(REPLACED, rule)
+        finish(stream(OTHER, "pinned").writeStream.format("kafka").options(topic="kept", checkpointLocation="kept"))
+        spark.conf.unset(REPLACED)
+    assert read({}, "kept") == ["own", "own"]
+
+    # The other cluster gives no id without its login, but is not replaced for that.
+    refused(lambda: read({ADDRESS: OTHER[ADDRESS]}, "kept"), OTHER[ADDRESS])
 
 
 def unnamed():

@@ -119,6 +119,10 @@ def test_each_pyspark_source_and_sink_uses_its_own_cluster(clusters):
     assert check_program(clusters, "named", "-b", clusters.own_address) == [True, False]
 
 
+def test_only_a_pinned_rule_replaces_another_cluster(clusters):
+    assert check_program(clusters, "pinned", "-b", clusters.own_address) == [True, False]
+
+
 @pytest.mark.slow
 def test_checkpoint_is_in_the_cluster_of_the_sink_unless_the_command_names_one(clusters):
     assert check_program(clusters, "unnamed") == [False, True]

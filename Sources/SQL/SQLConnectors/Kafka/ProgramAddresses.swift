@@ -46,9 +46,7 @@ package struct ProgramAddresses: Sendable {
         let addresses = Self.resolved(brokers)
         guard !addresses.isEmpty else { return hasOnlyContainerNames }
 
-        let isLocal =
-            addresses.allSatisfy(\.ip.isLoopback)
-            || brokers.allSatisfy { $0.host == "host.docker.internal" }
+        let isDockerHost = brokers.allSatisfy { $0.host == "host.docker.internal" }
         if addresses.allSatisfy({ $0.ip.isLoopback && !$0.acceptsConnections }) { return true }
 
         let own = try await cluster.describeCluster()
@@ -57,9 +55,13 @@ package struct ProgramAddresses: Sendable {
         }
         if Self.resolved(advertised).contains(where: addresses.contains) { return true }
 
-        // On a host of the cluster, a local address can be a listener that requires TLS.
-        guard let id = await clusterID() else { return isLocal && !hasLogin }
-        return id == own.clusterId
+        if let id = await clusterID() { return id == own.clusterId }
+
+        // On a host of the cluster, its port can be a listener that requires TLS.
+        let isOwnPort = addresses.allSatisfy { address in
+            address.ip.isLoopback && advertised.contains { $0.port == address.port }
+        }
+        return !hasLogin && (isOwnPort || isDockerHost)
     }
 
     /// Nil if the addresses do not report one to a client without a login.
