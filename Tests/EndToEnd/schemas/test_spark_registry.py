@@ -7,6 +7,8 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerialize
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import type_pb2
+from harness.spark_session import PYTHON
+from harness.waiting import wait_for_value
 from pyspark.errors import PySparkException
 from pyspark.sql import Row
 from pyspark.sql import functions as F
@@ -75,9 +77,26 @@ def test_a_cut_record_of_an_unknown_schema_stops_the_query(spark, records):
         values(frame(spark, foreign[1:]), column)
 
 
-def test_unread_bytes_give_a_warning(spark, spark_server, records):
-    assert values(frame(spark, [records[1][5:]]), from_avro("value", FIRST).id) == [2]
-    assert "more bytes than its schema reads" in spark_server.output()
+def test_a_cut_that_the_plan_does_not_show_stops_at_another_schema(spark, records):
+    rows = frame(spark, records)
+    for cut in (rows.selectExpr("substring(value, 6) body").cache(),
+                rows.select(F.udf(lambda value: value[5:], "binary")("value").alias("body"))):
+        with pytest.raises(PySparkException, match="more bytes than the schema of from_avro reads.*subject="):
+            values(cut, from_avro("body", FIRST))
+
+
+def test_a_job_has_the_registry_of_its_submission(millrace, cluster, directory, run, url, records):
+    pool = cluster(workers=1)
+    (directory / "app.py").write_text(f"""from pyspark.sql import SparkSession
+from pyspark.sql.avro.functions import from_avro
+rows = SparkSession.builder.getOrCreate().createDataFrame([({records[1]!r},)], "value binary")
+print("miles", rows.select(from_avro("value", subject="flights-value").distance).first()[0] + 1)
+""")
+    run(millrace, "job", "submit", directory / "app.py", "-b", pool.bootstrap, "--python", PYTHON, "--schema-registry", url,
+        "--no-wait", env={"MILLRACE_SCHEMA_REGISTRY": ""})
+
+    wait_for_value("the job's output", lambda: run(millrace, "job", "logs", "app", "-b", pool.bootstrap, status=None).stdout,
+                   lambda log: "miles 428" in log)
 
 
 def test_to_avro_writes_the_latest_version(spark, url, registry, records):

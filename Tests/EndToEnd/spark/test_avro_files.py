@@ -10,6 +10,7 @@ import fastavro
 import pytest
 from harness.spark_session import settings
 from pyspark.errors import PySparkException
+from pyspark.sql.avro.functions import from_avro
 from spark.frame_support import fails, rows
 
 FORMAT = "avro"
@@ -260,3 +261,11 @@ def test_a_temporary_view_reads_a_format_by_any_name(spark, directory, name):
 
     spark.sql(f"CREATE OR REPLACE GLOBAL TEMP VIEW typed (id BIGINT) {source}")
     assert spark.sql("SELECT id FROM global_temp.typed").collect() == [(7,)]
+
+
+def test_unread_bytes_of_a_value_give_a_warning(spark, spark_server):
+    """No query of this server cuts a registry's prefix."""
+    rows = spark.createDataFrame([(b"\x04\x06",)], "value binary")
+
+    assert rows.select(from_avro("value", '"long"')).first()[0] == 2
+    assert "more bytes than its schema reads" in spark_server.output()

@@ -55,7 +55,8 @@ package struct BundleComparison {
 
             var settings = ["--python": bundle.interpreter]
             for (key, value) in bundle.settings where !ownSettings.contains(key) {
-                settings["--conf \(key)"] = value
+                settings[key == JobBundle.registryKey ? "--schema-registry" : "--conf \(key)"] =
+                    value
             }
             return settings
         }

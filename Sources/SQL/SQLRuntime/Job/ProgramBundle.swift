@@ -40,6 +40,8 @@ package struct ProgramBundle: Sendable {
         let workerPath = try JobMode.workerPath(ofInterpreter: python)
         bundle.interpreter = dependencies.archivedPath(python) ?? workerPath
         bundle.settings = settings
+        bundle.settings[JobBundle.registryKey] =
+            RegistryAccess.ofShell.url ?? dependencies.previous?.settings[JobBundle.registryKey]
         if let previous = dependencies.previous { bundle.pins = previous.bundle.pins }
         try JobMode.write(try dependencies.encode(bundle, with: files), after: "")
     }
@@ -53,7 +55,14 @@ package struct ProgramBundle: Sendable {
             unpacks: unpacks)
         guard chdir(directory) == 0 else { throw .system("cannot enter \(directory)") }
         (self.directory, program) = (directory, "\(directory)/\(bundle.scriptName)")
-        (python, settings) = (bundle.interpreter, bundle.settings)
+        python = bundle.interpreter
+        settings = bundle.settings.filter { $0.key != JobBundle.registryKey }
+        if let url = bundle.settings[JobBundle.registryKey] {
+            setenv("MILLRACE_SCHEMA_REGISTRY", url, 1)
+        }
+        if let file = environmentVariable("MILLRACE_CA") {
+            setenv("MILLRACE_SCHEMA_REGISTRY_CA", file, 0)
+        }
         pinnedSettings = bundle.pins.settings
         ignoredSettings = bundle.ignoredSettings
         codeDigest = Manifest.hash(bundle.codeHashes)

@@ -42,6 +42,12 @@ final class SchemaReading {
         }
         var rest = value
         try own.read(try own.decoder.decodeNext(&rest), into: 0)
+        guard rest.isEmpty || !CutPrefixes.arePossible else {
+            throw DataError(
+                "a value has more bytes than the schema of from_avro reads, so it has another "
+                    + "schema; for a schema registry, pass the whole value, with subject= and "
+                    + "schemaRegistryAddress=")
+        }
         return !rest.isEmpty
     }
 

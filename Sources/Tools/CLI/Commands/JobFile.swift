@@ -48,6 +48,7 @@ struct JobFile {
         }
 
         if file.lowercased().hasSuffix(".py") {
+            try invocation.exportRegistry(connection: [])
             var words = ["spark-bundle", path] + (try SparkCommand.bundleArguments(of: invocation))
             if let found = SparkCheckpointSearch.value(forProgram: path, words: words + arguments) {
                 words += ["--conf", "\(SparkCheckpointSearch.setting)=\(found)"]

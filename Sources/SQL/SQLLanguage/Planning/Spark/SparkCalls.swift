@@ -13,7 +13,8 @@ enum SparkCalls {
             var inputs = relation.inputs
             var isChanged = false
 
-            let kind = relation.kind.replacingCalls { call in
+            let kind = relation.kind.replacingCalls(includingPython: true) { call in
+                if canCutPrefix(call) { CutPrefixes.notePossible() }
                 if call.kind == .call(.unmarkedTime), !keepsMarks {
                     isChanged = true
                     return call.operands[0]
@@ -35,6 +36,12 @@ enum SparkCalls {
             results[original] = relation
         }
         return roots.compactMap { results[$0] }
+    }
+
+    private static func canCutPrefix(_ call: BoundExpression) -> Bool {
+        guard call.type == .bytes else { return false }
+        if case .python = call.kind { return true }
+        return call.callName == "SUBSTR" && call.operands[1].literalValue == afterPrefix
     }
 
     /// The record from which a value has cut a registry's prefix, as an expression of a relation.
