@@ -146,7 +146,7 @@ private struct IcebergTarget {
     init(_ target: String, in session: FileSession) throws(SparkError) {
         if target.contains("/") {
             let address = try StoreAccess(options: [:], in: session)
-                .address(of: target, warn: session.warn)
+                .address(of: target)
             directory = address
             (catalog, database) = (
                 .location(address.bucket == nil ? address.path : address.description), "default"
@@ -180,7 +180,7 @@ private struct IcebergTarget {
         let type = (value(Options.catalogType) ?? "").lowercased()
         if type.contains("hadoop"), let warehouse = value(Options.warehouse) {
             let address = try StoreAccess(options: [:], catalog: given, in: session)
-                .address(of: warehouse, warn: session.warn)
+                .address(of: warehouse)
             catalog = .hadoop(address.description)
             let namespace = database.split(separator: ".").map { String($0) }
             directory = address.replacing(names: address.names + namespace + [table])

@@ -21,8 +21,8 @@ def add(root, numbers):
         (root / "in" / f"é {number:02}+%.csv").write_text(f"{number},k {number % 2}\n")
 
 
-def source(spark, root):
-    return spark.readStream.option("maxFilesPerTrigger", 1).csv(str(root / "in"), "n int, key string")
+def source(spark, root, scheme=""):
+    return spark.readStream.option("maxFilesPerTrigger", 1).csv(f"{scheme}{root}/in", "n int, key string")
 
 
 def copy(spark, root, **options):

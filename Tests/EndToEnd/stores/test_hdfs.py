@@ -85,8 +85,8 @@ def test_a_checkpoint_of_spark_is_taken_over(spark, client, directory):
         put(client, f"/spark/{name}", data.decode())
     takeover_program.add(directory, [12])
 
-    assert batches(takeover_program.source(spark, directory), "hdfs:///spark") == {12: [12]}
-    assert batches(takeover_program.source(spark, directory), "hdfs:///spark") == {}
+    assert batches(takeover_program.source(spark, directory, "file://"), "hdfs:///spark") == {12: [12]}
+    assert batches(takeover_program.source(spark, directory, "file://"), "hdfs:///spark") == {}
 
 
 def test_statements_change_tables(spark, client):
@@ -155,7 +155,7 @@ def test_a_nameservice_skips_a_name_node_that_is_down(spark, hdfs, kind):
         assert ids(spark.read.load(f"hdfs://localhost/available/{kind}", kind)) == [0, 1]
 
 
-def test_errors_name_their_fixes(spark, spark_server, directory):
+def test_errors_name_their_fixes(spark):
     with pytest.raises(Exception, match="PATH_NOT_FOUND"):
         spark.read.text("hdfs:///absent").collect()
     with pytest.raises(Exception, match="Permission denied: user=ada.*HADOOP_USER_NAME"):
@@ -165,8 +165,29 @@ def test_errors_name_their_fixes(spark, spark_server, directory):
     with pytest.raises(Exception, match="check the NameNode's RPC address"):
         spark.read.text(f"hdfs://127.0.0.1:{free_port()}/data").collect()
 
-    spark.range(1).write.json(str(directory / "local"))
-    assert (directory / "local/_SUCCESS").exists() and "although fs.defaultFS is" in spark_server.output()
+
+@pytest.mark.parametrize("kind", ["json", "delta", "iceberg"])
+def test_a_path_needs_a_scheme(spark, directory, kind):
+    path = directory / "local"
+    for action in (lambda: spark.range(1).write.save(str(path), kind), lambda: spark.read.load(str(path), kind).collect(),
+                   lambda: spark.sql(f"SELECT * FROM {kind}.`{path}`").collect(),
+                   lambda: spark.sparkContext.parallelize([1]).saveAsTextFile(str(path))):
+        with pytest.raises(Exception, match="has no scheme, and fs.defaultFS is hdfs:"):
+            action()
+    assert not path.exists()
+
+    spark.range(2).write.save(f"file://{path}", kind)
+    assert ids(spark.sql(f"SELECT * FROM {kind}.`file://{path}`")) == [0, 1]
+
+
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+def test_the_warehouse_stays_local(spark, kind):
+    spark.range(2).write.saveAsTable(f"local_{kind}", kind)
+    spark.sql(f"INSERT INTO local_{kind} VALUES (2)")
+    if kind == "delta":
+        spark.sql("UPDATE local_delta SET id = id")
+
+    assert ids(spark.table(f"local_{kind}")) == [0, 1, 2]
 
 
 def test_only_one_of_two_commits_creates_a_file(hdfs, client):

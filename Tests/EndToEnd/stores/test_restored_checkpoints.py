@@ -8,7 +8,7 @@ import tempfile
 from pathlib import Path
 
 import pytest
-from harness.spark_session import serving
+from harness.spark_session import serving, settings
 from harness.waiting import wait_for_value
 from pyspark.errors import PySparkException
 
@@ -140,6 +140,16 @@ def test_a_merge_in_a_function_is_not_skipped(spark, directory):
     (stream.input / "more.csv").write_text("2\n")
     stream.run(writer=writer, **refusal(stream, "1-1", writer=writer))
     assert lake.ids() == [0, 1, 2]
+
+    lake.back_up()
+    stream.run(3, writer=writer)
+    lake.restore()
+    with pytest.raises(PySparkException, match="lacks the versions 3-3.*write.acceptLostBatches"):
+        stream.run(4, writer=writer)
+
+    with settings(spark, {"spark.databricks.delta.write.acceptLostBatches": "3-3"}):
+        stream.run(writer=writer)
+    assert lake.ids() == [0, 1, 2, 4]
 
 
 @tables("sqlite")

@@ -23,7 +23,6 @@ from collections.abc import Mapping
 
 from _millrace.functions import channel
 from _millrace.functions.values import STRING, array_type
-from _millrace.stores.base import warn
 from _millrace.stores.errors import StoreError
 
 S3_PREFIX = "fs.s3a."
@@ -83,10 +82,23 @@ class Settings:
         if root:
             return split(resolve(self, root)["root"])[0] + path if root == "hdfs://" else root + path
 
-        has_default = any("fs.default" in key for key, _ in self.entries) or {"HADOOP_CONF_DIR", "HADOOP_HOME"} & set(os.environ)
-        if has_default and channel.loops and ":/" not in location and (warning := resolve(self, "/")["warning"]):
-            warn(warning)
+        self.require_scheme(location)
         return path
+
+    @property
+    def has_default(self) -> bool:
+        """Whether fs.defaultFS can be set."""
+        return any("fs.default" in key for key, _ in self.entries) or bool({"HADOOP_CONF_DIR", "HADOOP_HOME"} & set(os.environ))
+
+    def require_scheme(self, location: str) -> None:
+        """Refuse a program's path that Spark would look for in HDFS."""
+        if self.has_default and channel.loops and not re.search("^file:|:/", location):
+            if refusal := ask({**dict(self.entries), "url": location})["refusal"]:
+                raise StoreError(refusal, "argument")
+
+    def explicit(self, location: str) -> str:
+        """A spelling of a qualified location that `require_scheme` accepts."""
+        return "file:" + location if self.has_default and location.startswith("/") else location
 
     def create(self, url: str, content: bytes) -> bool:
         """Create a file atomically, unless it exists. False can also answer a retry whose first attempt has succeeded."""

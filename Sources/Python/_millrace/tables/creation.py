@@ -235,6 +235,8 @@ def create_in_warehouse(request: Any, warehouse: Warehouse, definition: Definiti
                   properties={} if format in LAKE_FORMATS else definition.properties)
     if format in (*FILE_FORMATS, *LAKE_FORMATS):
         if definition.location:
+            if definition.location.startswith("/"):
+                request.paths.require_scheme(definition.location)
             table.location = absolute(definition.location, warehouse.database_location(name))
             if not is_remote(table.location):
                 check_output(table.location)

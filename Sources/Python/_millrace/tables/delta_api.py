@@ -42,7 +42,7 @@ def unpack(extension: Any, name: str) -> tuple[str, Any]:
 
 def location_of(request: Any, table: Any) -> str:
     if table.HasField("path"):
-        return str(table.path.path)
+        return str(request.paths.qualified(table.path.path))
     found = lookup.locate(request, table.table_or_view_name)
     if not found or found.format != "delta":
         raise names.error("DELTA_MISSING_DELTA_TABLE", f"{names.quote(table.table_or_view_name)} is not a Delta table.")
@@ -92,13 +92,14 @@ def compute(request: Any, kind: str, message: Any) -> Any:
     if kind == "delete_from_table":
         return changes.delete(request, *target_of(request, message.target), condition_of(message))
     if kind == "is_delta_table":
+        request.paths.require_scheme(message.path)
         return delta_maintenance.single(request, value=(pyarrow.bool_(), DeltaTarget(request, message.path).exists()))
     name = message.table.table_or_view_name
     if kind == "scan" and name and (table := lookup.locate(request, name)) and table.format == "delta":
         return lookup.read(request, table)
     target = DeltaTarget(request, location_of(request, message.table))
     if kind == "scan":
-        return request.spark.read.format("delta").load(target.location.path)
+        return request.spark.read.format("delta").load(target.url)
     if kind == "optimize_table":
         return target.optimize(" AND ".join(f"({text}\n)" for text in message.partition_filters), message.zorder_columns)
     if kind == "restore_table":

@@ -39,7 +39,10 @@ class DeltaTarget:
 
     def __init__(self, request: Any, location: str, plan_ids: Sequence[int] = ()) -> None:
         """Columns can refer to the table's rows by the `plan_ids` of the program's DataFrames."""
-        self.request, self.location, self.plan_ids = request, Location.parse(location, request.settings), plan_ids
+        self.request = request
+        self.plan_ids = plan_ids
+        self.location = Location.parse(request.paths.explicit(location), request.settings)
+        self.url: str = request.paths.explicit(self.location.path)
 
     def log(self) -> Log:
         return Log.open(self.location)
@@ -136,7 +139,7 @@ class DeltaTarget:
     def rows(self, files: list[str] | None = None) -> Any:
         snapshot = {"version": self.pinned.version, "schema": self.pinned.schema.jsonValue(), "files": files,
                     "column": FILE, "row": ROW}
-        rows = self.request.spark.read.format("delta").option(SNAPSHOT, json.dumps(snapshot)).load(self.location.path)
+        rows = self.request.spark.read.format("delta").option(SNAPSHOT, json.dumps(snapshot)).load(self.url)
         for plan_id in self.plan_ids:
             rows = rows.select("*")
             rows._plan._root_plan_id = plan_id
@@ -176,8 +179,12 @@ class DeltaTarget:
         self.reset_transaction()
 
     def commit(self, changed: ChangedRows, operation: str) -> None:
-        options = Options("delta", {"path": self.location.path, "mergeSchema": "true"})
+        options = Options("delta", {"path": self.url, "mergeSchema": "true"})
         batch = {running_batch.SETTING: self.request.batch} if self.request.batch else {}
+        destination = f"{self.location} {self.request.settings.get(SETTINGS + 'write.txnAppId')}"
+        if destination in self.request.written:
+            batch[running_batch.WRITTEN_SETTING] = self.request.written[destination]
+
         output = DeltaStore(options, Context("delta", self.request.settings | batch)).writer(changed.schema, False)
         output.choices.rewrite = {"table": self.pinned.id, "version": self.pinned.version, "operation": operation,
                                   "metrics": operation_metrics(changed, operation)}
@@ -194,6 +201,8 @@ class DeltaTarget:
                 output.record(commit, changed.feed(files))
 
         output.run(Step(None, 0, 0), prepare)
+        if batch and output.choices.transaction:
+            self.request.state["written"] = f"{output.choices.transaction[1]} {destination}"
 
     def optimize(self, where: str | None = None, z_order: Sequence[str] = ()) -> Any:
         return delta_maintenance.optimize(self.request, self.writable(), where, list(z_order))

@@ -79,6 +79,7 @@ def path_table(request: Any, name: str | Sequence[str]) -> Table | None:
     if kind not in (*FILE_FORMATS, *LAKE_FORMATS) or not path:
         return None
     if "/" in path or os.path.exists(path) and first not in catalog_names(request) and not Warehouse(request).database(kind):
+        request.paths.require_scheme(path)
         return Table(Name(SESSION_CATALOG, (kind,), path), kind, absolute(path), "path")
     return None
 
@@ -136,6 +137,8 @@ def register(request: Any, name: str | Sequence[str], format: str, location: str
     with warehouse.lock(complete):
         if table := warehouse.table(complete):
             return table
+        if location and location.startswith("/"):
+            request.paths.require_scheme(location)
         place = absolute(location, warehouse.database_location(complete)) if location else warehouse.vacant_location(complete)
         table = Table(complete, format, place, "external" if location else "managed")
         with contextlib.nullcontext() if location else warehouse.owning(complete):
@@ -173,7 +176,7 @@ def read(request: Any, table: Table, options: Mapping[str, str] | None = None, i
             rows = rows.select([functions.col(names.quote(name)) for name in table.query_columns])
         return rows.toDF(*schema.names)
     reader = (spark.readStream if is_stream else spark.read).format(table.format).options(**given)
-    return (reader.schema(schema) if schema else reader).load(table.location)
+    return (reader.schema(schema) if schema else reader).load(request.paths.explicit(str(table.location)))
 
 
 def named(name: Name, rows: proto.Relation) -> proto.Relation:

@@ -11,6 +11,7 @@ from pyspark.sql.connect.plan import SQL, CachedRelation, LogicalPlan
 from pyspark.sql.connect.session import SparkSession
 
 from _millrace.jobs import check
+from _millrace.stores import locations
 from _millrace.stores.call import Entries
 
 # The plans of a request have the ids of the program's client, which start at 0.
@@ -46,6 +47,7 @@ class Request:
         self.entries = entries
         # As in `Context.settings`, with the values of secrets. Pass `entries.group("SETTING")` on to the server instead.
         self.settings = entries.resolved(entries.group("SETTING"))
+        self.paths = locations.Settings().adding(session=self.settings)
         # As in RunningBatch.
         self.batch = entries.all.get("BATCH")
         self.views = entries.listed("VIEW")
@@ -53,6 +55,9 @@ class Request:
         self.is_check = "CHECK" in entries.all
         # The server keeps this for the session, such as for its current database.
         self.state: dict[str, str] = json.loads(entries.all["STATE"] or "{}")
+        # As in WrittenVersions.swift. The state's entry "written" reports the version that this request has committed.
+        self.written = {text.partition(" ")[2]: text.partition(" ")[0] for text in entries.listed("WRITTEN")}
+        self.state.pop("written", None)
 
     def skips(self, api: str, name: str) -> bool:
         """Whether an upgrade check skips a call. Each handler of the worker asks before it dispatches."""

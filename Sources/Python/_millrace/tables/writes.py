@@ -35,7 +35,7 @@ def write(request: Any, table: Table, rows: Any, mode: str, options: Mapping[str
     given = lookup.merged(table.options, options)
     writer = rows.write.format(table.format).mode(mode).options(**given)
     with reporting_casts():
-        writer.partitionBy(*(table.partition_by or partition_by)).save(table.location)
+        writer.partitionBy(*(table.partition_by or partition_by)).save(request.paths.explicit(str(table.location)))
 
 
 def insert(request: Any, table: Table, rows: Any, clauses: Insert) -> None:

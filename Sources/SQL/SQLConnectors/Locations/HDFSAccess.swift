@@ -56,10 +56,11 @@ package struct HDFSAccess: Sendable {
         return root.hasPrefix("hdfs:") && root != StoreSettings.defaultHDFS ? root : nil
     }
 
-    /// A warning if Spark would look for this path in HDFS.
-    package static func warning(about path: String, _ settings: StoreSettings) -> String? {
-        guard let root = defaultRoot(settings), !path.contains(":/") else { return nil }
-        return "a path without a scheme is on this host, although fs.defaultFS is \(root); write "
+    /// The error for a path that Spark would look for in HDFS.
+    package static func refusal(of path: String, _ settings: StoreSettings) -> String? {
+        guard let root = defaultRoot(settings), !path.contains(":/"), !path.hasPrefix("file:")
+        else { return nil }
+        return "the path '\(path)' has no scheme, and fs.defaultFS is \(root); write "
             + "hdfs:///PATH for HDFS, or file:///PATH for this host"
     }
 

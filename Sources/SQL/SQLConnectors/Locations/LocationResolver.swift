@@ -24,7 +24,7 @@ package struct LocationResolver: LocationService {
 
         let url = entries["url"] ?? ""
         guard let root = try StoreSettings.split(url).root else {
-            return ["warning": HDFSAccess.warning(about: url, settings) ?? ""]
+            return ["refusal": HDFSAccess.refusal(of: url, settings) ?? ""]
         }
         if root.hasPrefix("hdfs:") {
             let hdfs = try HDFSAccess(root, settings)

@@ -74,7 +74,7 @@ package final class FileTable {
         }
         let access = StoreAccess(options: request.options, in: session)
         let addresses = try paths.map { path throws(SparkError) in
-            try access.address(of: path, warn: session.warn)
+            try access.address(of: path)
         }
         let table = try FileTable(
             addresses, fields: [], options: options, access: access, warn: session.warn)

@@ -39,7 +39,7 @@ package struct FileWrite: Sendable {
                 .illegalArgument, "writing \(format) files requires a path; set the option path")
         }
         access = StoreAccess(options: given, in: session)
-        address = try access.address(of: path, warn: session.warn)
+        address = try access.address(of: path)
         self.fields = fields
         self.session = session
         (self.division, self.threads) = (division, threads)

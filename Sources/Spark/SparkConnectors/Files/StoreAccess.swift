@@ -36,8 +36,14 @@ struct StoreAccess: Hashable, Sendable {
     }
 
     /// Parses a program's path, and adds the NameNode to `hdfs:///PATH`.
-    func address(of text: String, warn: (String) -> Void) throws(SparkError) -> FileAddress {
-        if let warning = HDFSAccess.warning(about: text, settings) { warn(warning) }
+    func address(of text: String) throws(SparkError) -> FileAddress {
+        if let refusal = HDFSAccess.refusal(of: text, settings) {
+            throw SparkError(.illegalArgument, refusal)
+        }
+        return try uncheckedAddress(of: text)
+    }
+
+    fileprivate func uncheckedAddress(of text: String) throws(SparkError) -> FileAddress {
         let address = try FileAddress(text)
         guard address.bucket == StoreSettings.defaultHDFS else { return address }
 
@@ -75,7 +81,7 @@ extension FileSession {
     /// Opens a path or a URL; nil for a local directory that does not exist.
     package func directory(at text: String) throws -> (any ManagedFileStore)? {
         let access = StoreAccess(options: [:], in: self)
-        let address = try access.address(of: text) { _ in }
+        let address = try access.uncheckedAddress(of: text)
         guard address.bucket != nil || address.localType == S_IFDIR else { return nil }
         return try access.store(at: address, warn: warn)
     }

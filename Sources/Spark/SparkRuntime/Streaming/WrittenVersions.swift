@@ -14,6 +14,16 @@ package final class WrittenVersions: Sendable {
 
     var stored: [String: Int64]? { versions.withLock { $0.isEmpty ? nil : $0 } }
 
+    /// Each version with its destination, as _millrace/tables/request.py reads them.
+    package var descriptions: [String] { versions.withLock { $0.map { "\($1) \($0)" } } }
+
+    /// Records a version in the form of `descriptions`.
+    package func record(description: String) {
+        let parts = description.split(separator: " ", maxSplits: 1)
+        guard parts.count == 2, let version = Int64(parts[0]) else { return }
+        record(version, in: String(parts[1]))
+    }
+
     /// - Parameter destination: The table's path and the `txnAppId`.
     package func version(in destination: String) -> Int64? { versions.withLock { $0[destination] } }
 

@@ -68,7 +68,9 @@ final class TableCatalog: Sendable {
         call.add(settings: data.config.valuesAndPins, timeZone: data.settings.timeZone)
         call.add("VIEW", views)
         call["FUNCTION"] = scope?.function?.runID
-        call["BATCH"] = data.runningBatch?.descriptionForFunction
+        let batch = data.runningBatch
+        call["BATCH"] = batch?.descriptionForFunction
+        call.add("WRITTEN", batch?.written?.descriptions ?? [])
         call["CHECK"] = server.options.job?.isCheck == true ? "" : nil
         let words = try call.words()
         let id = randomUUID()
@@ -85,6 +87,9 @@ final class TableCatalog: Sendable {
         }
 
         let new = String(decoding: response.takeFramed() ?? [], as: UTF8.self)
+        if let written = batch?.written, let last = Parser.sparkJSON(new)?["written"]?.text {
+            written.record(description: last)
+        }
         // Another request may have changed the state meanwhile.
         state.withLock { if $0 == nil || new != known ?? "{}" { $0 = new } }
         return response.isEmpty ? nil : Array(response)

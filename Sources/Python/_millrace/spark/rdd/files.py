@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import bz2
+import contextlib
 import functools
 import gzip
 import os
@@ -11,6 +12,8 @@ import threading
 import urllib.parse
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn
+
+from pyspark.sql import SparkSession
 
 from _millrace.disk import sync
 from _millrace.jobs.output import check_output
@@ -90,6 +93,15 @@ def refuse_existing(path: str) -> NoReturn:
     throw("org.apache.hadoop.mapred.FileAlreadyExistsException", f"Output directory {path} already exists; choose another one")
 
 
+def require_scheme(session: SparkSession, path: str) -> None:
+    """The server refuses a path that Spark would look for in HDFS."""
+    from pyspark.errors import AnalysisException
+
+    if {"HADOOP_CONF_DIR", "HADOOP_HOME"} & set(os.environ) or session.conf.get("spark.hadoop.fs.defaultFS", None):
+        with contextlib.suppress(AnalysisException):
+            session.read.text(path).inputFiles()
+
+
 def save_text(rdd: RDD, path: str, codec_class: str | None, is_own: bool = False) -> None:
     """`is_own` means that the path belongs to one batch, so a repeated batch can replace all of it."""
     from pyspark.errors import AnalysisException
@@ -100,6 +112,7 @@ def save_text(rdd: RDD, path: str, codec_class: str | None, is_own: bool = False
     if (codec := (codec_class or "").rpartition(".")[2]) not in CODECS:
         refuse(f"the compression codec {codec_class}", "use org.apache.hadoop.io.compress.GzipCodec or BZip2Codec")
     if directory := local_path(path):
+        require_scheme(rdd.ctx._session, path)
         check_output(directory, is_stream=is_own)
         return save_locally(rdd, directory, codec)
     try:

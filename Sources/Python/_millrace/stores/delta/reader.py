@@ -12,6 +12,7 @@ import pyarrow.parquet
 from pyspark.sql import types
 from pyspark.sql.datasource import InputPartition
 
+from _millrace.stores import locations
 from _millrace.stores.base import INPUT_FILE
 from _millrace.stores.batches import BATCH_ROWS
 from _millrace.stores.delta import schemas
@@ -110,7 +111,7 @@ class FileReader:
         """A shallow clone refers to the files of another table."""
         try:
             if path.startswith(("/", "file:/")) and self.location.is_local:
-                return pyarrow.OSFile(Location.parse(path, {}).path)
+                return pyarrow.OSFile(locations.split(path)[1])
             if urllib.parse.urlsplit(path).netloc:
                 raise StoreError.unsupported(f"the file {path} outside its Delta table", "make a deep clone of the table")
             return files.open_input_file(path)

@@ -8,6 +8,7 @@ from _millrace.stores.errors import StoreError
 
 SETTING = "millrace.batch"
 WRITTEN_SETTING = "millrace.batch.written"
+ACCEPTED_LOSS = "spark.databricks.delta.write.acceptLostBatches"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,4 +55,5 @@ class RunningBatch:
         if accepted != lost:
             raise StoreError(f"the Delta table {table} lacks the versions {lost} of the txnAppId {application!r}, which this "
                              "query has written, as after a restore from a backup; restore a newer table or an older checkpoint, "
-                             f'or to continue without those rows, add .option("acceptLostBatches", "{lost}") to the write')
+                             f'or to continue without those rows, add .option("acceptLostBatches", "{lost}") to the write, '
+                             f"or for a statement, set {ACCEPTED_LOSS}")

@@ -14,6 +14,7 @@ from _millrace.stores.delta import reader, schemas
 from _millrace.stores.delta.location import S3_PREFIX, Location, library
 from _millrace.stores.delta.log import DataFile, Log, parse_time, reported
 from _millrace.stores.delta.rules import CONSTRAINT
+from _millrace.stores.delta.running_batch import ACCEPTED_LOSS
 from _millrace.stores.delta.stream_reader import Rules, StreamReader
 from _millrace.stores.delta.writer import Choices, DeltaWriter
 from _millrace.stores.errors import StoreError
@@ -216,7 +217,7 @@ class DeltaStore(Store):
     def writer(self, schema: Any, overwrite: bool) -> Any:
         options, choices = self.options, self.choices(overwrite)
         choices.transaction, choices.changes_data = self.transaction(), options.flag("dataChange", True)
-        choices.accepted_loss = options.text("acceptLostBatches")
+        choices.accepted_loss = options.text("acceptLostBatches", default=self.context.settings.get(ACCEPTED_LOSS))
         where = options.text("replaceWhere")
         choices.replace_where = where if overwrite else None
         choices.checks_replace_where = is_set(self.context.settings, "replaceWhere.constraintCheck.enabled", True)
