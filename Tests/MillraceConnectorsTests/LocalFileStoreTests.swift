@@ -117,6 +117,8 @@ import Testing
         let live = open(root + "/.millrace-tmp-live", O_RDWR | O_CLOEXEC)
         defer { close(live) }
         #expect(flock(live, LOCK_EX) == 0)
+        // A file server's clock can be far behind.
+        #expect(futimens(live, [timespec(), timespec()]) == 0)
         try store.write("file", contents: [1])
         #expect(try names(in: root) == [".millrace-tmp-live", ".other", "file"])
     }

@@ -314,7 +314,7 @@ def table_create_starts_at_the_first_offset_and_adds_columns():
 
         millrace("topic create", topic, "--config", f"cleanup.policy={policy}")
         produce(topic, [(1, {"a`'b": {"x": 1}}), (2, {"a`'b": {"x": 2}})])
-        millrace("table create", topic, "--warehouse", warehouse, "--interval", "10ms")
+        millrace("table create", topic, "--warehouse", warehouse, "--interval", "10ms", "--new-fields", "warn")
         produce(topic, [(2, {"a`'b": {"x": 3, "y": "early"}, "new": 1})])
         kept = [0, 2] if policy == "compact" else [0, 1, 2]
         expect(read, [(n, {"x": n + 1}, None) for n in kept])
@@ -323,7 +323,9 @@ def table_create_starts_at_the_first_offset_and_adds_columns():
         expect(read, [*((n, {"x": n + 1, "y": None}, None) for n in kept), (4, {"x": 5, "y": "y"}, 2)])
     millrace("topic create", "cases")
     produce("cases", [(None, {"e": 1, "E": 2, "k": {"t": 3, "T": 4}})])
-    millrace("sql", "--bounded", millrace("table create", "cases", "--warehouse", warehouse, "--print"))
+    script = millrace("table create", "cases", "--warehouse", warehouse, "--print")
+    assert "'scan.new-fields' = 'stop'" in script
+    millrace("sql", "--bounded", script)
     assert lake.rows(tables / "cases", "E_2 = 2")[0][:3] == (1, 2, {"t": 3, "T_2": 4})
     assert "already writes to" in millrace("table create", "customers", "--warehouse", warehouse / "other", status=1)
     assert "customers" in millrace("table create", "customer", "--warehouse", warehouse, status=1)

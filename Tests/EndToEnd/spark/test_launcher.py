@@ -106,3 +106,14 @@ def test_a_directory_replaces_the_embedded_package(millrace, no_broker, director
     assert run(*command, env={"MILLRACE_PYTHON_ASSETS": str(directory / "assets")}).stdout == f"{changed}\n"
     error = run(*command, env={"MILLRACE_PYTHON_ASSETS": str(directory)}, status=1).stderr
     assert f"cannot read {directory}/_millrace" in error and "MILLRACE_PYTHON_ASSETS" in error
+
+
+def test_exception_classes_can_be_imported_before_the_session(millrace, no_broker, directory, run):
+    (directory / "early.py").write_text("""from pyspark.errors.exceptions.captured import AnalysisException
+from pyspark.sql import SparkSession
+try:
+    SparkSession.builder.getOrCreate().range(1).select("absent").collect()
+except AnalysisException:
+    print("caught")
+""")
+    assert run(millrace, "spark", "submit", "-b", no_broker, "--python", PYTHON, directory / "early.py").stdout == "caught\n"

@@ -87,6 +87,21 @@ def patterns_and_streams():
     assert len(stored("log-2026.03.29-01")) == 6
 
 
+def conflicts_in_streams():
+    rows, add = order_stream("conflicts")
+    add(range(1, 4))
+    options = {**server.options("created"), **BY_ID, "es.write.operation": "create"}
+
+    def run(frame):
+        frame.writeStream.trigger(availableNow=True).start(**options).awaitTermination()
+
+    for _ in range(2):
+        run(rows.select("id", F.lit("first").alias("note")))
+    with fails("version_conflict", "another document"):
+        run(rows.select("id", F.lit("second").alias("note")))
+    assert [row["note"] for row in stored("created")] == ["first"] * 3
+
+
 def dates_in_index_names():
     """The weeks are those of Java's SimpleDateFormat."""
     days = spark.sql("SELECT explode(array(DATE '2024-12-28', DATE '2024-12-29')) AS day")
@@ -131,7 +146,19 @@ def primary_keys():
     assert stored("totals") == [{"_id": "x$2026-01-02T12:00", "a": "x", "b": "2026-01-02T12:00:00.000000", "n": None}]
 
 
+def ambiguous_keys():
+    def write(index, is_new):
+        settings = {"millrace.distinctIDs": str(is_new).lower()}
+        _, apply = sql_writer("elasticsearch", server.options(index), "a string, b string", ["a", "b"], settings=settings)
+        apply([("a_b", "c")], [], Step(None, 0, 1))
+
+    with fails("document-id.key-delimiter"):
+        write("refused", True)
+    write("existing", False)
+    assert stored("existing") == [{"_id": "a_b_c", "a": "a_b", "b": "c"}]
+
+
 for check in (values, foreign_documents, operations, patterns_and_streams, primary_keys, dates_in_index_names,
-              hadoop_output_format, fractions_and_missing_indexes):
+              hadoop_output_format, fractions_and_missing_indexes, conflicts_in_streams, ambiguous_keys):
     check()
 print("opensearch: ok")

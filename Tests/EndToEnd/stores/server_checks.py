@@ -63,10 +63,10 @@ def store(name, options, **context):
         Options(options["format"], values), Context(options["format"], **context))
 
 
-def sql_writer(name, options, columns, key):
+def sql_writer(name, options, columns, key, **context):
     """The writer of a SQL job, and a function that gives it upserts and deleted keys."""
     schema = spark.createDataFrame([], columns).schema
-    writer, arrow = store(name, options, key=key, is_sql=True).streamWriter(schema, False), arrow_schema(schema)
+    writer, arrow = store(name, options, key=key, is_sql=True, **context).streamWriter(schema, False), arrow_schema(schema)
 
     def as_table(rows, names):
         return pyarrow.Table.from_pylist([dict(zip(names, row, strict=True)) for row in rows], arrow).select(names)
