@@ -23,8 +23,13 @@ FLIGHTS = SerializationContext("flights", MessageField.VALUE)
 
 
 @pytest.fixture(scope="module")
-def url(shared_cluster):
-    return shared_cluster(registry=True).registry_url
+def pool(shared_cluster):
+    return shared_cluster(registry=True, workers=1)
+
+
+@pytest.fixture(scope="module")
+def url(pool):
+    return pool.registry_url
 
 
 @pytest.fixture(scope="module")
@@ -85,8 +90,7 @@ def test_a_cut_that_the_plan_does_not_show_stops_at_another_schema(spark, record
             values(cut, from_avro("body", FIRST))
 
 
-def test_a_job_has_the_registry_of_its_submission(millrace, cluster, directory, run, url, records):
-    pool = cluster(workers=1)
+def test_a_job_has_the_registry_of_its_submission(millrace, pool, directory, run, url, records):
     (directory / "app.py").write_text(f"""from pyspark.sql import SparkSession
 from pyspark.sql.avro.functions import from_avro
 rows = SparkSession.builder.getOrCreate().createDataFrame([({records[1]!r},)], "value binary")
