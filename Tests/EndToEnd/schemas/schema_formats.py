@@ -159,8 +159,8 @@ def sinks_keep_the_meaning_of_fields():
     equal(fastavro.schemaless_reader(io.BytesIO(site.messages("bills")[0].value()[5:]), first), bill)
     equal(site.read("bills")[1], bill | {"lines": [bill["lines"][0] | {"n": 7}]})
     (site.dir / "bill.avsc").write_text(json.dumps(first).replace("timestamp-millis", "timestamp-micros"))
-    warning = site.run("schema", "check", "bills-value", site.dir / "bill.avsc").stderr
-    assert "from timestamp-millis to timestamp-micros" in warning, warning
+    refusal = site.run("schema", "check", "bills-value", site.dir / "bill.avsc", status=2)
+    assert "reading timestamp-millis as timestamp-micros changes the values" in refusal.stdout + refusal.stderr, refusal
 
 
 def all_record_types_and_versions():

@@ -5,6 +5,7 @@ import json
 import os
 import struct
 import sys
+import time
 import zlib
 from pathlib import Path
 
@@ -33,6 +34,15 @@ def write(path, columns, mode="append", partition_by=(), **options):
     rows = pyarrow.record_batch(columns)
     store = DeltaStore(Options("delta", {"path": str(path), **options}), Context("delta", mode=mode, partition_by=partition_by))
     store.writer(from_arrow_schema(rows.schema, prefer_timestamp_ntz=True), mode == "overwrite").write(iter([rows]), BATCH)
+
+
+def test_an_idempotent_write_has_its_time(tmp_path):
+    before = time.time() * 1000 - 1
+    write(tmp_path, {"id": [1]}, txnAppId="orders", txnVersion="4")
+
+    lines = (tmp_path / f"_delta_log/{0:020}.json").read_text().splitlines()
+    (action,) = [action["txn"] for action in map(json.loads, lines) if "txn" in action]
+    assert action["version"] == 4 and before <= action["lastUpdated"] <= time.time() * 1000
 
 
 def test_a_creation_is_committed_only_as_version_0(tmp_path, monkeypatch):

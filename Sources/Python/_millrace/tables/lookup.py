@@ -176,7 +176,7 @@ def read(request: Any, table: Table, options: Mapping[str, str] | None = None, i
             rows = rows.select([functions.col(names.quote(name)) for name in table.query_columns])
         return rows.toDF(*schema.names)
     reader = (spark.readStream if is_stream else spark.read).format(table.format).options(**given)
-    return (reader.schema(schema) if schema else reader).load(request.paths.explicit(str(table.location)))
+    return (reader.schema(schema) if schema else reader).load(table.location and request.paths.explicit(table.location))
 
 
 def named(name: Name, rows: proto.Relation) -> proto.Relation:

@@ -34,8 +34,9 @@ def write(request: Any, table: Table, rows: Any, mode: str, options: Mapping[str
     """Write rows as they are. The server skips this during an upgrade check."""
     given = lookup.merged(table.options, options)
     writer = rows.write.format(table.format).mode(mode).options(**given)
+    location = table.location and request.paths.explicit(table.location)
     with reporting_casts():
-        writer.partitionBy(*(table.partition_by or partition_by)).save(request.paths.explicit(str(table.location)))
+        writer.partitionBy(*(table.partition_by or partition_by)).save(location)
 
 
 def insert(request: Any, table: Table, rows: Any, clauses: Insert) -> None:

@@ -18,6 +18,8 @@ from _millrace.stores.delta.log import CLEANUP_INTERVAL, DataFile, Log, tolerate
 from _millrace.stores.errors import StoreError
 
 ATTEMPTS = 100
+# The end of the year 9999, in milliseconds.
+LAST_TIME = 253_402_300_799_999
 
 # Whether any of these files has rows that an operation would have read or replaced.
 Scope = Callable[[list[DataFile]], bool]
@@ -72,6 +74,8 @@ class Transaction:
     replaces_latest: bool = False
     # An application's id and version.
     identifier: tuple[str, int] | None = None
+    # Whether delta.setTransactionRetentionDuration applies to it. A stream needs its position however long it is idle.
+    identifier_expires: bool = True
     # As in RunningBatch.
     stamps: dict[str, int] = dataclasses.field(default_factory=dict)
     # Streams spread the expiry over their commits instead.
@@ -164,7 +168,8 @@ class Transaction:
         actions += [{"add": {**action, "dataChange": self.changes_data}} for action in self.added + self.restored]
         actions += [{"cdc": action} for action in self.changes]
         versions = [self.identifier, *self.stamps.items()] if self.identifier else []
-        actions += [{"txn": {"appId": name, "version": version, "lastUpdated": now}} for name, version in versions]
+        updated = now if self.identifier_expires else LAST_TIME
+        actions += [{"txn": {"appId": name, "version": version, "lastUpdated": updated}} for name, version in versions]
 
         return "".join(json.dumps(action, separators=(",", ":")) + "\n" for action in actions).encode()
 

@@ -193,7 +193,8 @@ class DeltaWriter(StoreWriter):
             log = head.log if head else self.base()
             if not self.is_stored(head or log):
                 commit = Transaction(log, self.layout(log), changes_data=choices.changes_data or not log,
-                                     identifier=self.identifier(), cleans_log=not self.is_maintained)
+                                     identifier=self.identifier(), identifier_expires=not step.stream,
+                                     cleans_log=not self.is_maintained)
                 if self.batch and choices.transaction:
                     commit.stamps = self.batch.stamps(choices.transaction[0])
 
