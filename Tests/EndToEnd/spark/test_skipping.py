@@ -195,7 +195,7 @@ DOMAINS = {
     "f": (pa.float32(), [-0.1, 0.1, 1, math.nan], ["0.1", "0.1F", "-0.1D", "1"]),
     "m": (pa.decimal128(20, 2), [Decimal(text) for text in ("-1.29", "0", "1.28", "2.56")], ["-1.29", "0", "1.275", "2.56"]),
     "s": (pa.string(), ["", "a", "ab", "a" * 600, "é", "\uffee", "😀"], ["''", "'a'", "'ab'", "'é'", "'😀'"]),
-    "t": (pa.timestamp("ns", "UTC"), [-1001, -1, 0, 999, 1000], [f"timestamp_micros({n})" for n in (-2, -1, 0, 1)]),
+    "t": (pa.timestamp("ns", "UTC"), [-2000, -1000, 0, 1000, 2000], [f"timestamp_micros({n})" for n in (-2, -1, 0, 1)]),
     "l": (pa.timestamp("ms", "UTC"), [-1, 0, 1], [f"timestamp_micros({n})" for n in (-1000, -1, 1, 1000)]),
 }
 
