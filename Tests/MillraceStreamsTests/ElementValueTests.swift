@@ -115,8 +115,8 @@ struct ElementValueTests {
         try test.send("\(noon / 1000)", "\(noon / 1000 + 60)", "\(noon + 3_600_000)", time: noon)
         #expect(test.run.warnings.map { $0.hasSuffix(".json(timestamps: .seconds)") } == [true])
         try test.send("\(noon + 86_400_000)", "\(noon + 2 * 86_400_000)", time: noon)
-        #expect(
-            test.run.warnings.map { $0.contains("do not move the watermark") } == [false, true])
+        #expect(test.run.warnings.count == 2)
+        #expect(test.run.warnings.count { $0.contains("do not move the watermark") } == 1)
         #expect(test.letters.isEmpty)
     }
 }
