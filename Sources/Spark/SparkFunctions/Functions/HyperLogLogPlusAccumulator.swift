@@ -54,9 +54,17 @@ final class HyperLogLogPlusAccumulator: Accumulator {
     func write(_ cell: Cell, to writer: ValueWriter) {
         let registers = Bytes(start: registers(of: cell), count: registerCount)
         encoded.reset()
-        for (index, value) in registers.enumerated() where value > 0 {
-            encoded.append(fixed: (UInt32(index) << 8 | UInt32(value)).littleEndian)
-            if encoded.count == registerCount { return writer.append(bytes: registers) }
+        // A partial result uses few registers, so eight are tested at once.
+        for start in stride(from: 0, to: registers.count, by: 8) {
+            var word = UnsafeRawBufferPointer(registers)
+                .loadUnaligned(fromByteOffset: start, as: UInt64.self).littleEndian
+            while word != 0 {
+                let byte = word.trailingZeroBitCount / 8
+                let entry = UInt32(start + byte) << 8 | UInt32(registers[start + byte])
+                encoded.append(fixed: entry.littleEndian)
+                if encoded.count == registers.count { return writer.append(bytes: registers) }
+                word &= ~(0xFF << (8 * byte))
+            }
         }
         writer.append(bytes: encoded.bytes)
     }
