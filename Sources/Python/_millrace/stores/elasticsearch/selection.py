@@ -5,8 +5,8 @@ Rows come from `_source`, but a clause searches the index. So a field is searche
 from __future__ import annotations
 
 import datetime
-import json
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TypedDict
 
 from pyspark.sql import datasource as api
@@ -30,6 +30,15 @@ class FieldMapping(TypedDict, total=False):
     type: str
     enabled: bool
     fields: dict[str, FieldMapping]
+
+
+def all_mappings(mappings: Sequence[Mapping[str, object]]) -> Iterator[Mapping[str, object]]:
+    """These mappings, and those of their fields at every depth. A template's fields are among them once a document has one."""
+    for mapping in mappings:
+        yield mapping
+        for members in (mapping.get("properties"), mapping.get("fields")):
+            if isinstance(members, dict):
+                yield from all_mappings(list(members.values()))
 
 
 def exists(path: str) -> Clause:
@@ -76,11 +85,11 @@ class Clauses(Translator[Clause]):
         self.mappings = mappings
         self.nulls_empty = nulls_empty
 
-        text = json.dumps(mappings)
+        parts = list(all_mappings(mappings))
         # Whether a document can have fields that its mapping lacks.
-        self.has_unmapped = bool(re.search('"dynamic": "?(false|runtime)', text))
+        self.has_unmapped = any(each.get("dynamic") in (False, "false", "runtime") for each in parts)
         # Whether the index has only values that the same field has in `_source`.
-        self.can_exclude = not re.search('"(copy_to|_source)":', text)
+        self.can_exclude = not any("copy_to" in each or "_source" in each for each in parts)
 
     def combine(self, parts: list[Clause], needs_all: bool) -> Clause:
         return {"bool": {"filter": parts}} if needs_all else any_of(*parts)
