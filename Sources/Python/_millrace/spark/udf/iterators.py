@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import collections
+import enum
 import threading
 from collections.abc import Callable, Iterator, Sized
 
@@ -13,6 +14,26 @@ def check_length(results: int, inputs: int) -> None:
     if results != inputs:
         rows = "1 row" if results == 1 else f"{results} rows"
         raise BadValue(f"the result has {rows}, but the input has {inputs}; return one value for each row")
+
+
+class State(enum.Enum):
+    """Where the generator is."""
+
+    SUSPENDED = enum.auto()
+    # It runs on the thread that serves the requests.
+    RUNNING = enum.auto()
+    # It runs on its own thread, waits there for input, or has ended there.
+    DETACHED = enum.auto()
+    WAITING = enum.auto()
+    ENDED = enum.auto()
+
+
+class Input(enum.Enum):
+    """Whether more batches can come."""
+
+    OPEN = enum.auto()
+    COMPLETE = enum.auto()
+    ABANDONED = enum.auto()
 
 
 class IteratorCall:
@@ -34,38 +55,41 @@ class IteratorCall:
         self.result_rows = 0
         self.failure: BaseException | None = None
 
-        self.is_running = False
-        self.is_detached = False
-        self.wants_input = False
-        self.has_all_input = False
-        self.is_abandoned = False
+        self.state = State.SUSPENDED
+        self.input = Input.OPEN
 
     def send(self, batches: list[object], rows: int) -> bytes:
         """Without batches, end the input. Return the response."""
         with self.changed:
             self.pending += batches
             self.input_rows += rows
-            self.has_all_input = not batches
-            self.wants_input = False
+            self.input = Input.OPEN if batches else Input.COMPLETE
             self.changed.notify_all()
 
-            if self.is_detached:
-                self.changed.wait_for(lambda: self.wants_input or not self.is_running)
+            if self.state is not State.SUSPENDED:
+                if self.state is State.WAITING:
+                    self.state = State.DETACHED
+                self.changed.wait_for(lambda: self.state is not State.DETACHED)
                 return self.response()
-            self.is_running = True
+            self.state = State.RUNNING
 
         self.run()
+        return self.respond_after_run()
+
+    def respond_after_run(self) -> bytes:
         with self.changed:
-            self.is_running = False
+            is_detached = self.state in (State.DETACHED, State.WAITING)
+            self.state = State.ENDED if is_detached else State.SUSPENDED
             self.changed.notify_all()
-            if self.is_detached:
+            if is_detached:
                 raise HandedOver
             return self.response()
 
     def abandon(self) -> None:
         """Release a thread that waits for the input of a failed query."""
         with self.changed:
-            self.is_abandoned = True
+            if self.input is Input.OPEN:
+                self.input = Input.ABANDONED
             self.changed.notify_all()
 
     def run(self) -> None:
@@ -76,8 +100,8 @@ class IteratorCall:
                     self.result_rows += len(output)
                     if self.result_rows > self.input_rows:
                         return
-                    if self.result_rows == self.input_rows and not self.is_detached and not self.has_all_input:
-                        self.is_running = False
+                    if self.result_rows == self.input_rows and self.state is State.RUNNING and self.input is not Input.COMPLETE:
+                        self.state = State.SUSPENDED
                         return
         except BaseException as error:
             self.failure = error
@@ -85,7 +109,7 @@ class IteratorCall:
     def response(self) -> bytes:
         if self.failure:
             raise self.failure
-        if not self.is_running or self.result_rows > self.input_rows:
+        if self.state in (State.SUSPENDED, State.ENDED) or self.result_rows > self.input_rows:
             check_length(self.result_rows, self.input_rows)
 
         encoded = self.encode(self.results)
@@ -99,14 +123,14 @@ class IteratorCall:
 
     def wait_for_input(self) -> bool:
         with self.changed:
-            while not self.pending and not self.has_all_input:
-                if self.is_abandoned:
+            while not self.pending and self.input is not Input.COMPLETE:
+                if self.input is Input.ABANDONED:
                     raise SystemExit
-                if self.is_running and not self.is_detached:
+                if self.state is State.RUNNING:
                     hand_over(self.response())
-                    self.is_detached = True
+                if self.state in (State.RUNNING, State.DETACHED):
+                    self.state = State.WAITING
 
-                self.wants_input = True
                 self.changed.notify_all()
                 self.changed.wait()
             return bool(self.pending)
