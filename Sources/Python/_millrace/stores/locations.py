@@ -36,13 +36,12 @@ URL = re.compile(r"((?!file:)[a-z][a-z0-9+-]*:(?://[^/]*|(?=/)))(.*)", re.IGNORE
 def ask(entries: Mapping[str, str], content: bytes = b"") -> dict[str, str]:
     parts = [content, *(text.encode() for entry in entries.items() for text in entry)]
     reader = channel.exchange(b"L" + b"".join(struct.pack("<I", len(part)) + part for part in parts))
-    reader.take(1)
+    has_failed = reader.take(1) == b"E"
     words = array_type(STRING, False).read_nested(reader, False)
 
-    reply = {words[index]: words[index + 1] for index in range(0, len(words), 2)}
-    if "error" in reply:
-        raise StoreError(reply["error"], reply["kind"])
-    return reply
+    if has_failed:
+        raise StoreError(words[0], words[1])
+    return {words[index]: words[index + 1] for index in range(0, len(words), 2)}
 
 
 def split(location: str) -> tuple[str, str]:

@@ -90,6 +90,13 @@ package final class DataSourcePool: Sendable {
 /// A borrowed process. _millrace/stores/worker.py describes its requests. It returns to its pool
 /// when it is released, unless a request is unfinished.
 package final class DataSourceProcess {
+    /// The first byte of a message that is not a result.
+    private enum Message: Unicode.Scalar {
+        case failure = "E"
+        /// These are questions in the middle of a request.
+        case wantsRows = "I", expression = "V", location = "L"
+    }
+
     private let process: PythonProcess
     private let pool: DataSourcePool
     private let imports: String
@@ -175,22 +182,27 @@ package final class DataSourceProcess {
 
     /// - Returns: nil if the process asks for rows.
     private func receive() throws(DataSourceError) -> ArraySlice<UInt8>? {
-        var response: [UInt8]
         while true {
+            let response: [UInt8]
             do { response = try process.receive() } catch { throw DataSourceError(error) }
-            if response[0] == UInt8(ascii: "V") {
-                StoreExpression.respond(to: response.dropFirst(), in: request)
-                try post()
-                continue
-            }
-            guard response[0] == UInt8(ascii: "L") else { break }
-            try post("L", locations.words(for: response.dropFirst()))
-        }
 
-        guard response[0] != UInt8(ascii: "I") else { return nil }
-        isBusy = false
-        guard response[0] == UInt8(ascii: "E") else { return response.dropFirst() }
-        throw DataSourceError(response: String(decoding: response.dropFirst(), as: UTF8.self))
+            let content = response.dropFirst()
+            switch Message(rawValue: Unicode.Scalar(response[0])) {
+            case .wantsRows: return nil
+            case .expression:
+                StoreExpression.respond(to: content, in: request)
+                try post()
+            case .location:
+                let reply = locations.reply(to: content)
+                try post(reply.operation, reply.words)
+            case .failure:
+                isBusy = false
+                throw DataSourceError(response: String(decoding: content, as: UTF8.self))
+            case nil:
+                isBusy = false
+                return content
+            }
+        }
     }
 }
 

@@ -11,8 +11,7 @@ package protocol LocationService: Sendable {
 
 extension LocationService {
     /// - Parameter message: The content, and then keys and values. Its length precedes each.
-    /// - Returns: keys and values.
-    func words(for message: ArraySlice<UInt8>) -> [String] {
+    func reply(to message: ArraySlice<UInt8>) -> LocationReply {
         var rest = message
         let content = rest.takeFramed() ?? []
         var entries: [String: String] = [:]
@@ -20,11 +19,23 @@ extension LocationService {
             entries[String(decoding: key, as: UTF8.self)] = String(decoding: value, as: UTF8.self)
         }
 
-        do {
-            return try respond(to: entries, content: content).flatMap { [$0.key, $0.value] }
-        } catch {
-            let kind = (error as? DataSourceError)?.kind ?? .runtime
-            return ["error", "\(error)", "kind", String(kind.rawValue)]
+        do { return .entries(try respond(to: entries, content: content)) } catch {
+            return .failure(error as? DataSourceError ?? DataSourceError(.runtime, "\(error)"))
+        }
+    }
+}
+
+/// What `ask` in _millrace/stores/locations.py receives.
+enum LocationReply {
+    case entries([String: String])
+    case failure(DataSourceError)
+
+    var operation: Unicode.Scalar { if case .entries = self { "L" } else { "E" } }
+
+    var words: [String] {
+        switch self {
+        case .entries(let entries): entries.flatMap { [$0.key, $0.value] }
+        case .failure(let error): [error.description, String(error.kind.rawValue)]
         }
     }
 }
