@@ -29,23 +29,6 @@ enum StateExportCommand {
         ],
         isClient: false, hasOutput: false, run: run)
 
-    /// Its arguments are the script, and a command in which `scriptMarker` stands for its file.
-    private static let runner = """
-        directory=$(mktemp -d) || exit 1
-        trap 'rm -rf "$directory"' EXIT
-        trap 'exit 130' INT TERM
-        printf '%s' "$1" >"$directory/export_state.py"
-        shift
-        for word; do
-            shift
-            [ "$word" != \(scriptMarker) ] || word=$directory/export_state.py
-            set -- "$@" "$word"
-        done
-        "$@"
-        """
-
-    private static let scriptMarker = "--millrace-script"
-
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let script = embeddedAssets[0].text.description
         if invocation.has("script") {
@@ -58,9 +41,34 @@ enum StateExportCommand {
 
         let program = try sparkSubmit(invocation)
         let settings = invocation.all("conf").flatMap { ["--conf", $0] }
-        let words = ["sh", "-c", runner, "sh", script, program] + settings + [scriptMarker]
-        execv("/bin/sh", (words + invocation.arguments).map { strdup($0) } + [nil])
-        throw CLIError("cannot start /bin/sh: \(String(cString: strerror(errno)))")
+        let failure = try withFile(of: script) {
+            ShellCommand.run(
+                program: program, settings + [$0] + invocation.arguments, output: STDOUT_FILENO)
+        }
+        if let failure { throw CLIError("\(program) \(failure)") }
+        return .done
+    }
+
+    /// Spark runs only a file whose name ends in `.py`.
+    private static func withFile<Result>(
+        of script: String, _ body: (_ path: String) -> Result
+    ) throws(CLIError) -> Result {
+        let directory = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        var template = Array("\(directory)/export_state_XXXXXX.py".utf8CString)
+        let file = mkstemps(&template, 3)
+        let path = String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
+        defer {
+            if file >= 0 { unlink(path) }
+            close(file)
+        }
+        guard file >= 0, write(file, script, script.utf8.count) == script.utf8.count else {
+            throw CLIError(
+                "cannot write to \(directory): \(String(cString: strerror(errno))); set TMPDIR")
+        }
+
+        // Ctrl-C ends Spark, and this process then removes the file.
+        signal(SIGINT) { _ in }
+        return body(path)
     }
 
     private static func sparkSubmit(_ invocation: Invocation) throws(CLIError) -> String {
