@@ -5,7 +5,7 @@ of requirements give equal directories.
 """
 from __future__ import annotations
 
-import codecs
+import json
 import os
 import re
 import sys
@@ -18,9 +18,6 @@ PACKAGE_SUFFIXES = (".whl", ".tar.gz", ".tgz", ".tar.bz2", ".tar", ".zip")
 # The worker has these. The full pyspark package would hide its pyspark-client.
 PROVIDED = {"pyspark": "the workers have pyspark-client", "millrace": "the workers have Millrace"}
 LONG_OPTIONS = {"-r": "--requirement", "-c": "--constraint", "-f": "--find-links", "-e": "--editable"}
-# The mark of UTF-32 starts with that of UTF-16.
-MARKS = [(codecs.BOM_UTF32_LE, "utf-32"), (codecs.BOM_UTF32_BE, "utf-32"), (codecs.BOM_UTF16_LE, "utf-16"),
-         (codecs.BOM_UTF16_BE, "utf-16")]
 # A URL with a login or a token. The user name of an SSH URL is no secret.
 CREDENTIALS = re.compile(r"https?://[^/\s]*@|://[^/\s:]*:(?!\d+/)\S*@|://\S*[?&][\w-]*(token|key|signature|sig|password)=", re.I)
 REQUIREMENT = re.compile(r"([A-Za-z0-9][\w.-]*)\s*(\[[^]]*\])?\s*($|[<>;@(]|[=!~]=|--)")
@@ -33,7 +30,7 @@ def read_lines(path: str) -> Iterator[tuple[int, str]]:
     with open(path, "rb") as file:
         data = file.read()
     # Another encoding can only matter in a comment.
-    text = data.decode(next((name for mark, name in MARKS if data.startswith(mark)), "utf-8-sig"), errors="replace")
+    text = data.decode(json.detect_encoding(data), errors="replace")
     pending = ""
     for number, line in enumerate([*text.splitlines(), ""], 1):
         line = re.sub(r"(^|\s)#.*", "", line).rstrip()
