@@ -17,6 +17,8 @@ COLUMNS = ["Option", "Default", "Meaning"]
 READERS = "text|required|choice|flag|number|listed|amount|seconds"
 # The values of `SparkFormatOptions.Rule`.
 RULES = {
+    "locale": "A language tag, such as `de-DE`, for decimals. Only English has the names of months and days.",
+    "strayQuotes": "`STOP_AT_DELIMITER`, `STOP_AT_CLOSING_QUOTE`, `SKIP_VALUE` or `RAISE_ERROR`",
     "flag": "`true` or `false`", "text": "A text", "character": "One character", "pattern": "A datetime pattern",
     "zone": "A time zone", "separator": "The separator of fields", "mode": "`PERMISSIVE`, `DROPMALFORMED` or `FAILFAST`",
 }

@@ -38,14 +38,17 @@ struct ProduceCommandTests {
     }
 
     @Test(arguments: [
-        #"printf 'a\r\n\r\né😀\r\n'"#,
-        #"printf '\xef\xbb\xbfa\n\n\xef\xbb\xbfé😀'"#,
-        #"printf '\xff\xfe'; printf 'a\r\n\r\né😀\r\n' | iconv -f UTF-8 -t UTF-16LE"#,
-        #"printf '\xfe\xff'; printf 'a\n\né😀' | iconv -f UTF-8 -t UTF-16BE"#,
+        (#"printf 'a\r\n\r\né😀\r\n'"#, ""),
+        (#"printf '\xef\xbb\xbfa\n\n\xef\xbb\xbfé😀'"#, ""),
+        (#"printf '\xff\xfe'; printf 'a\r\n\r\né😀\r\n' | iconv -f UTF-8 -t UTF-16LE"#, "UTF-16"),
+        (#"printf '\xfe\xff'; printf 'a\n\né😀' | iconv -f UTF-8 -t UTF-16BE"#, "UTF-16"),
+        (#"printf 'a\n\né😀' | iconv -f UTF-8 -t UTF-32"#, "UTF-32"),
+        (#"printf 'a\n\né😀' | iconv -f UTF-8 -t GB18030"#, "GB18030"),
     ])
-    func lineEndingsAndEncodingsGiveTheSameRecords(input: String) async throws {
+    func lineEndingsAndEncodingsGiveTheSameRecords(input: String, encoding: String) async throws {
         let fixture = try await Fixture()
-        let sent = try await fixture.shell("{ \(input); } >in; millrace produce $t in")
+        let flag = encoding.isEmpty ? "" : "--encoding \(encoding)"
+        let sent = try await fixture.shell("{ \(input); } >in; millrace produce $t in \(flag)")
         #expect(sent.status == 0 && sent.errors == "sent 3 records to \(fixture.topic)\n")
         #expect(try await fixture.stored(format: "%S %v|") == "1 a|0 |6 é😀|")
     }
@@ -55,7 +58,7 @@ struct ProduceCommandTests {
         (#"printf '%0262143d\r\nb'"#, "", "262143|1|"),
         (#"printf '%0262143d<<>b'"#, "-D '<>'", "262144|1|"),
         (#"printf '%0262143d<>b'"#, #"-D '\x3c>'"#, "262143|1|"),
-        (#"printf '%0131070d😀\nb' | iconv -f UTF-8 -t UTF-16"#, "", "131074|1|"),
+        (#"printf '%0131070d😀\nb' | iconv -f UTF-8 -t UTF-16"#, "--encoding UTF-16", "131074|1|"),
     ])
     func sequencesMaySpanReads(input: String, flags: String, sizes: String) async throws {
         let fixture = try await Fixture()
@@ -65,15 +68,17 @@ struct ProduceCommandTests {
     }
 
     @Test(arguments: [
-        (#"printf 'a\nb\n' | iconv -t UTF-32"#, "line 1: UTF-32 is not supported", ""),
+        (#"printf 'a\nb\n' | iconv -t UTF-32"#, "line 1: the input looks like UTF-32", ""),
         (#"printf 'a\nb\n' | iconv -t UTF-16LE"#, "line 1: the input looks like UTF-16", ""),
+        (#"printf 'a\nb\n' | gzip"#, "line 1: the input is compressed with gzip", ""),
         (#"printf 'a\nb\n' | iconv -t UTF-16BE"#, "line 1: the input looks like UTF-16", ""),
-        (#"printf '\xff\xfea\0\n\0\0\xd8b\0'"#, "line 2: invalid UTF-16: unpaired", "a|"),
-        (#"printf '\xff\xfea\0\n\0b'"#, "line 2: invalid UTF-16: the input ends", "a|"),
+        (#"printf '\xff\xfea\0\n\0\0\xd8b\0'"#, "line 2: the text is not valid UTF-16", "a|"),
+        (#"printf '\xff\xfea\0\n\0b'"#, "line 2: the text is not valid UTF-16", "a|"),
     ])
     func undecodableTextIsRejected(input: String, cause: String, stored: String) async throws {
         let fixture = try await Fixture()
-        let sent = try await fixture.shell("\(input) | millrace produce $t")
+        let flag = stored.isEmpty ? "" : "--encoding UTF-16"
+        let sent = try await fixture.shell("\(input) | millrace produce $t \(flag)")
         #expect(sent.status == 1)
         #expect(sent.errors.hasPrefix("millrace: standard input, \(cause)"), "\(sent.errors)")
         #expect(sent.errors.contains(stored.isEmpty ? "stored 0 records" : "stored 1 record "))

@@ -63,7 +63,9 @@ import Testing
     func aRestartAfterEveryRecordChangesNothing(encoding: String.Encoding, isGzip: Bool) throws {
         let text = "Title\r\n\r\nnote;ID\r\n\"a\r\nb\";1\r\n\r\nx;y\r\n\"open;3\r\né😀;4\r\n;5"
         let bytes = Array(try #require(text.data(using: encoding)))
-        let files = Fixture(.csv(of: CSVSourceTests.Noted.self, CSVReadOptions()))
+        let files = Fixture(
+            .csv(of: CSVSourceTests.Noted.self, CSVReadOptions()),
+            encoding: encoding == .utf8 ? .utf8 : .named("UTF-16"))
         // The second gzip member starts inside a record.
         let members = try Fixture.gzip(bytes[..<25]) + Fixture.gzip(bytes[25...]) + [0, 0]
         for name in ["a", "b"] { files.put(name, isGzip ? members : bytes) }
@@ -261,22 +263,20 @@ import Testing
         }
         #expect(strict.rejected.map(\.value) == [[0x80, 0xE9, 0x9F]])
         #expect(strict.rejected.first?.rejection?.contains("encoding: .windows1252") == true)
-        #expect(lenient.values == ["é", "€éŸ"])
+        #expect(lenient.values == ["Ã©", "€éŸ"])
     }
 
-    @Test func jsonLinesSkipsBlankLinesAndRefusesOtherLayouts() {
+    @Test func jsonLinesSkipsBlankLinesAndReadsArraysAsTheirType() {
         let files = Fixture(.json(of: Event.self))
         files.put("a", "\u{FEFF}{}\r\n \t\r\n\r\n\u{FEFF}{}")
         #expect(files.run() == "" && files.values == ["{}", "{}"])
         #expect(files.locations == ["a:1", "a:4"])
-        for text in ["\n[{\"id\":1}]", "\n[\n{\"id\":1}\n]", "\n{\n  \"id\": 1\n}"] {
-            files.put("b", text)
-            let error = files.run()
-            #expect(error.hasPrefix("b:2 in /in") && error.contains("jq -c"))
-        }
         let arrays = Fixture(.json(of: [Event].self))
         arrays.put("a", "[{\"id\":1}]\n")
         #expect(arrays.run() == "" && arrays.values.count == 1)
+        arrays.put("b", "[\n{\"id\":1}\n]")
+        let error = arrays.run()
+        #expect(error.hasPrefix("b:1 in /in") && error.contains("jq -c"))
     }
 
     @Test func invalidOptionsAreRefused() {
@@ -288,6 +288,7 @@ import Testing
         #expect(problem(.csv(of: Int.self, CSVReadOptions())).contains("use a struct"))
         #expect(problem(.csv(of: Event.self, CSVReadOptions(separator: "§"))).contains("ASCII"))
         #expect(problem(matching: "{a").contains("not a valid pattern"))
+        #expect(FileSource("/in", .text, encoding: .named("")).problem?.contains("iconv") == true)
         #expect(FileSource("/in", .text, pollInterval: .zero).problem != nil)
     }
 }

@@ -19,7 +19,7 @@ package struct AWSSigner: Sendable {
             case .bearerToken(let token)?: [token]
             case nil: []
             }
-        let values = secrets.flatMap { [$0, AWSText.percentEncoded($0)] }
+        let values = secrets.flatMap { [$0, PercentEncoding.component.encoded($0)] }
             .sorted { $0.count > $1.count }
         let bytes = values.reduce(Array(text.utf8)) { $0.replacing($1.utf8, with: "***".utf8) }
         return String(decoding: bytes, as: UTF8.self)
@@ -37,9 +37,12 @@ package struct AWSSigner: Sendable {
             else { throw AWSError("an HTTP header is empty or is not printable ASCII") }
             fields[name.lowercased()] = value.split(separator: " ").joined(separator: " ")
         }
-        let path = AWSText.percentEncoded(request.path, keepingSlashes: true)
+        let path = PercentEncoding.path.encoded(request.path)
         let pairs: [(String, String)] = request.query.map {
-            (AWSText.percentEncoded($0.name), AWSText.percentEncoded($0.value))
+            (
+                PercentEncoding.component.encoded($0.name),
+                PercentEncoding.component.encoded($0.value)
+            )
         }
         let query = pairs.sorted { $0 < $1 }.map { "\($0)=\($1)" }.joined(separator: "&")
         let target = query.isEmpty ? path : "\(path)?\(query)"
@@ -61,7 +64,7 @@ package struct AWSSigner: Sendable {
         let headers = fields.sorted { $0.key < $1.key }
         let names = headers.map(\.key).joined(separator: ";")
         // Every service except S3 signs the path encoded twice.
-        let signedPath = service == "s3" ? path : AWSText.percentEncoded(path, keepingSlashes: true)
+        let signedPath = service == "s3" ? path : PercentEncoding.path.encoded(path)
         let lines = headers.map { "\($0.key):\($0.value)\n" }.joined()
         let canonical = [request.method, signedPath, query, lines, names, bodyHash]
         let scopeEnd = isGoogle ? ["storage", "goog4_request"] : [service, "aws4_request"]

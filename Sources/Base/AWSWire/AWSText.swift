@@ -14,34 +14,11 @@ package enum AWSText {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Percent-encodes all bytes except the unreserved characters of RFC 3986.
-    package static func percentEncoded(_ text: String, keepingSlashes: Bool = false) -> String {
-        let kept = (keepingSlashes ? "-._~/" : "-._~").utf8
-        var result = ""
-        for byte in text.utf8 {
-            if byte.isAlphanumeric || kept.contains(byte) {
-                result.unicodeScalars.append(Unicode.Scalar(byte))
-            } else {
-                result += "%" + hex([byte]).uppercased()
-            }
-        }
-        return result
-    }
-
     /// Decodes a key in a listing with `encoding-type=url`, where `+` is a space.
     /// - Returns: nil for an invalid escape or invalid UTF-8.
     package static func formDecoded(_ text: String) -> String? {
-        var (bytes, rest) = ([UInt8](), text.utf8.makeIterator())
-        func digit() -> Int? { rest.next().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
-        while let byte = rest.next() {
-            if byte == UInt8(ascii: "%") {
-                guard let high = digit(), let low = digit() else { return nil }
-                bytes.append(UInt8(high << 4 | low))
-            } else {
-                bytes.append(byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-            }
-        }
-        return String(validating: bytes, as: UTF8.self)
+        let (bytes, isValid) = PercentEncoding.decoded(text.utf8, isForm: true)
+        return isValid ? String(validating: bytes, as: UTF8.self) : nil
     }
 
     /// Removes ASCII white space, control characters and a byte order mark from both ends.

@@ -73,20 +73,6 @@ package final class HTTPCall {
         method: evhttp_cmd_type, headers: [(String, String)], body: [UInt8]
     )
 
-    /// Escapes a text for one segment of a URL's path.
-    package static func percentEncoded(_ text: String) -> String {
-        guard let encoded = evhttp_uriencode(text, text.utf8.count, 0) else { return "" }
-        defer { free(encoded) }
-        return String(cString: encoded)
-    }
-
-    /// Decodes the `%XX` escapes of a URL's path.
-    package static func percentDecoded(_ text: String) -> String {
-        guard let decoded = evhttp_uridecode(text, 0, nil) else { return text }
-        defer { free(decoded) }
-        return String(cString: decoded)
-    }
-
     /// The parts of a URL.
     private struct Target {
         /// Without the brackets of an IPv6 address.

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A request, its path percent-decoded.
 package struct HTTPRequest: Sendable {
     /// `GET`, `HEAD`, `POST`, `PUT` or `DELETE`; a deferred handler also sees other methods.
@@ -34,33 +36,9 @@ package struct HTTPRequest: Sendable {
     static func query(_ text: String) -> [(name: String, value: String)] {
         text.split(separator: "&").map { pair in
             let parts = pair.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            let value = parts.count > 1 ? decoded(parts[1].utf8, isQuery: true) : ""
-            return (name: decoded(parts[0].utf8, isQuery: true), value: value)
+            let texts = parts.map { PercentEncoding.decodedText($0.utf8, isForm: true) }
+            return (name: texts[0], value: texts.count > 1 ? texts[1] : "")
         }
-    }
-
-    /// Percent-decodes; what is no escape stays as it is.
-    static func decoded(_ text: some Sequence<UInt8>, isQuery: Bool) -> String {
-        let bytes = Array(text)
-        var result: [UInt8] = []
-        var index = 0
-        while index < bytes.count {
-            let byte = bytes[index]
-            if byte == UInt8(ascii: "%"), index + 2 < bytes.count,
-                let high = digit(bytes[index + 1]), let low = digit(bytes[index + 2])
-            {
-                result.append(high << 4 | low)
-                index += 3
-                continue
-            }
-            result.append(isQuery && byte == UInt8(ascii: "+") ? UInt8(ascii: " ") : byte)
-            index += 1
-        }
-        return String(decoding: result, as: UTF8.self)
-    }
-
-    private static func digit(_ byte: UInt8) -> UInt8? {
-        Character(UnicodeScalar(byte)).hexDigitValue.map { UInt8($0) }
     }
 }
 

@@ -246,11 +246,11 @@ final class HTTPCore: @unchecked Sendable {
         }
         var parsed = HTTPRequest(
             method: Self.method(evhttp_request_get_command(request)),
-            path: HTTPRequest.decoded(path.utf8, isQuery: false),
+            path: PercentEncoding.decodedText(path.utf8),
             query: HTTPRequest.query(query), body: Self.body(request),
             peer: address.map { String(cString: $0) } ?? "")
         parsed.pathComponents = path.utf8.split(separator: UInt8(ascii: "/")).map {
-            HTTPRequest.decoded($0, isQuery: false)
+            PercentEncoding.decodedText($0)
         }
         var header = evhttp_request_get_input_headers(request)?.pointee.tqh_first
         while let entry = header?.pointee {

@@ -85,7 +85,9 @@ package final class RegistryClient: Sendable {
     }
 
     /// Escapes a subject for a path.
-    package static func escaped(_ text: String) -> String { HTTPCall.percentEncoded(text) }
+    package static func escaped(_ text: String) -> String {
+        PercentEncoding.component.encoded(text)
+    }
 
     /// Sends a request to each instance in turn, until one responds.
     /// - Parameter path: starts with a slash, and may have a query.

@@ -46,7 +46,8 @@ package enum SchemaInference {
             }
         }
         // A few malformed records must not hide the columns; the query reports them.
-        var fields = 2 * objects >= values.count ? root.fields : []
+        let filled = values.count { !$0.isEmpty }
+        var fields = 2 * objects >= filled ? root.fields : []
         fields.removeAll { Catalog.isHidden($0.name) }
         return (fields, isText)
     }

@@ -25,6 +25,7 @@ extension Vocabulary {
     private static let files = [
         ("matching:", "'source.path.glob-pattern'"),
         ("encoding: .windows1252", "'source.encoding' = 'windows-1252'"),
+        ("the option encoding", "'source.encoding'"),
         ("readsAppendedLines: true", "'source.read-appended-lines' = 'true'"),
         ("lastLineDelay", "'source.last-line-delay'"),
         ("pollInterval", "'source.monitor-interval'"), ("partitionBy", "PARTITIONED BY"),

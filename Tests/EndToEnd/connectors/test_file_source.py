@@ -28,7 +28,7 @@ pytestmark = pytest.mark.needs("ConnectorTestJob")
 TIMEOUT = 200
 FREEZE_SECONDS = 20
 ROWS_PER_FILE = 40_000
-DIALECTS = [(",", "\n", "utf-8", ""), (";", "\r\n", "utf-8-sig", ".gz"), ("\t", "\r\n", "utf-16", "")]
+DIALECTS = [(",", "\n", "utf-8", ""), (";", "\r\n", "utf-8-sig", ".gz"), ("\t", "\r\n", "utf-8", "")]
 NOTES = ["", "plain", 'a "quote"', "two\nlines", "two\r\nlines", ",;\t|", " padded ", "back\\slash", "é😀", "x" * 300]
 
 

@@ -1,4 +1,5 @@
 """Reads files in pieces of many sizes on four lanes, and checks the rows, their order and the errors."""
+import bz2
 import csv
 import gzip
 import io
@@ -56,12 +57,13 @@ put("plain/crlf", as_csv(PLAIN))
 put("plain/cr", as_csv(PLAIN, lineterminator="\r"))
 put("plain/unended", as_csv(PLAIN, lineterminator="\n")[:-1])
 put("plain/late-header", "\ufeff" + "#comment\n \n" * 30 + as_csv(PLAIN))
-put("plain/utf16", as_csv(PLAIN).encode("utf-16"))
+put("plain/packed.bz2", bz2.compress(as_csv(PLAIN).encode()))
 put("plain/packed.gz", gzip.compress(as_csv(PLAIN).encode()))
 put("quoted/crlf", '#a "comment\r\n' + as_csv(QUOTED))
 put("quoted/all", as_csv(QUOTED, quoting=csv.QUOTE_ALL, lineterminator="\n"))
 put("inches", "".join(f'{n},{n}" wide\n' for n in range(60)))
 put("separated", "".join(f"{n}<{n}<>" for n in range(60)))
+put("utf16", as_csv(PLAIN).encode("utf-16"))
 put("latin", as_csv(PLAIN).encode("latin-1"))
 for number in range(30):
     put(f"small/{number:02}", as_json(PLAIN[2 * number:2 * number + 2]))
@@ -77,6 +79,7 @@ for size in ("1b", "64b", "300b", "16k"):
     assert rows(spark.read.csv("inches", SCHEMA, multiLine=True)) == [(n, f'{n}" wide') for n in range(60)], size
     assert rows(spark.read.text("separated", lineSep="<>")) == [(f"{n}<{n}",) for n in range(60)], size
     assert rows(spark.read.csv("latin", SCHEMA, header=True, encoding="ISO-8859-1")) == PLAIN, size
+    assert rows(spark.read.csv("utf16", SCHEMA, header=True, encoding="UTF-16")) == PLAIN, size
     assert rows(spark.read.json("small", SCHEMA)) == PLAIN, size
     assert rows(spark.read.parquet("groups.parquet").select("*", "_metadata.row_index")) == [(n, s, n) for n, s in PLAIN], size
     fails("record 46 of", spark.read.json("bad.json", SCHEMA, mode="FAILFAST"))

@@ -1,7 +1,7 @@
 """File streams, moto's S3, Parquet against pyarrow, and the warnings and errors of files."""
-import bz2
 import datetime
 import gzip
+import lzma
 import os
 import re
 from decimal import Decimal
@@ -205,7 +205,7 @@ def test_a_failed_overwrite_keeps_all_pieces(spark):
     assert [path.read_text() for path in sorted(Path("pieces").glob("part-*"))] == ["0\n1\n", "2\n3\n", "4\n"]
     fails("DIVIDE_BY_ZERO", lambda: spark.range(2).selectExpr("1 / id").write.csv("pieces", "overwrite"))
     assert spark.read.csv("pieces").count() == 5
-    fails("modifiedAfter", lambda: spark.read.csv("pieces", modifiedAfter="2026-01-01T00:00:00").show())
+    fails("archivePathFilter", lambda: spark.read.option("archivePathFilter", "*").csv("pieces").show())
 
 
 def test_the_log_of_a_spark_sink_selects_the_files(spark, lines):
@@ -259,7 +259,7 @@ def test_an_empty_file_has_no_columns(spark):
 
 def test_unreadable_files_are_refused(spark):
     fails("truncated", spark.read.text(put("cut.gz", gzip.compress(b"a\n")[:-6])).show)
-    fails("bzip2", lambda: spark.read.option("ignoreCorruptFiles", True).text(put("intact.bz2", bz2.compress(b"a"))).show())
+    fails("with xz", lambda: spark.read.option("ignoreCorruptFiles", True).text(put("intact.xz", lzma.compress(b"a"))).show())
     fails("Parquet", lambda: spark.read.parquet(put("text.csv", "n,name\n1,one\n2,two\n")).show())
     fails("multiLine", lambda: spark.read.json(put("pretty", '{\n"a": 1\n}')).show())
 

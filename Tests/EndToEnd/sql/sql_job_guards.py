@@ -70,14 +70,14 @@ def check_lookup_waits_for_its_files(sql):
 
 def check_job_continues_past_a_bad_file(sql):
     (sql.dir / "mixed").mkdir(mode=0o755)
-    (sql.dir / "mixed/a").write_text('[{"id":1}]\n')
+    (sql.dir / "mixed/a").write_text('{"id":1}\n', "utf-16")
     (sql.dir / "mixed/b").write_text('{"id":2}\n')
     script = f"""CREATE TABLE t (id INT) WITH ('connector' = 'filesystem', 'path' = '{sql.dir}/mixed', 'format' = 'json',
         'source.monitor-interval' = '100 ms', 'source.last-line-delay' = '10 ms', 'source.continue-past-bad-files' = 'true');
         INSERT INTO ids SELECT id FROM t;"""
     sql.job("submit", "--no-wait", sql.write("mixed", script))
     sql.wait_for_rows("SELECT id FROM ids", [{"id": 2}])
-    sql.wait_for_description("mixed", "JSON array")
+    sql.wait_for_description("mixed", "looks like UTF-16")
     sql.job("cancel", "mixed")
 
 

@@ -243,7 +243,7 @@ def test_refusal_of_updates_has_a_working_declaration(sql):
 
 def test_csv_files_in_many_dialects(sql):
     files = {"plain.csv": b'1,"a,b",2.5\n', "excel.csv": b'\xef\xbb\xbfName;ID;Amount\r\n"x\r\n""y""";2;\r\n',
-             "tabs.csv.gz": gzip.compress(b"3\tc\t1e1\n\n"), "wide.csv": "id|name|other\n4|ü|x".encode("utf-16")}
+             "tabs.csv.gz": gzip.compress(b"3\tc\t1e1\n\n"), "bars.csv": "id|name|other\n4|ü|x".encode()}
     (sql.dir / "sales/city=New%20York").mkdir(parents=True)
     for name, content in files.items():
         (sql.dir / "sales/city=New%20York" / name).write_bytes(content)
@@ -251,7 +251,7 @@ def test_csv_files_in_many_dialects(sql):
     check(sql, table("sales", columns + ", city STRING, f STRING METADATA FROM 'file.name'",
                      "filesystem", {"format": "csv"}, "city") + "SELECT * FROM sales",
           [(1, "a,b", 2.5, "New York", "plain.csv"), (2, 'x\r\n"y"', None, "New York", "excel.csv"),
-           (3, "c", 10.0, "New York", "tabs.csv.gz"), (4, "ü", None, "New York", "wide.csv")])
+           (3, "c", 10.0, "New York", "tabs.csv.gz"), (4, "ü", None, "New York", "bars.csv")])
 
     (sql.dir / "bad.csv").write_text("# note\n1,a,1\nx,b,2\n3,c\n")
     settings = {"path": f"file://{sql.dir}/bad.csv", "format": "csv", "csv.allow-comments": "true"}

@@ -1,4 +1,5 @@
 """Files and records as people and other programs write them give the right rows, or a message with the cause and the fix."""
+import bz2
 import gzip
 import json
 import os
@@ -156,9 +157,9 @@ def test_source_options_decide_about_appended_lines_and_bad_files(sql):
         with (path / "a").open("a") as file:
             file.write("2\n")
         expect([(1,)], "'source.read-appended-lines' = 'true'")
-    path = saved(sql, {"a": '[{"id":1}]', "b": '{"id":2}\n'})
+    path = saved(sql, {"a": '{"id":1}'.encode("utf-16"), "b": '{"id":2}\n'})
     for value in ("false", "true"):
-        fails(sql, files("id INT", path, "json", {"source.continue-past-bad-files": value}) + ALL, "JSON array")
+        fails(sql, files("id INT", path, "json", {"source.continue-past-bad-files": value}) + ALL, "looks like UTF-16")
 
 
 def test_renamed_files_are_read_once(sql):
@@ -211,7 +212,7 @@ TEXT = HEADER + "1,Zoë,1250.50,2026-03-14\n2,Bo,3.50,2026-03-04\n"
 
 def test_saved_csv_files_give_the_clean_rows(sql):
     forms = [TEXT, TEXT.replace(",", ";"), TEXT.replace(",", "\t"), "\ufeff" + TEXT.replace("\n", "\r\n"),
-             TEXT.encode("utf-16"), TEXT.replace(",", ", "), "sep=|\n" + TEXT.replace(",", "|"),
+             bz2.compress(TEXT.encode()), TEXT.replace(",", ", "), "sep=|\n" + TEXT.replace(",", "|"),
              TEXT.replace(HEADER, "Order ID,NAME,Amount,Sold\n"), "Sales,,,\n\n" + TEXT, TEXT.replace("\n", "\n\n"),
              TEXT.replace("\n1,", "\n1.0,"), TEXT.replace("2026-03-14", "14.03.2026").replace("2026-03-04", "4 Mar 2026")]
     path = saved(sql, {f"{number}.csv": form for number, form in enumerate(forms)})
@@ -222,7 +223,8 @@ def test_unclear_csv_files_name_an_option_that_works(sql):
     for content, option, value in [
             (TEXT.replace(",", ";").replace("1250.", "1.250,").replace("3.5", "3,5"), "csv.decimal-separator", ","),
             (TEXT.replace("2026-03-14", "3/14/2026").replace("2026-03-04", "3/4/2026"), "csv.date-order", "month-first"),
-            (TEXT.encode("latin-1"), "source.encoding", "windows-1252")]:
+            (TEXT.encode("latin-1"), "source.encoding", "windows-1252"), (TEXT.encode("utf-16"), "source.encoding", "UTF-16"),
+            (TEXT.encode("utf-16-le"), "source.encoding", "UTF-16LE"), (TEXT.encode("utf-32"), "source.encoding", "UTF-32")]:
         fails(sql, csv(sql, COLUMNS, content), f"'{option}'")
         check(sql, csv(sql, COLUMNS, content, {option: value}), CLEAN)
     check(sql, csv(sql, COLUMNS, TEXT + ",,,\n"), [*CLEAN, (None,) * 4], "'csv.skip-empty-rows'")
@@ -231,10 +233,34 @@ def test_unclear_csv_files_name_an_option_that_works(sql):
 
 def test_encodings_have_the_names_of_pyspark(sql):
     for name, codec, text in [("ISO-8859-1", "latin-1", "é\x80"), ("cp1252", "cp1252", "é€"), ("US-ASCII", "ascii", "a"),
-                              ("UTF-16LE", "utf-16-le", "名前"), ("UTF-16", "utf-16-be", "名前"), ("UTF-16LE", "utf-8", "é")]:
+                              ("UTF-16LE", "utf-16-le", "名前"), ("UTF-16", "utf-16-be", "名前"), ("KOI8-R", "koi8-r", "Да"),
+                              ("Shift_JIS", "shift_jis", "表\\"), ("windows-1258", "cp1258", "ăa"), ("utf_8", "utf-8-sig", "é")]:
         path = saved(sql, {"a": f"{text}\r\nb\n".encode(codec)})
         check(sql, files("s STRING", path, "raw", {"source.encoding": name}) + ALL, [(text,), ("b",)])
-    fails(sql, csv(sql, "s STRING", "s\n", {"source.encoding": "KOI8-R"}), "'source.encoding'", "KOI8-R")
+    fails(sql, csv(sql, "s STRING", "s\n", {"source.encoding": "KOI9"}), "'source.encoding'", "KOI9", "iconv -l")
+
+
+def test_a_declared_encoding_applies_to_the_header_and_to_every_line(sql):
+    content = "größe,n\nÃ©,1\nü,2\n".encode("latin-1")
+    check(sql, csv(sql, "`größe` STRING, n INT", content, {"source.encoding": "latin-1"}), [("Ã©", 1), ("ü", 2)])
+    fails(sql, csv(sql, "`größe` STRING, n INT", "größe,n\na,1\n".encode("latin-1"), {"csv.header": "true"}), "'source.encoding'")
+    fails(sql, csv(sql, "s STRING", b"s\na\n\x81 \n", {"source.encoding": "Shift_JIS"}), "a.csv:3", "not valid Shift_JIS")
+
+
+def test_json_arrays_and_documents_need_no_option(sql):
+    objects = [{"id": 1, "tags": ["a]", "{"]}, {"id": 2, "tags": []}]
+    forms = [json.dumps(objects), json.dumps(objects, indent=2), "[" + ",\n".join(map(json.dumps, objects)) + "]",
+             "".join(json.dumps(each, indent=1) for each in objects)]
+    path = saved(sql, {"empty.json": "[]", **{f"{number}.json": form for number, form in enumerate(forms)}})
+    assert sql.rows(files("id INT, tags ARRAY<STRING>", path, "json") + ALL) == objects * len(forms)
+    fails(sql, json_lines(sql, "id INT", '[\n{"id":1},\n{"id":2'), "a.json:3")
+
+
+def test_blank_lines_of_a_produced_file_are_not_rows(sql):
+    path = saved(sql, {"a.json": '{"id":1}\n\n{"id":2}\n\n\n'})
+    sql.topic("blank_lines", [])
+    subprocess.run([sql.program, "produce", "-b", sql.bootstrap, "blank_lines", path / "a.json"], check=True, timeout=60)
+    check(sql, "SELECT id FROM blank_lines", [(1,), (2,)])
 
 
 def test_compressed_output_reads_back(sql):

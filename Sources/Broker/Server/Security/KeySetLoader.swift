@@ -20,7 +20,7 @@ struct KeySetSource: Sendable {
     var path: String? {
         guard url.lowercased().hasPrefix("file:") else { return nil }
         let rest = url.dropFirst(5)
-        return HTTPCall.percentDecoded(String(rest.hasPrefix("//") ? rest.dropFirst(2) : rest))
+        return PercentEncoding.decodedText(rest.dropFirst(rest.hasPrefix("//") ? 2 : 0).utf8)
     }
 
     /// Blocks until the keys are read.

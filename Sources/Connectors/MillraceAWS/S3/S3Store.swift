@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import MillraceConnectors
 package import MillraceStreams
 
@@ -300,8 +301,8 @@ extension S3Store: RenamingFileStore {
     private func copy(_ name: String, to path: String) throws -> Bool {
         var request = try request("PUT", path)
         request.headers[isGoogle ? "x-goog-copy-source" : "x-amz-copy-source"] =
-            AWSText.percentEncoded(
-                "\(address.bucket)/\(address.prefix)\(name)", keepingSlashes: true)
+            PercentEncoding.path.encoded(
+                "\(address.bucket)/\(address.prefix)\(name)")
         let response = try send(request)
         let action = "s3:GetObject on \(address)/\(name) with s3:PutObject on \(address)/\(path)"
         guard (200..<300).contains(response.status) else {

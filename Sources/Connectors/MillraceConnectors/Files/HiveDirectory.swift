@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// The name of a partition directory, such as `city=Oslo`.
 package struct HiveDirectory {
     /// Stands for NULL. Writers also use it for empty text, because Spark cannot read `city=`.
@@ -13,7 +15,7 @@ package struct HiveDirectory {
             separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty else { return nil }
         column = PercentEncoding.decodedText(parts[0])
-        value = PercentEncoding.decoded(parts[1])
+        value = PercentEncoding.decoded(parts[1]).bytes
     }
 
     /// The value; nil if it is NULL or empty.

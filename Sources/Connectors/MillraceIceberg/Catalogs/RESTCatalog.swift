@@ -28,7 +28,8 @@ final class RESTCatalog: TableCatalog {
         (self.uri, self.settings, self.context) = (uri.withoutFinalSlashes, settings, context)
         (namespace, name) = (database.split(separator: ".").map(String.init), table)
         try logIn()
-        let query = settings.warehouse.map { "?warehouse=" + HTTPCall.percentEncoded($0) } ?? ""
+        let query =
+            settings.warehouse.map { "?warehouse=" + PercentEncoding.component.encoded($0) } ?? ""
         let json = try check(send("config" + query), "read the configuration")
         (config.defaults, config.overrides) = (
             json["defaults"] ?? .null, json["overrides"] ?? .null
@@ -63,9 +64,10 @@ final class RESTCatalog: TableCatalog {
     }
 
     private var tablesPath: String {
-        "namespaces/\(HTTPCall.percentEncoded(namespace.joined(separator: "\u{1F}")))/tables"
+        let levels = namespace.joined(separator: "\u{1F}")
+        return "namespaces/\(PercentEncoding.component.encoded(levels))/tables"
     }
-    private var tablePath: String { "\(tablesPath)/\(HTTPCall.percentEncoded(name))" }
+    private var tablePath: String { "\(tablesPath)/\(PercentEncoding.component.encoded(name))" }
 
     func load() throws -> TableMetadata? {
         let response = try send(tablePath)
@@ -108,7 +110,8 @@ final class RESTCatalog: TableCatalog {
         let parts = credential.split(separator: ":", maxSplits: 1).map(String.init)
         var form = ["grant_type": "client_credentials", "scope": settings.scope]
         (form["client_id"], form["client_secret"]) = (parts.dropLast().first, parts.last)
-        let body = form.map { "\($0)=\(HTTPCall.percentEncoded($1))" }.joined(separator: "&")
+        let body = form.map { "\($0)=\(PercentEncoding.component.encoded($1))" }.joined(
+            separator: "&")
         let response = try exchange(
             settings.oauthServer ?? "\(uri)/v1/oauth/tokens", Array(body.utf8),
             headers(["content-type": "application/x-www-form-urlencoded"]))

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 // Reads and writes `Date`, `Decimal`, `URL` and `Data` as Foundation's JSON coders do. Without
 // importing Foundation, values are created and inspected through their `Codable` forms.
 
@@ -131,7 +133,8 @@ extension JSONOutput {
         case .data:
             guard let bytes = (value as? any Sequence)?.copiedBytes else { return false }
             put(UInt8(ascii: "\""))
-            Base64.encode(bytes).withUnsafeBufferPointer(append)
+            var text = Base64.encode(bytes)
+            text.withUTF8(append)
             put(UInt8(ascii: "\""))
         }
         return true
@@ -146,45 +149,4 @@ extension RangeReplaceableCollection {
 
 extension Sequence {
     fileprivate var copiedBytes: [UInt8]? { Array(self) as? [UInt8] }
-}
-
-/// The standard base64 encoding of RFC 4648.
-private enum Base64 {
-    private static let alphabet = Array(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    private static let values = (0...UInt8.max).map { alphabet.firstIndex(of: $0) ?? -1 }
-
-    static func encode(_ bytes: [UInt8]) -> [UInt8] {
-        var text: [UInt8] = []
-        text.reserveCapacity((bytes.count + 2) / 3 * 4)
-        var (buffer, bits) = (0, 0)
-        for byte in bytes {
-            (buffer, bits) = ((buffer & 0xFF) << 8 | Int(byte), bits + 8)
-            while bits >= 6 {
-                bits -= 6
-                text.append(alphabet[(buffer >> bits) & 63])
-            }
-        }
-        if bits > 0 { text.append(alphabet[(buffer << (6 - bits)) & 63]) }
-        while text.count % 4 != 0 { text.append(UInt8(ascii: "=")) }
-        return text
-    }
-
-    /// The padding may be missing.
-    static func decode(_ text: UnsafeBufferPointer<UInt8>) -> [UInt8]? {
-        let padding = text.suffix(2).reversed().prefix { $0 == UInt8(ascii: "=") }.count
-        guard padding == 0 ? text.count % 4 != 1 : text.count % 4 == 0 else { return nil }
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(text.count * 3 / 4)
-        var (buffer, bits) = (0, 0)
-        for character in text.dropLast(padding) {
-            let value = values[Int(character)]
-            guard value >= 0 else { return nil }
-            (buffer, bits) = ((buffer & 0xFF) << 6 | value, bits + 6)
-            guard bits >= 8 else { continue }
-            bits -= 8
-            bytes.append(UInt8(truncatingIfNeeded: buffer >> bits))
-        }
-        return bytes
-    }
 }

@@ -199,7 +199,8 @@ final class JSONSchemaGraph {
         if memberIndexes[key] == nil {
             memberIndexes[key] = Dictionary(members.map { ($0.value, $1) }) { first, _ in first }
         }
-        return memberIndexes[key]?[name] ?? memberIndexes[key]?[Self.percentDecoded(name)]
+        return memberIndexes[key]?[name]
+            ?? memberIndexes[key]?[PercentEncoding.decodedText(name.utf8)]
     }
 
     private static func key(_ tree: JSONTree, _ place: Place) -> [Int]? {
@@ -219,15 +220,5 @@ final class JSONSchemaGraph {
             if step == ".." { _ = parts.popLast() } else { parts.append(step) }
         }
         return parts.joined(separator: "/")
-    }
-
-    private static func percentDecoded(_ text: String) -> String {
-        let parts = text.split(separator: "%", omittingEmptySubsequences: false)
-        var bytes = Array(parts[0].utf8)
-        for part in parts.dropFirst() {
-            guard let byte = UInt8(part.prefix(2), radix: 16) else { return text }
-            bytes += [byte] + part.dropFirst(2).utf8
-        }
-        return String(decoding: bytes, as: UTF8.self)
     }
 }

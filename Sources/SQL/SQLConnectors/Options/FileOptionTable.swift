@@ -20,8 +20,8 @@ package enum FileOptionTable {
         "Reads only the files that match a glob, such as `*.csv`.")
     static let encoding = ConnectorOption(
         sql: ["source.encoding"], spark: ["encoding", "charset"], default: "UTF-8",
-        "Also `UTF-16`, `UTF-16BE`, `UTF-16LE`, `US-ASCII`, `ISO-8859-1` and `windows-1252`. "
-            + "Files are written in UTF-8.")
+        "Any character set that `iconv -l` lists, such as `windows-1252`, `UTF-16` or `Shift_JIS`. "
+            + "SQL always writes UTF-8.")
     static let compression = ConnectorOption(
         sql: ["sink.compression", "parquet.compression"], spark: ["compression", "codec"], .text,
         "The codec of written files: `none` or `gzip`. Parquet also has `zstd`, and `snappy`, "
@@ -102,7 +102,10 @@ package enum FileOptionTable {
         spark("inferPartitionTypes", .flag, "With `false`, partition columns are strings."),
         spark("ignoreMissingFiles", .flag, "Skips files that were removed after the listing."),
         spark(
-            "ignoreCorruptFiles", .flag, "Skips the rest of a damaged gzip, Parquet or Avro file."),
+            "ignoreCorruptFiles", .flag,
+            "Skips the rest of a damaged compressed, Parquet or Avro file."),
+        spark("modifiedAfter", .text, "Reads only files that changed after this time."),
+        spark("modifiedBefore", .text, "Reads only files that changed before this time."),
         spark("caseSensitive", .flag, "Compares the letter case of column names."),
         spark("maxFilesPerTrigger", .number(1...Int.max), "The most files in a trigger."),
         spark("maxBytesPerTrigger", .number(1...Int.max), "The most bytes in a trigger."),
@@ -130,7 +133,9 @@ package enum FileOptionTable {
         spark("exactStringParsing", .flag, "JSON values in a string column keep their spelling."),
         spark("mergeSchema", .flag, "Infers the schema from all Parquet files."),
         spark("inferTimestampNTZ", .flag, "With `false`, Parquet's local times are `timestamp`."),
-        spark("binaryAsString", .choice(["false"]), "Parquet's binary columns stay binary."),
+        spark(
+            "binaryAsString", .flag,
+            "Parquet's binary columns are strings, unless Spark wrote them."),
         spark(
             "datetimeRebaseMode", rebaseModes,
             "The calendar of ancient values in files not from Spark."),

@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import MillracePostgres
 package import MillraceStreams
 internal import SQLValues
@@ -79,7 +80,7 @@ package enum PostgresChangeOptions {
             [("host", host), ("port", port), ("user", user), ("dbname", database)]
             + tls.map { ($0.sql[0], $0) }
         let query = parameters.compactMap { key, option in
-            values[option].map { "\(key)=\(percentEncoded($0))" }
+            values[option].map { "\(key)=\(PercentEncoding.component.encoded($0))" }
         }
         var source = try PostgresSource(
             "postgresql://?\(query.joined(separator: "&"))",
@@ -88,10 +89,6 @@ package enum PostgresChangeOptions {
         source.publication = values[publication]
         source.skipsFirstSnapshot = values[start] == "latest-offset"
         return source
-    }
-
-    private static func percentEncoded(_ text: String) -> String {
-        text.utf8.map { "%" + String(256 + Int($0), radix: 16).dropFirst() }.joined()
     }
 }
 

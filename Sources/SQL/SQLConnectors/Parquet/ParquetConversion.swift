@@ -45,7 +45,9 @@ enum ParquetConversion {
         case _ where stored.storage == .real && type.isNumeric && type.storage != .decimal:
             self = type.integerRange.map(Self.wholeReal) ?? .real
         case _ where stored.storage == .bytes && type == .bytes: self = .bytes
-        case _ where stored.storage == .bytes && type == .string: self = .text
+        case _ where stored.storage == .bytes && type == .string:
+            // Spark's strings can have any bytes.
+            self = dialect == .spark ? .bytes : .text
         case (nil, _) where stored == .string && (type.isNested || type.isInterval): self = .parsed
         case (.decimal(_, let scale), _) where type == .string:
             guard scale <= 38 else { return nil }

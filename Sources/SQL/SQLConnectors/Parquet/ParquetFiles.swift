@@ -27,11 +27,15 @@ package final class ParquetFileReader {
     package private(set) var nextRow: Int
 
     /// The columns of a file, with the types that Spark gives them.
-    package static func fields(of file: ParquetFile) throws -> [SQLField] {
-        try file.fields.map { try field($0, depth: 1) }
+    package static func fields(
+        of file: ParquetFile, binaryAsString: Bool = false
+    ) throws -> [SQLField] {
+        try file.fields.map { try field($0, depth: 1, binaryAsString: binaryAsString) }
     }
 
-    private static func field(_ stored: ParquetField, depth: Int) throws -> SQLField {
+    private static func field(_ stored: ParquetField, depth: Int, binaryAsString: Bool) throws
+        -> SQLField
+    {
         guard depth <= SQLLimits.nesting else {
             throw BadFile(
                 "the column '\(stored.path)' nests more than the limit of \(SQLLimits.nesting) "
@@ -45,7 +49,9 @@ package final class ParquetFileReader {
                     + "precision \(precision) and the scale \(scale), but a decimal has at most 38 "
                     + "digits; give a schema with a smaller decimal or a double")
         }
-        let parts = try stored.children.map { try field($0, depth: depth + 1) }
+        let parts = try stored.children.map {
+            try field($0, depth: depth + 1, binaryAsString: binaryAsString)
+        }
         let type: SQLType =
             switch SQLType(stored.column) {
             case .timestamp: .timestamp(precision: 6)
@@ -54,6 +60,7 @@ package final class ParquetFileReader {
             case .array: .array(parts[0].type)
             case .map: .map(key: parts[0].type, value: parts[1].type)
             case .row: .row(parts)
+            case .bytes where binaryAsString && !stored.hasFixedLength: .string
             case let other:
                 stored.signedBits.flatMap { [8: .tinyint, 16: .smallint, 32: .int][$0] } ?? other
             }

@@ -244,12 +244,19 @@ final class RecordScan: WarningScan {
                     try addRow(record.valueBytes, by: value, weight, record, details, &isInKey)
                 }
             } catch {
+                if isBlankLine(record) { continue }
                 // The cursor is set only here: it would hide the origins of the rows of a batch.
                 records.cursor.pointee = records.start + index
                 reject(error, details, isInKey: isInKey)
                 records.cursor.pointee = nil
             }
         }
+    }
+
+    /// Whether a record is a blank line of JSON Lines, which has no row in a file either.
+    private func isBlankLine(_ record: RawRecord) -> Bool {
+        layout.value.format.kind == .json && record.key == nil
+            && record.valueBytes?.allSatisfy { $0 == 0x20 || $0 == 0x09 || $0 == 0x0D } == true
     }
 
     /// A run has the offset of its last row.

@@ -1,4 +1,5 @@
 internal import MillraceAWS
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
@@ -80,8 +81,7 @@ struct FileTable {
         let key = Declared.encoding.sql[0]
         guard let name = try options.text(key) else { return .utf8 }
         if let encoding = TextEncoding(name: name) { return encoding }
-        throw .unknown(
-            "'\(key)' value", name, among: TextEncoding.names, at: options.option([key])?.position)
+        throw options.error(key, "unknown '\(key)' value '\(name)'; use \(TextEncoding.examples)")
     }
 
     private func check(_ options: TableOptions) throws(ScriptError) {

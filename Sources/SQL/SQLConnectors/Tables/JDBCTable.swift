@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillracePostgres
 internal import MillraceStreams
 package import SQLLanguage
@@ -62,7 +63,7 @@ struct JDBCTable {
                 parameters.append(parameter)
             }
         }
-        if let user { parameters.append("user=\(Self.escaped(user))") }
+        if let user { parameters.append("user=\(PercentEncoding.component.encoded(user))") }
         url =
             "postgresql://\(parts[0])" + (parameters.isEmpty ? "" : "?")
             + parameters.joined(separator: "&")
@@ -103,9 +104,5 @@ struct JDBCTable {
                 "url",
                 "the parameter '\(name)' in 'url' is not valid for libpq; change or remove it")
         }
-    }
-
-    static func escaped(_ text: String) -> String {
-        text.utf8.map { "%" + String(256 + Int($0), radix: 16).dropFirst() }.joined()
     }
 }

@@ -183,14 +183,14 @@ final class ConnectJSON {
         let text = json.bytes(digits)
         guard let scale, (0...38).contains(scale) else {
             guard isDebezium, field.type.isNumeric, ValueText.parseDouble(text) == nil,
-                Base64.decode(text, in: scratch) != nil
+                scratch.bytes(ofBase64: text) != nil
             else { return false }
             throw DataError(
                 "field '\(field.name)' is a decimal in base64, whose scale only a schema has; set "
                     + "Debezium's decimal.handling.mode to string, or the converter's "
                     + "schemas.enable")
         }
-        guard let bytes = Base64.decode(text, in: scratch), (1...16).contains(bytes.count) else {
+        guard let bytes = scratch.bytes(ofBase64: text), (1...16).contains(bytes.count) else {
             return false
         }
         let unscaled = bytes.reduce(Int128(bytes[0] < 0x80 ? 0 : -1)) { $0 << 8 | Int128($1) }

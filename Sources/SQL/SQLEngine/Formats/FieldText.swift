@@ -37,7 +37,7 @@ package final class FieldText {
         case .real: type.append(real: column.reals[row], to: out)
         case .decimal: type.append(decimal: column.decimals[row], to: out)
         case .bytes where type.kind == .string: out.append(raw: column.strings[row])
-        case .bytes where type.kind == .bytes: Base64.append(column.strings[row], to: out)
+        case .bytes where type.kind == .bytes: out.append(base64: column.strings[row])
         case .bytes:
             var (reader, index) = (ValueReader(column.strings[row]), 0)
             while !reader.isAtEnd {

@@ -103,7 +103,7 @@ package final class JSONRowEncoder: RowEncoder {
             out.append(ascii: isMap ? "}" : "]")
         case .bytes:
             out.append(ascii: "\"")
-            Base64.append(bytes, to: out)
+            out.append(base64: bytes)
             out.append(ascii: "\"")
         default: out.append(jsonString: bytes)
         }

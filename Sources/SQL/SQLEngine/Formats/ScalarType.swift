@@ -51,7 +51,7 @@ package struct ScalarType {
         case .null: column.nulls[row] = true
         case .string: column.set(row, borrowing: text)
         case .bytes:
-            guard let bytes = Base64.decode(text, in: column.arena) else { return false }
+            guard let bytes = column.arena.bytes(ofBase64: text) else { return false }
             column.set(row, borrowing: bytes)
         case .float, .double:
             guard let value = ValueText.parseDouble(Self.trimmed(text)) else { return false }

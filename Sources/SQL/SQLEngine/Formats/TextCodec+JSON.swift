@@ -37,6 +37,8 @@ extension TextCodec {
         of tree: JSONFieldTree, isStruct: Bool, unneeded: Arena?, values: SparkValueParser,
         keepsText: Bool
     ) -> TextCodec? {
+        guard values.locale == nil else { return nil }
+
         let codec = TextCodec(values.forms)
         codec.parseTime = { values.time(in: $0, as: $1) }
         codec.state.pointee.json.keeps_text = keepsText

@@ -1,4 +1,5 @@
 internal import CMillraceColumns
+internal import MillraceBase
 package import MillraceStreams
 internal import SQLValues
 
@@ -66,39 +67,48 @@ extension ValueWriter {
     }
 }
 
-/// The encoding of RFC 4648, which JSON and CSV use for BYTES.
-enum Base64 {
-    private static let digits = Array(
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
-    private static let values = (0...UInt8.max).map { digits.firstIndex(of: $0) ?? -1 }
-
-    static func append(_ bytes: Bytes, to out: ValueWriter) {
-        for start in stride(from: 0, to: bytes.count, by: 3) {
-            let count = min(3, bytes.count - start)
-            var group = 0
-            for index in 0..<count { group |= Int(bytes[start + index]) << (16 - 8 * index) }
-            for index in 0...3 {
-                out.append(byte: index > count ? 0x3D : digits[group >> (18 - 6 * index) & 63])
-            }
+extension ValueWriter {
+    /// JSON and CSV have BYTES in this form.
+    func append(base64 bytes: Bytes) {
+        appendTemporary(upTo: Base64.encodedLength(of: bytes.count)) {
+            Base64.encode(bytes, to: $0)
         }
     }
 
-    /// - Returns: nil if the text is not base64. Padding is optional.
-    static func decode(_ text: Bytes, in arena: Arena) -> Bytes? {
-        let end = text.count - text.suffix(2).reversed().prefix { $0 == 0x3D }.count
-        guard end % 4 != 1 else { return nil }
-        let target = arena.allocate(end * 3 / 4)
-        var (group, bits, count) = (0, 0, 0)
-        for byte in text[..<end] {
-            let value = values[Int(byte)]
-            guard value >= 0 else { return nil }
-            (group, bits) = ((group << 6 | value) & 0xFFFF, bits + 6)
-            guard bits >= 8 else { continue }
-            bits -= 8
-            target[count] = UInt8(truncatingIfNeeded: group >> bits)
-            count += 1
+    func append(formEncoded text: Bytes) {
+        appendTemporary(upTo: 3 * text.count) { PercentEncoding.form.encode(text, to: $0) }
+    }
+
+    /// - Returns: false if a `%` lacks its two hexadecimal digits.
+    func append(formDecoded text: Bytes) -> Bool {
+        var isValid = true
+        appendTemporary(upTo: text.count) {
+            let result = PercentEncoding.decode(text, isForm: true, to: $0)
+            isValid = result.isValid
+            return result.count
         }
-        return Bytes(start: target, count: count)
+        return isValid
+    }
+
+    /// - Parameter write: Returns the number of bytes that it has written.
+    @inline(__always)
+    private func appendTemporary(
+        upTo limit: Int, _ write: (UnsafeMutableBufferPointer<UInt8>) -> Int
+    ) {
+        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: limit) {
+            append(raw: Bytes(start: $0.baseAddress, count: write($0)))
+        }
+    }
+}
+
+extension Arena {
+    /// - Returns: nil if the text is not base64. Padding is optional.
+    func bytes(ofBase64 text: Bytes) -> Bytes? {
+        let end = text.count - text.suffix(2).reversed().prefix { $0 == 0x3D }.count
+        let target = UnsafeMutableBufferPointer(start: allocate(end * 3 / 4), count: end * 3 / 4)
+        return Base64.decode(digits: Bytes(rebasing: text[..<end]), to: target).map {
+            Bytes(start: target.baseAddress, count: $0)
+        }
     }
 }
 

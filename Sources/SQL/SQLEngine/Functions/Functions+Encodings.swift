@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceStreams
 internal import SQLValues
 
@@ -13,7 +14,7 @@ extension Functions {
         .function("BIN", .fixed([.bigint], .string)) { $0.digits(radix: 2) },
         .function("UNHEX", .fixed([.string], .bytes)) { $0.hexadecimalDecoding() },
         .function("TO_BASE64", aliases: ["BASE64"], .binary(.string)) { site in
-            site.building { Base64.append($0.text(0), to: $1) }
+            site.building { $1.append(base64: $0.text(0)) }
         },
         .function("FROM_BASE64", .binary(.string)) { $0.base64Decoding() },
         .function("UNBASE64", .binary(.bytes)) { $0.base64Decoding() },
@@ -51,59 +52,49 @@ extension TypingRule {
 }
 
 /// A character set of `ENCODE` and `DECODE`.
-private enum Charset: String, CaseIterable {
-    case utf8 = "UTF-8", ascii = "US-ASCII", latin1 = "ISO-8859-1"
-    case utf16 = "UTF-16", bigEndian = "UTF-16BE", littleEndian = "UTF-16LE"
+private struct Charset {
+    private let encoding: TextEncoding
+    private let encoder: TextConverter
+    private let decoder: TextConverter
 
     init(_ text: Bytes) throws(ScriptError) {
         let name = String(decoding: text.prefix(60), as: UTF8.self).uppercased()
-        guard let charset = name == "UTF8" ? .utf8 : Self(rawValue: name) else {
-            let known = Self.allCases.map(\.rawValue).joined(separator: ", ")
+        guard let encoding = TextEncoding(name: name) else {
             let others = ["HEX": "HEX or UNHEX", "BASE64": "TO_BASE64 or UNBASE64"]
             throw ScriptError(
-                "unknown character set '\(name)'; use \(others[name] ?? "one of: \(known)")")
+                "unknown character set '\(name)'; use \(others[name] ?? TextEncoding.examples)")
         }
-        self = charset
+        self.encoding = encoding
+        encoder = TextConverter(to: encoding)
+        decoder = TextConverter(from: encoding)
     }
 
     /// A character that the set lacks becomes a question mark.
     func encode(_ text: Bytes, to output: ValueWriter) {
-        switch self {
-        case .utf8: output.append(raw: text)
-        case .ascii, .latin1:
-            let limit: UInt32 = self == .ascii ? 128 : 256
-            for scalar in text.decoded.unicodeScalars {
-                output.append(byte: scalar.value < limit ? UInt8(scalar.value) : UInt8(ascii: "?"))
-            }
-        case .utf16, .bigEndian, .littleEndian:
-            if self == .utf16, !text.isEmpty { output.append(fixed: UInt16(0xFEFF).bigEndian) }
-            for unit in text.decoded.utf16 {
-                output.append(fixed: self == .littleEndian ? unit.littleEndian : unit.bigEndian)
-            }
+        guard !encoding.isUTF8, !text.isEmpty else { return output.append(raw: text) }
+        guard text.isValidText else {
+            var repaired = text.decoded
+            return repaired.withUTF8 { encode($0, to: output) }
         }
+
+        var bytes = encoding.byteOrderMark
+        encoder.convert(text, isLast: true, into: &bytes)
+        bytes.withUnsafeBufferPointer { output.append(raw: $0) }
     }
 
     /// Invalid bytes become U+FFFD.
     func decode(_ bytes: Bytes, to output: ValueWriter) {
-        switch self {
-        case .utf8 where bytes.isValidText: output.append(raw: bytes)
-        case .utf8: output.append(text: String(decoding: bytes, as: UTF8.self))
-        case .ascii, .latin1:
-            for byte in bytes {
-                let isValid = byte < 128 || self == .latin1
-                output.append(scalar: isValid ? Unicode.Scalar(byte) : "\u{FFFD}")
-            }
-        case .utf16, .bigEndian, .littleEndian:
-            var units = stride(from: 1, to: bytes.count, by: 2).map { (index: Int) -> UInt16 in
-                UInt16(bytes[index - 1]) << 8 | UInt16(bytes[index])
-            }
-            if self == .littleEndian || self == .utf16 && units.first == 0xFFFE {
-                units = units.map(\.byteSwapped)
-            }
-            if self == .utf16, units.first == 0xFEFF { units.removeFirst() }
-            if !bytes.count.isMultiple(of: 2) { units.append(0xFFFD) }
-            output.append(text: String(decoding: units, as: UTF16.self))
+        guard !encoding.isUTF8 else { return Self.append(repairing: bytes, to: output) }
+
+        decoder.converted(bytes).withUnsafeBufferPointer { text in
+            let hasMark = encoding.takesMark && text.starts(with: "\u{FEFF}".utf8)
+            Self.append(repairing: Bytes(rebasing: text.dropFirst(hasMark ? 3 : 0)), to: output)
         }
+    }
+
+    private static func append(repairing text: Bytes, to output: ValueWriter) {
+        if text.isValidText { return output.append(raw: text) }
+        output.append(text: String(decoding: text, as: UTF8.self))
     }
 }
 
@@ -159,7 +150,7 @@ extension FunctionFactory {
         let (name, isText, arena) = (name, type == .string, Arena())
         return { [frame] call in
             arena.reset()
-            guard let bytes = Base64.decode(call.text(0), in: arena) else {
+            guard let bytes = arena.bytes(ofBase64: call.text(0)) else {
                 throw DataError(
                     "the argument of \(name) is not base64; it can have only letters, digits, + "
                         + "and /, and = at its end")

@@ -70,33 +70,13 @@ extension FunctionFactory {
     }
 
     fileprivate func urlEncoding() -> RowFunction {
-        building { call, output in
-            for byte in call.text(0) {
-                switch Unicode.Scalar(byte) {
-                case "a"..."z", "A"..."Z", "0"..."9", ".", "-", "*", "_": output.append(byte: byte)
-                case " ": output.append(ascii: "+")
-                default:
-                    output.append(ascii: "%")
-                    output.append(uppercaseHexadecimal: byte)
-                }
-            }
-        }
+        building { call, output in output.append(formEncoded: call.text(0)) }
     }
 
     fileprivate func urlDecoding() -> RowFunction {
         return { [frame] call in
-            var rest = call.text(0)[...]
             let output = frame.scratch.reset()
-            while let byte = rest.popFirst() {
-                guard byte == UInt8(ascii: "%") else {
-                    output.append(byte: byte == UInt8(ascii: "+") ? 32 : byte)
-                    continue
-                }
-                guard let high = rest.popFirst()?.hexadecimalValue,
-                    let low = rest.popFirst()?.hexadecimalValue
-                else { return }
-                output.append(byte: high << 4 | low)
-            }
+            guard output.append(formDecoded: call.text(0)) else { return }
             try call.set(repairing: output.bytes, frame)
         }
     }

@@ -251,8 +251,8 @@ extension FunctionReference {
             example: "HEX(UNBASE64('/wA='))", result: "FF00"),
         Entry(
             "ENCODE(s, charset)",
-            "The BYTES of a STRING in `UTF-8`, `US-ASCII`, `ISO-8859-1`, `UTF-16`, `UTF-16BE` or "
-                + "`UTF-16LE`. A character that the set lacks becomes `?`.",
+            "The BYTES of a STRING in a character set that `iconv -l` lists, such as `UTF-16` or "
+                + "`GBK`. A character that the set lacks becomes `?`.",
             example: "HEX(ENCODE('é', 'ISO-8859-1'))", result: "E9"),
         Entry(
             "DECODE(bytes, charset)", "Reverses `ENCODE`. Invalid bytes become U+FFFD.",

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLConnectors

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLConnectors
@@ -22,13 +23,20 @@ final class FileContents {
     private var header: [UInt8] = []
     private var ending: [UInt8] = []
     private var isGzip = false
+    /// Set if text is not written in UTF-8.
+    private var conversion: (encoding: TextEncoding, converter: TextConverter)?
+    private var warn: (String) -> Void = { _ in }
     private var reader: SpanReader
     /// The latest piece, and the description of its row groups.
     private let buffer = ValueWriter()
     private var rowGroups: ParquetPiece?
 
     /// - Parameter footer: The key-value metadata of a Parquet file.
-    init(_ fields: [SQLField], options: FileOptions, footer: [String: String]) throws {
+    init(
+        _ fields: [SQLField], options: FileOptions, footer: [String: String],
+        warn: @escaping (String) -> Void
+    ) throws {
+        self.warn = warn
         let format = options.format
         let calendar = try options.rebaseInWrite()
         self.footer = footer.merging(CalendarRebase.metadata(of: calendar)) { own, _ in own }
@@ -49,6 +57,8 @@ final class FileContents {
             return
         }
         suffix = (format == .text ? ".txt" : ".\(format)") + codec.suffix
+        let encoding = try options.encoding()
+        if !encoding.isUTF8 { conversion = (encoding, TextConverter(to: encoding)) }
         guard let spelling = try options.records(isRead: false) else { return }
         records = SparkRecordEncoder(spelling, fields: fields)
         guard format == .csv, options.flag("header") else { return }
@@ -145,11 +155,23 @@ final class FileContents {
                 ending.withUnsafeBufferPointer { buffer.append(raw: $0) }
             }
         }
+        convertBuffer(isFirst: isFirst)
         guard isGzip else { return }
         try FileCodec.writeGzipMember(UnsafeRawBufferPointer(buffer.bytes)) { member in
             buffer.reset()
             try output(member)
         }
+    }
+
+    private func convertBuffer(isFirst: Bool) {
+        guard let (encoding, converter) = conversion, buffer.count > 0 else { return }
+
+        let hasWarned = converter.failures > 0
+        var bytes = isFirst ? encoding.byteOrderMark : []
+        converter.convert(buffer.bytes, isLast: true, into: &bytes)
+        bytes.withUnsafeBufferPointer { buffer.reset().append(raw: $0) }
+        guard converter.failures > 0, !hasWarned else { return }
+        warn("characters that \(encoding.name) lacks are written as ?; to keep them, write UTF-8")
     }
 }
 

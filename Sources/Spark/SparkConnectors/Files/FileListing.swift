@@ -20,7 +20,8 @@ struct ListedFile {
 
     /// An estimate of the size without compression.
     func estimatedBytes(as format: FileFormat) -> Int {
-        Int(min(entry.size, 1 << 44)) * (format.isBinary || entry.path.hasSuffix(".gz") ? 4 : 1)
+        let isCompressed = format.isBinary || FileCompression(path: entry.path) != nil
+        return Int(min(entry.size, 1 << 44)) * (isCompressed ? 4 : 1)
     }
 
     /// The time to open the file, as the bytes that can be decoded in that time.
@@ -38,11 +39,11 @@ struct ListedFile {
     func skipIfDamaged(
         _ error: any Error, options: FileOptions, warn: (String) -> Void
     ) throws(SparkError) {
-        let signs = [
-            "the Parquet file is damaged", "the Parquet file ends", "the file is not Parquet",
-            "the gzip file is", "the name ends in .gz", "the Avro file is damaged",
-            "the file is not Avro",
-        ]
+        let signs =
+            [
+                "the Parquet file is damaged", "the Parquet file ends", "the file is not Parquet",
+                "the name ends in .", "the Avro file is damaged", "the file is not Avro",
+            ] + FileCompression.allCases.map { "the \($0.name) file is" }
         guard options.flag("ignorecorruptfiles"), let cause = (error as? BadFile)?.text,
             signs.contains(where: cause.hasPrefix)
         else { throw failure(error) }
@@ -69,6 +70,8 @@ final class FileListing {
     private let glob: FilePattern
     private let base: FileAddress?
     private let filter: FilePattern?
+    /// The exclusive bounds of a file's time, in milliseconds since 1970.
+    private let modified: (after: Int64?, before: Int64?)
     private let isRecursive: Bool
     private let open: (FileAddress) throws -> any ManagedFileStore
     private var pools: [FileAddress: StorePool] = [:]
@@ -90,6 +93,7 @@ final class FileListing {
         (self.address, self.open) = (address, open)
         root = address.localType == nil ? address.withoutGlob : address
         isRecursive = options.flag("recursivefilelookup")
+        modified = (try options.time("modifiedAfter"), try options.time("modifiedBefore"))
         filter = options["pathglobfilter"].map { FilePattern($0) }
         base = try options["basepath"].map { text throws(SparkError) in
             try FileAddress(text, defaultRoot: address.bucket)
@@ -148,9 +152,14 @@ final class FileListing {
             }
         }
         emptyFiles = files.filter { $0.entry.size == 0 }.map(\.url)
-        return files.filter {
-            $0.entry.size > 0 && filter?.matches($0.entry.path.pathNames.last ?? "") != false
-        }.sorted { $0.url.utf8.lexicographicallyPrecedes($1.url.utf8) }
+        return files.filter { isSelected($0.entry) }
+            .sorted { $0.url.utf8.lexicographicallyPrecedes($1.url.utf8) }
+    }
+
+    private func isSelected(_ file: FileEntry) -> Bool {
+        let time = file.modified ?? 0
+        return file.size > 0 && time > modified.after ?? .min && time < modified.before ?? .max
+            && filter?.matches(file.path.pathNames.last ?? "") != false
     }
 
     /// Looks up a file that the path may not match; nil if it does not exist.

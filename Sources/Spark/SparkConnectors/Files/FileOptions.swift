@@ -30,10 +30,7 @@ struct FileOptions: Hashable, Sendable {
         .map { $0.lowercased() })
     /// Spark's options that would change the rows.
     private static let refused: [(names: [String], advice: String)] = [
-        (
-            ["modifiedBefore", "modifiedAfter", "ignoredPathSegmentRegex", "archivePathFilter"],
-            "use pathGlobFilter"
-        ),
+        (["ignoredPathSegmentRegex", "archivePathFilter"], "use pathGlobFilter"),
         (
             [
                 "charToEscapeQuoteEscaping", "enableDateTimeParsingFallback", "extension",
@@ -124,7 +121,7 @@ struct FileOptions: Hashable, Sendable {
                 .illegalArgument,
                 "the option lineSep must not be empty, and comment must be one ASCII character")
         }
-        _ = try encoding(isRead: isRead)
+        _ = try encoding()
         _ = try avroSchema()
         if format == .parquet, !isRead,
             session.configuration[Self.timestampTypeKey]?.uppercased() == "TIMESTAMP_MILLIS"
@@ -212,7 +209,7 @@ struct FileOptions: Hashable, Sendable {
     /// only of text that it need not convert, and not those of a compressed document.
     func keepsJSONText(of path: String) -> Bool {
         flag("exactstringparsing", default: true) && !values.keys.contains(where: Self.isEncoding)
-            && !(flag("multiline") && path.hasSuffix(".gz"))
+            && !(flag("multiline") && FileCompression(path: path) != nil)
     }
 
     private static func isEncoding(_ name: String) -> Bool {
@@ -229,12 +226,28 @@ struct FileOptions: Hashable, Sendable {
         } catch { throw SparkError(.illegalArgument, error.message) }
     }
 
-    func encoding(isRead: Bool) throws(SparkError) -> TextEncoding {
+    func encoding() throws(SparkError) -> TextEncoding {
         let name = self["encoding"] ?? self["charset"] ?? "UTF-8"
-        if let encoding = TextEncoding(name: name), isRead || encoding == .utf8 { return encoding }
-        throw .unsupported(
-            "\(isRead ? "reading" : "writing") the encoding '\(name)'",
-            instead: isRead ? "use UTF-8, UTF-16, ISO-8859-1 or windows-1252" : "use UTF-8")
+        if let encoding = TextEncoding(name: name) { return encoding }
+        throw SparkError(
+            .illegalArgument,
+            "[INVALID_PARAMETER_VALUE.CHARSET] the encoding '\(name.escapedForDisplay())' is "
+                + "unknown; use \(TextEncoding.examples)")
+    }
+
+    /// The milliseconds since 1970 of `modifiedAfter` or `modifiedBefore`.
+    func time(_ name: String) throws(SparkError) -> Int64? {
+        guard var text = self[name.lowercased()] else { return nil }
+
+        let column = Column(.timestampLTZ(precision: 6))
+        let values = try partitionValues()
+        guard text.withUTF8({ values.parse($0, into: column) }) else {
+            throw SparkError(
+                .analysis,
+                "the option \(name) must be a time such as 2026-03-02T13:00:00, not "
+                    + "'\(text.escapedForDisplay())'")
+        }
+        return column.integers[0] / 1000
     }
 }
 

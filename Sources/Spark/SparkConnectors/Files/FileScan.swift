@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLConnectors
@@ -48,7 +49,7 @@ final class FileScan: SparkRuntime.RowReader {
     private var constants: [(column: Column, value: Column)] = []
     /// The `_metadata` columns of a Parquet file, whose last field is the row's index.
     private var numbered: [Column] = []
-    private var hasWarned = (ofQuotes: false, ofMalformed: false)
+    private var warnedKinds: Set<ScanWarnings.Kind> = []
 
     /// - Parameter filters: Parquet row groups that cannot satisfy them are skipped.
     init(
@@ -56,7 +57,7 @@ final class FileScan: SparkRuntime.RowReader {
     ) {
         self.filters = filters
         (self.files, self.table, paths, piece) = (files[...], table, columns, nil)
-        warnings = ScanWarnings(malformed: table.malformedWarning, warn: table.warn)
+        warnings = ScanWarnings(after: table.reportedWarnings, warn: table.warn)
     }
 
     private init(pieceOf scan: FileScan) {
@@ -67,6 +68,11 @@ final class FileScan: SparkRuntime.RowReader {
 
     private var warn: (String) -> Void {
         { [warnings, piece] in warnings.add(.other, $0, of: piece) }
+    }
+
+    /// Adds a warning unless this scan has added one of its kind.
+    private func warnOnce(_ kind: ScanWarnings.Kind, _ text: @autoclosure () -> String) {
+        if warnedKinds.insert(kind).inserted { warnings.add(kind, text(), of: piece) }
     }
 
     private var isOpen: Bool { records != nil || rowGroups != nil || blocks != nil }
@@ -103,6 +109,17 @@ final class FileScan: SparkRuntime.RowReader {
         } else {
             records = try TextRecords(file, options: table.options, warn: warn)
             isHeaderNext = table.options.format == .csv && table.options.flag("header")
+            if table.options.format != .text { checkLayout(of: file) }
+        }
+    }
+
+    private func checkLayout(of file: ListedFile) {
+        let directories = table.directoryTexts(of: file)
+        let fields = table.fields.indices.filter { directories[$0] == nil }.map { table.fields[$0] }
+        records?.withHead { head in
+            guard let advice = table.options.advice(forHead: head, of: file.url, fields: fields)
+            else { return }
+            warnOnce(.layout, advice)
         }
     }
 
@@ -273,11 +290,9 @@ final class FileScan: SparkRuntime.RowReader {
         _ records: TextRecords, of file: ListedFile, _ fields: [SQLField],
         with decoder: SparkRecordDecoder, _ format: SparkRecordFormat, _ output: BatchBuilder
     ) -> Step {
-        let reportsMalformed =
-            table.options["mode"] == nil
-            && fields.index(named: format.corruptRecordName, table.options) == nil
+        let reportsMalformed = table.options["mode"] == nil && !decoder.showsMalformed
         return { [unowned self] in
-            defer { warnAboutQuotes(decoder.quoteFaults, in: file) }
+            defer { warnAboutSyntax(of: file, found: decoder) }
             return try records.read(upTo: Batch.capacity) { run in
                 isHeaderNext ? 0 : completeAll(decoder.addOrdinary(run, to: output))
             } takeRecord: { record in
@@ -285,15 +300,20 @@ final class FileScan: SparkRuntime.RowReader {
                     isHeaderNext = false
                     return try check(header: record, of: file, fields, format)
                 }
-                guard !decoder.add(record, to: output, complete: complete) else { return }
-                guard !format.failsFast else { throw file.malformed(at: records.number) }
-                guard reportsMalformed, !hasWarned.ofMalformed else { return }
-                hasWarned.ofMalformed = true
-                warnings.add(
+                let fits = decoder.add(record, to: output, complete: complete)
+                if let cause = decoder.refusal {
+                    throw BadFile("record \(records.number): \(cause)")
+                }
+                guard !fits else { return }
+                guard !format.failsFast else {
+                    throw file.malformed(at: records.number, cause: decoder.firstMismatch)
+                }
+                guard reportsMalformed else { return }
+                warnOnce(
                     .malformed,
                     "record \(records.number) of \(file.url) does not fit the schema, so values "
-                        + "are NULL or lost; to choose what happens, set the option mode", of: piece
-                )
+                        + "are NULL or lost: \(decoder.firstMismatch); to choose what happens, set "
+                        + "the option mode")
             }
         }
     }
@@ -324,17 +344,37 @@ final class FileScan: SparkRuntime.RowReader {
         warn("\(fault) in their order; values are read by position, so read it separately")
     }
 
-    /// Spark's defaults misread these forms of RFC 4180 without any message.
-    private func warnAboutQuotes(_ faults: (isOpen: Bool, isStray: Bool), in file: ListedFile) {
-        guard !hasWarned.ofQuotes, faults.isOpen || faults.isStray else { return }
-        hasWarned.ofQuotes = true
-        warnings.add(
-            .quotes,
-            faults.isOpen
-                ? "\(file.url) has a record that ends inside quotes; if values contain line "
-                    + "breaks, set the option multiLine"
-                : "\(file.url) has an unescaped quote inside quotes; if the file doubles its "
-                    + "quotes, set the option escape to '\"'", of: piece)
+    /// Spark's defaults misread these forms of JSON and RFC 4180 without any message.
+    private func warnAboutSyntax(of file: ListedFile, found decoder: SparkRecordDecoder) {
+        if decoder.hasIgnoredValues {
+            warnOnce(
+                .ignoredValues,
+                table.options.readsWholeFiles
+                    ? "only the first record of \(file.url) is read; remove the option multiLine, "
+                        + "and put each record on one line, as jq -c does"
+                    : "\(file.url) has a line with several JSON values, and only the first is "
+                        + "read; put each on its own line, as jq -c does")
+        }
+        if let value = decoder.droppedComma {
+            warnOnce(
+                .decimalComma,
+                "the comma of \(value.escapedForDisplay()) in \(file.url) is ignored; if it is a "
+                    + "decimal comma, set the option locale, such as de-DE")
+        }
+        if decoder.quoteFaults.isOpen {
+            let lines =
+                table.options.flag("multiline")
+                ? "" : "if values contain line breaks, set the option multiLine; "
+            warnOnce(
+                .quotes,
+                "\(file.url) has a record that ends inside quotes; \(lines)if a value ends with a "
+                    + "backslash, set the option escape to '\"'")
+        } else if decoder.quoteFaults.isStray, table.options["unescapedquotehandling"] == nil {
+            warnOnce(
+                .quotes,
+                "\(file.url) has an unescaped quote inside quotes; if the file doubles its quotes, "
+                    + "set the option escape to '\"'")
+        }
     }
 
     private func avro(
@@ -407,11 +447,11 @@ extension ListedFile {
         ]
     }
 
-    func malformed(at record: Int) -> SparkError {
+    func malformed(at record: Int, cause: String = "fix it") -> SparkError {
         SparkError(
             .runtime,
             "[FAILED_READ_FILE.NO_HINT] [MALFORMED_RECORD_IN_PARSING] record \(record) of \(url) "
-                + "is malformed or does not fit the schema; fix it, or set the option mode to "
+                + "is malformed or does not fit the schema: \(cause), or set the option mode to "
                 + "PERMISSIVE or DROPMALFORMED")
     }
 }

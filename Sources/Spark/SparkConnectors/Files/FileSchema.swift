@@ -84,13 +84,20 @@ struct FileSchema {
     }
 
     /// - Parameters:
+    ///   - advises: Whether to warn if the first line does not seem to have the columns.
     ///   - skipKnown: Returns the number of leading records that `body` does not need.
     ///   - body: Gets each other record and its line, and returns whether to continue.
     private func scan(
-        _ file: ListedFile, skipKnown: (TextRecords.Run) -> Int, _ body: (Bytes, Int) throws -> Bool
+        _ file: ListedFile, advises: Bool = false, skipKnown: (TextRecords.Run) -> Int,
+        _ body: (Bytes, Int) throws -> Bool
     ) throws {
         do {
             let records = try TextRecords(file, options: options, warn: warn)
+            if advises {
+                records.withHead {
+                    options.advice(forHead: $0, of: file.url, fields: nil).map(warn)
+                }
+            }
             var continues = true
             while continues {
                 guard !isCancelled() else {
@@ -137,17 +144,10 @@ struct FileSchema {
         // Spark starts with the largest file.
         for file in files.sorted(by: { $0.entry.size > $1.entry.size }) where columns.header.isEmpty
         {
-            try scan(file, skipKnown: columns.countKnown) { record, _ in
+            try scan(file, advises: true, skipKnown: columns.countKnown) { record, _ in
                 columns.start(with: record)
                 return false
             }
-        }
-        if columns.header.count == 1, options["sep"] ?? options["delimiter"] == nil,
-            let other = columns.header[0]?.first(where: ";\t|".contains)
-        {
-            warn(
-                "\(files[0].url) is read as one column; if \(other.debugDescription) separates its "
-                    + "values, set the option sep")
         }
         for file in files where options.flag("inferschema") {
             var isHeader = options.flag("header")
@@ -187,12 +187,13 @@ struct FileSchema {
         for file in files where fields.isEmpty || options.flag("mergeschema") {
             do {
                 let parquet = try ParquetFile(file.entry, in: file.store)
-                let own = FooterSchema.applying(
-                    parquet.sparkSchema, to: try ParquetFileReader.fields(of: parquet))
-                declared += own.filter(\.nullability.hasMetadata)
-                var found = own.map { SQLField($0.name, $0.type) }
                 // The files of Spark and Millrace keep the types of their DataFrame.
                 let hasSparkTypes = parquet.sparkSchema != nil || parquet.isFromMillrace
+                let stored = try ParquetFileReader.fields(
+                    of: parquet, binaryAsString: options.flag("binaryasstring") && !hasSparkTypes)
+                let own = FooterSchema.applying(parquet.sparkSchema, to: stored)
+                declared += own.filter(\.nullability.hasMetadata)
+                var found = own.map { SQLField($0.name, $0.type) }
                 if !options.flag("infertimestampntz", default: true), !hasSparkTypes {
                     found = found.map { SQLField($0.name, Self.withInstants($0.type)) }
                 }

@@ -13,7 +13,7 @@ package final class FileTable {
     let listings: [FileListing]
     let warn: @Sendable (String) -> Void
     /// A stream warns of a malformed record once, not in each trigger.
-    let malformedWarning = ScanWarnings.Once()
+    let reportedWarnings = ScanWarnings.Reported()
     /// The listing of `byteCount`, which the scans then read.
     private var measured: [ListedFile]?
     /// The files that a batch DataFrame found when it was defined.

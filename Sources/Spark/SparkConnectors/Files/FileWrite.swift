@@ -87,7 +87,7 @@ package struct FileWrite: Sendable {
 
     func contents() throws -> FileContents {
         if let avro { return FileContents(avro) }
-        return try FileContents(dataFields, options: options, footer: footer)
+        return try FileContents(dataFields, options: options, footer: footer, warn: session.warn)
     }
 
     func store(at other: FileAddress? = nil) throws -> any ManagedFileStore {

@@ -3,12 +3,12 @@ internal import Synchronization
 
 /// Reports the warnings of a scan's pieces in the order of the input, whichever lane is faster.
 final class ScanWarnings: Sendable {
-    /// Some kinds are reported only once.
-    enum Kind { case malformed, quotes, other }
+    /// All kinds but `other` are reported only once.
+    enum Kind { case malformed, layout, ignoredValues, decimalComma, quotes, other }
 
-    /// Remembers a warning for all scans of a table.
-    final class Once: Sendable {
-        fileprivate let isReported = Atomic(false)
+    /// Remembers the warnings of all scans of a table.
+    final class Reported: Sendable {
+        fileprivate let kinds = Mutex<Set<Kind>>([])
     }
 
     private struct State {
@@ -20,12 +20,12 @@ final class ScanWarnings: Sendable {
     }
 
     private let state = Mutex(State())
-    private let malformed: Once
-    private let quotes = Once()
+    private let reported: Reported
     private let warn: @Sendable (String) -> Void
 
-    init(malformed: Once, warn: @escaping @Sendable (String) -> Void) {
-        (self.malformed, self.warn) = (malformed, warn)
+    init(after reported: Reported, warn: @escaping @Sendable (String) -> Void) {
+        self.reported = reported
+        self.warn = warn
     }
 
     /// - Returns: the number of a piece that follows all others.
@@ -58,8 +58,6 @@ final class ScanWarnings: Sendable {
     }
 
     private func report(_ kind: Kind, _ text: String) {
-        let once = kind == .malformed ? malformed : kind == .quotes ? quotes : nil
-        if let once, once.isReported.exchange(true, ordering: .relaxed) { return }
-        warn(text)
+        if kind == .other || reported.kinds.withLock({ $0.insert(kind).inserted }) { warn(text) }
     }
 }

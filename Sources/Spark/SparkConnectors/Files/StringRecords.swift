@@ -53,6 +53,9 @@ package struct StringRecords {
                 partitions?.integers[row] = cursor.integer(1) ?? 0
             }
         }
+        if let cause = decoder.refusal {
+            throw SparkError(.runtime, "[MALFORMED_CSV_RECORD] \(cause)")
+        }
         output.flush()
         return (all, try rows.finish())
     }

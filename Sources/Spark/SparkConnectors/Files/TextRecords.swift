@@ -1,4 +1,5 @@
 internal import CMillraceColumns
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
@@ -14,7 +15,10 @@ final class TextRecords {
     private let splitter: RecordSplitter
     private let url: String
     private let encoding: TextEncoding
-    private let skipsBlanks: Bool
+    /// Set if the splitter leaves the conversion to this reader.
+    private let converter: TextConverter?
+    /// Whether records are JSON or CSV. Plain text keeps blank lines, and bytes that are not UTF-8.
+    private let isParsed: Bool
     private let comment: UInt8?
     /// Whether the file is one JSON document.
     private let isDocument: Bool
@@ -25,8 +29,9 @@ final class TextRecords {
 
     init(_ file: ListedFile, options: FileOptions, warn: @escaping (String) -> Void) throws {
         let format = options.format
-        (url, self.warn, encoding) = (file.url, warn, try options.encoding(isRead: true))
-        skipsBlanks = format != .text
+        (url, self.warn, encoding) = (file.url, warn, try options.encoding())
+        converter = encoding.isSingleByte ? TextConverter(from: encoding) : nil
+        isParsed = format != .text
         comment = format == .csv ? options["comment"]?.utf8.first : nil
         isDocument = format == .json && options.readsWholeFiles
         hasMultilineValues = format == .csv && options.flag("multiline")
@@ -41,7 +46,8 @@ final class TextRecords {
 
     private init(_ piece: RecordSplitter, of other: TextRecords, warn: @escaping (String) -> Void) {
         (splitter, url, encoding, self.warn) = (piece, other.url, other.encoding, warn)
-        (skipsBlanks, comment) = (other.skipsBlanks, other.comment)
+        converter = other.converter.map { _ in TextConverter(from: other.encoding) }
+        (isParsed, comment) = (other.isParsed, other.comment)
         (isDocument, hasMultilineValues) = (other.isDocument, other.hasMultilineValues)
     }
 
@@ -49,7 +55,10 @@ final class TextRecords {
     private(set) var number = 0
     var isFinished: Bool { splitter.isFinished }
 
-    /// Passes on the next records in their order, as valid UTF-8.
+    /// Passes the start of the text to `body`, before anything is read.
+    func withHead(_ body: (Bytes) -> Void) { splitter.withHead(body) }
+
+    /// Passes on the next records in their order.
     /// - Parameters:
     ///   - takeRun: Handles any number of leading records, and returns that number.
     ///   - takeRecord: Handles a record that `takeRun` has left, or that needed a conversion.
@@ -77,7 +86,7 @@ final class TextRecords {
     }
 
     private func isSkipped(_ record: Bytes) -> Bool {
-        guard skipsBlanks else { return false }
+        guard isParsed else { return false }
         let isBlank = hasMultilineValues ? record.isEmpty : record.allSatisfy { $0 <= 0x20 }
         return isBlank || record.first == comment
     }
@@ -87,7 +96,7 @@ final class TextRecords {
     ) throws {
         guard let start = records.baseAddress else { return }
         let filter = millrace_text_filter(
-            requires_ascii: encoding.isSingleByte, rejects_blank: skipsBlanks,
+            requires_ascii: converter != nil, rejects_blank: isParsed,
             rejects_carriage_return: hasMultilineValues, comment: comment.map(Int32.init) ?? -1)
         let firstNumber = number + 1
 
@@ -112,9 +121,6 @@ final class TextRecords {
 
     private func emit(_ record: Bytes, _ body: (Bytes) throws -> Void) throws {
         if isSkipped(record) { return }
-        if isDocument, Self.hasJSONLines(record) {
-            warn("only the first record of \(url) is read; remove the option multiLine")
-        }
         var changed = converted(record)
         // As in Spark, only the file's own line ending becomes LF inside quotes.
         if hasMultilineValues, record.contains(0x0D), let ending = splitter.lineEnding {
@@ -124,23 +130,25 @@ final class TextRecords {
         try changed.withUnsafeBufferPointer(body)
     }
 
-    /// The record as valid UTF-8; nil if it needs no change.
+    /// The record in UTF-8; nil if it needs no change.
     private func converted(_ record: Bytes) -> [UInt8]? {
         guard record.reduce(0, |) >= 0x80 else { return nil }
-        if encoding.isSingleByte { return encoding.decode(record, replacesUndefined: true) }
-        if record.isWellFormedUTF8 { return nil }
-        if !hasInvalidText {
-            warn("\(url) is not valid UTF-8, so characters are replaced; set the option encoding")
-        }
-        hasInvalidText = true
-        return Array(String(decoding: record, as: UTF8.self).utf8)
+        guard let text = converter?.converted(record) else { return repaired(record) }
+        return text.withUnsafeBufferPointer(repaired) ?? text
     }
 
-    /// No JSON document has a line that ends with `}` before one that starts with `{`.
-    private static func hasJSONLines(_ text: Bytes) -> Bool {
-        text.indices.dropFirst().contains { index in
-            text[index] == UInt8(ascii: "{") && text[index - 1] == 0x0A
-                && text[..<index].last { $0 > 0x20 } == UInt8(ascii: "}")
+    /// The text with U+FFFD for invalid bytes; nil if it needs no change.
+    private func repaired(_ text: Bytes) -> [UInt8]? {
+        if text.isWellFormedUTF8 { return nil }
+
+        let keepsBytes = !isParsed && encoding.isUTF8
+        if !hasInvalidText {
+            warn(
+                "\(url) is not valid \(encoding.name), so characters are "
+                    + "\(keepsBytes ? "misread" : "replaced"); set the option encoding of "
+                    + "spark.read to its character set")
         }
+        hasInvalidText = true
+        return keepsBytes ? nil : Array(String(decoding: text, as: UTF8.self).utf8)
     }
 }

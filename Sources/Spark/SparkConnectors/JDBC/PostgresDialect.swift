@@ -37,7 +37,8 @@ struct PostgresDialect: JDBCDialect {
         // A secret can be a whole URL. In a parameter it is one value, whatever it contains.
         let start = address.firstIndex(of: "?") ?? address.endIndex
         let query = try SparkSecrets.resolve(
-            String(address[start...]), didRead: { hidden.append($0) }, encode: Self.escaped)
+            String(address[start...]), didRead: { hidden.append($0) },
+            encode: PercentEncoding.component.encoded)
         let parts = (try resolve(String(address[..<start])) + query).split(
             separator: "?", maxSplits: 1, omittingEmptySubsequences: false)
         // Messages show the database's name, which would include the password.
@@ -61,7 +62,7 @@ struct PostgresDialect: JDBCDialect {
             guard var value = try given[name].map(resolve) else { continue }
             // It becomes one of the server's arguments, which spaces separate.
             if name == "currentSchema" { value.replace(" ", with: "\\ ") }
-            parameters.insert("\(name)=\(Self.escaped(value))", at: 0)
+            parameters.insert("\(name)=\(PercentEncoding.component.encoded(value))", at: 0)
         }
         guard password?.utf8.contains(0) != true else {
             throw SparkError(.illegalArgument, "the jdbc option password has a NUL character")
@@ -86,15 +87,6 @@ struct PostgresDialect: JDBCDialect {
                 "invalid jdbc options: "
                     + cause.replacing("'password' = '${secret:NAME}'", with: "the option password"))
         }
-    }
-
-    private static func escaped(_ text: String) -> String {
-        let bytes = text.utf8.map { byte in
-            let character = Character(Unicode.Scalar(byte))
-            return character.isASCII && (character.isLetter || character.isNumber)
-                ? String(character) : "%" + String(256 + Int(byte), radix: 16).dropFirst()
-        }
-        return bytes.joined()
     }
 
     /// Unquoted parts are in lower case, as PostgreSQL reads them.

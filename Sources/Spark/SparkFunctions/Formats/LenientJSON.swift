@@ -20,6 +20,8 @@ final class LenientJSON {
 
     /// The limit is that of Jackson, Spark's parser.
     let document = JSONDocument(maxDepth: 1000)
+    /// Whether any text had an object or an array after its first value.
+    private(set) var hasIgnoredValues = false
     private let syntax: Syntax
     private let (standard, compact, repaired) = (ValueWriter(), ValueWriter(), ValueWriter())
     private var source = Bytes.empty
@@ -215,6 +217,8 @@ final class LenientJSON {
             if keepsText { tokens.append((start, origin..<rest.startIndex)) }
             guard depth <= 0 else { continue }
 
+            let next = rest.first { $0 > 0x20 && $0 != UInt8(ascii: ",") }
+            if next.map(Self.nesting) == 1 { hasIgnoredValues = true }
             scanned = out.bytes
             return ScannedJSON(ifValid: scanned, with: document)
         }

@@ -3,12 +3,27 @@ internal import SQLValues
 
 /// The characters and the special values of a CSV text.
 struct CSVSyntax {
+    /// What becomes of a quoted value with a quote that is not escaped.
+    enum StrayQuotes: String, CaseIterable {
+        /// It keeps its quotes, and ends at the next separator.
+        case stopAtDelimiter = "STOP_AT_DELIMITER"
+        /// It ends at a quote before a separator.
+        case stopAtClosingQuote = "STOP_AT_CLOSING_QUOTE"
+        /// It is NULL, and ends at the next separator.
+        case skipValue = "SKIP_VALUE"
+        case raiseError = "RAISE_ERROR"
+    }
+
+    let strayQuotes: StrayQuotes
     let separator: [UInt8]
     let (quote, escape): (UInt8?, UInt8?)
     let (null, empty): ([UInt8], [UInt8])
     let (trimsStart, trimsEnd): (Bool, Bool)
 
     init(_ options: SparkFormatOptions, isWritten: Bool) {
+        strayQuotes =
+            options["unescapedQuoteHandling"].flatMap { StrayQuotes(rawValue: $0.uppercased()) }
+            ?? .stopAtDelimiter
         separator = options.csvSeparator ?? []
         quote = (options["quote"] ?? "\"").utf8.first
         escape = (options["escape"] ?? "\\").utf8.first
@@ -54,11 +69,15 @@ final class SparkCSVDecoder {
     var checksCount = true
     /// Whether a row has ended inside quotes, and whether a value had a stray quote.
     private(set) var quoteFaults = (isOpen: false, isStray: false)
+    /// Why the first malformed row is malformed.
+    private(set) var firstMismatch: String?
+    private let declared: [SQLField]
     /// Reads the ordinary rows of `from_csv`.
     private lazy var rowCodec = corruptRecord == nil ? makeCodec()?.encodingRows() : nil
 
     init(_ declared: [SQLField], options: SparkFormatOptions, zone: ZoneRules) {
         self.options = options
+        self.declared = declared
         (syntax, values) = (CSVSyntax(options, isWritten: false), .init(options, zone: zone))
         fields = declared.map { [arena] in (ScalarType($0.type), Column($0.type, arena: arena)) }
         (corruptRecord, failsFast) = (options.corruptRecordIndex(in: declared), options.failsFast)
@@ -91,7 +110,15 @@ final class SparkCSVDecoder {
         if let rowCodec, rowCodec.read(line, into: 0) { return out.append(raw: rowCodec.output) }
 
         if !read(line), failsFast { throw SparkFormatOptions.malformedRecord(in: "from_csv") }
+        if let refusal { throw DataError("[MALFORMED_CSV_RECORD] from_csv: \(refusal)") }
         for field in fields { out.append(field.column, at: 0) }
+    }
+
+    /// Why reading must stop, whatever the mode.
+    var refusal: String? {
+        quoteFaults.isStray && syntax.strayQuotes == .raiseError
+            ? "a quoted value has a quote that is not escaped; set the option escape, or change "
+                + "unescapedQuoteHandling" : nil
     }
 
     /// Row 0 has the field's value after `read`.
@@ -108,11 +135,26 @@ final class SparkCSVDecoder {
             if rest == nil, checksCount { isMalformed = true }
             guard let text = nextField(&rest), !text.elementsEqual(syntax.null) else { continue }
             if index < isSkipped.count, isSkipped[index] { continue }
-            if !parse(text, as: field.type, into: field.column) { isMalformed = true }
+            guard !parse(text, as: field.type, into: field.column) else { continue }
+            isMalformed = true
+            firstMismatch =
+                firstMismatch ?? RecordMismatch.cause(value: text, of: declared[index], in: .csv)
         }
         guard isMalformed || rest != nil && checksCount else { return true }
+        firstMismatch = firstMismatch ?? countMismatch(of: line)
         if let corruptRecord, !line.isEmpty { fields[corruptRecord].column.set(0, copying: line) }
         return false
+    }
+
+    private func countMismatch(of line: Bytes) -> String {
+        var rest = Optional(line[...])
+        var count = 0
+        while rest != nil {
+            _ = nextField(&rest)
+            count += 1
+        }
+        return RecordMismatch.cause(
+            valueCount: count, columnCount: fields.count - (corruptRecord == nil ? 0 : 1))
     }
 
     /// - Parameter remaining: becomes nil after the last field.
@@ -127,7 +169,10 @@ final class SparkCSVDecoder {
         remaining = end.map { rest[($0 + syntax.separator.count)...] }
         let plain = Bytes(rebasing: syntax.trimmingEnd(rest[..<(end ?? rest.endIndex)]))
         guard isQuoted else { return plain.isEmpty ? nil : plain }
-        if !isClosed { unquoted.append(raw: plain) }
+        if !isClosed {
+            guard syntax.strayQuotes != .skipValue else { return nil }
+            unquoted.append(raw: plain)
+        }
         if unquoted.count == 0 { syntax.empty.withUnsafeBufferPointer { unquoted.append(raw: $0) } }
         return unquoted.bytes
     }
@@ -154,6 +199,10 @@ final class SparkCSVDecoder {
                 let after = rest.drop { $0 <= 0x20 && $0 != syntax.separator.first }
                 if after.isEmpty || after.starts(with: syntax.separator) { return true }
                 quoteFaults.isStray = true
+                guard syntax.strayQuotes != .stopAtClosingQuote else {
+                    unquoted.append(byte: quote)
+                    continue
+                }
                 let kept = [quote] + unquoted.bytes + [quote]
                 kept.withUnsafeBufferPointer { unquoted.reset().append(raw: $0) }
                 return false

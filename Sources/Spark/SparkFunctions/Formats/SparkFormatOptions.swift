@@ -6,7 +6,7 @@ struct SparkFormatOptions {
 
     /// The values that an option accepts.
     private enum Rule {
-        case flag, text, character, pattern, zone, separator, mode
+        case flag, text, character, pattern, zone, separator, mode, locale, strayQuotes
         /// Only Spark's default is supported.
         case only(String)
         /// The option concerns files or inference, and Spark's functions also ignore it.
@@ -15,21 +15,21 @@ struct SparkFormatOptions {
 
     private static let commonRules: [(names: String, rule: Rule)] = [
         ("dateFormat timestampFormat timestampNTZFormat", .pattern), ("timeZone", .zone),
-        ("mode", .mode), ("columnNameOfCorruptRecord", .text), ("locale", .only("en-US")),
+        ("mode", .mode), ("columnNameOfCorruptRecord", .text), ("locale", .locale),
         ("encoding charset", .only("UTF-8")), ("samplingRatio compression inferSchema", .ignored),
     ]
     private static let jsonRules: [(names: String, rule: Rule)] = [
         ("allowSingleQuotes allowNonNumericNumbers allowComments allowUnquotedFieldNames", .flag),
         ("allowNumericLeadingZeros allowBackslashEscapingAnyCharacter", .flag),
         ("allowUnquotedControlChars primitivesAsString ignoreNullFields pretty sortKeys", .flag),
-        ("prefersDecimal inferTimestamp dropFieldIfAllNull", .only("false")),
+        ("prefersDecimal inferTimestamp dropFieldIfAllNull", .flag),
         ("multiLine lineSep", .ignored),
     ]
     private static let csvRules: [(names: String, rule: Rule)] = [
         ("sep delimiter", .separator), ("quote escape", .character),
         ("nullValue emptyValue nanValue positiveInf negativeInf", .text),
         ("ignoreLeadingWhiteSpace ignoreTrailingWhiteSpace quoteAll escapeQuotes", .flag),
-        ("unescapedQuoteHandling", .only("STOP_AT_DELIMITER")), ("header multiLine", .ignored),
+        ("unescapedQuoteHandling", .strayQuotes), ("header multiLine", .ignored),
     ]
 
     /// Carries the session's legacy time parser to the kernels.
@@ -127,6 +127,15 @@ struct SparkFormatOptions {
         case .flag: return ["true", "false"].contains(value.lowercased()) ? nil : "true or false"
         case .character: return value.utf8.count <= 1 ? nil : "one ASCII character"
         case .only(let fixed): return value.lowercased() == fixed.lowercased() ? nil : fixed
+        case .strayQuotes:
+            let words = CSVSyntax.StrayQuotes.allCases.map(\.rawValue)
+            return words.contains(value.uppercased()) ? nil : words.joined(separator: " or ")
+        case .locale:
+            guard let locale = NumberLocale(tag: value) else {
+                return "the tag of a common language, such as en-US or de-DE"
+            }
+            return locale.isEnglish || !hasWordsInPatterns
+                ? nil : "English if a time pattern has the names of months or days"
         case .separator:
             return csvSeparator == nil ? "one or more characters, such as ; or \\t" : nil
         case .zone:
@@ -141,6 +150,21 @@ struct SparkFormatOptions {
             if isRead { try pattern.checkParsing() }
             return nil
         }
+    }
+
+    private var hasWordsInPatterns: Bool {
+        ["dateFormat", "timestampFormat", "timestampNTZFormat"].contains { name in
+            // Every second part is literal text in quotes.
+            let parts = (self[name] ?? "").split(separator: "'", omittingEmptySubsequences: false)
+            return stride(from: 0, to: parts.count, by: 2).contains { index in
+                ["MMM", "LLL", "E", "G", "a"].contains { parts[index].contains($0) }
+            }
+        }
+    }
+
+    /// Nil for Spark's default, which has its own rules.
+    var locale: NumberLocale? {
+        self["locale"].flatMap { $0.lowercased() == "en-us" ? nil : NumberLocale(tag: $0) }
     }
 
     /// The options as an operand.

@@ -13,7 +13,7 @@ final class SparkJSONDecoder {
     /// Set for files, whose inferred schema cannot hold a name that is not valid Unicode.
     var matchesInferredNames = false
     private let scanner: LenientJSON
-    private let values: SparkValueParser
+    let values: SparkValueParser
     private let tree: JSONFieldTree
     private let roots: UnsafeBufferPointer<JSONField>
     /// Whether `roots` are the fields of a struct. Otherwise it is one array or map.
@@ -25,6 +25,8 @@ final class SparkJSONDecoder {
     /// Holds the values that are read only to check them.
     private let unneeded: Arena?
     private var hasMismatch = false
+    /// Describes the first value that did not fit its field.
+    private(set) var firstMismatch: String?
     /// The `nameWord` of each field, by the address of the first.
     private var wideStructs: [UnsafePointer<JSONField>: NameIndex<UInt64>] = [:]
 
@@ -66,6 +68,8 @@ final class SparkJSONDecoder {
         codec = .sparkReader(
             of: tree, isStruct: isStruct, unneeded: unneeded, values: values, keepsText: keepsText)
     }
+
+    var hasIgnoredValues: Bool { scanner.hasIgnoredValues }
 
     /// Of the fields with one name, only the last receives the value.
     private static func hidingRepeatedNames(_ fields: [SQLField]) -> [SQLField] {
@@ -128,14 +132,15 @@ final class SparkJSONDecoder {
         else { return addRow { mark($0, isValid: readObject(0, $0)) } }
         // One bad element makes all rows malformed, which matters only if every field is checked.
         var isValid: Bool? = unneeded == nil ? true : nil
+        var fits = true
         for element in json.parts(of: 0) {
             _ = addRow { row in
                 isValid = isValid ?? json.parts(of: 0).allSatisfy { readObject($0, row) }
-                _ = readObject(element, row)
+                if !readObject(element, row) { fits = false }
                 return mark(row, isValid: isValid == true)
             }
         }
-        return isValid ?? true
+        return fits
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool {
@@ -198,12 +203,27 @@ final class SparkJSONDecoder {
             // A field has adjacent entries if it is needed both as a whole and in parts.
             while index > 0, JSONRowDecoder.matches(start + index - 1, json, name) { index -= 1 }
             repeat {
-                if !read(start + index, in: json, value: value, row: row) { hasMismatch = true }
+                if !read(start + index, in: json, value: value, row: row) {
+                    noteMismatch(start + index, in: json, value: value)
+                }
                 index += 1
             } while index < fields.count && JSONRowDecoder.matches(start + index, json, name)
             next = index
         }
         return true
+    }
+
+    @inline(never)
+    private func noteMismatch(_ field: UnsafePointer<JSONField>, in json: ScannedJSON, value: Int) {
+        hasMismatch = true
+        guard firstMismatch == nil else { return }
+
+        // A struct that is read in parts has no column.
+        let type = field.pointee.column?.takeUnretainedValue().type ?? .row([])
+        let declared = SQLField(tree.declarations[field.pointee.label].name, type)
+        firstMismatch = RecordMismatch.cause(
+            value: scanner.text(of: value, in: json), of: declared, in: .json,
+            isString: json.entries[value].kind == .string)
     }
 
     /// The fields with the name that inference gives to a name that is not valid Unicode.
@@ -309,7 +329,7 @@ final class SparkJSONDecoder {
             column.set(row, integer: entry.kind == .yes ? 1 : 0)
         case .bytes:
             guard entry.kind == .string, json.extent(value) % 4 == 0,
-                let bytes = Base64.decode(json.bytes(value), in: column.arena)
+                let bytes = column.arena.bytes(ofBase64: json.bytes(value))
             else { return false }
             column.set(row, borrowing: bytes)
         case .decimal where entry.kind.isNumber:

@@ -46,7 +46,7 @@ final class SparkJSONEncoder {
         case .string: out.append(jsonString: reader.bytes() ?? .empty, asInSpark: true)
         case .bytes:
             out.append(ascii: "\"")
-            Base64.append(reader.bytes() ?? .empty, to: out)
+            out.append(base64: reader.bytes() ?? .empty)
             out.append(ascii: "\"")
         case .boolean, .integer, .decimal: try values.append(value, shape.type, to: out)
         case .float where reader.real()?.isFinite == true,

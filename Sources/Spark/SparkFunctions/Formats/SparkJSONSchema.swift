@@ -6,45 +6,92 @@ struct SparkJSONSchema {
     /// A noncharacter that stands for an unpaired surrogate in a name, and is sorted like one.
     private static let surrogate: Unicode.Scalar = "\u{10FFFF}"
 
-    let json: ScannedJSON
     let scanner: LenientJSON
-    let primitivesAsString: Bool
-    let isCaseSensitive: Bool
+    private let values: SparkValueParser
+    private let isCaseSensitive: Bool
+    private let primitivesAsString: Bool
+    private let prefersDecimal: Bool
+    private let infersTimestamps: Bool
+    private let dropsNullFields: Bool
 
-    /// The schema in Spark's DDL.
-    var text: String {
-        let type = type(of: 0)
+    init(_ options: SparkFormatOptions, zone: ZoneRules, isCaseSensitive: Bool) {
+        scanner = LenientJSON(options.jsonSyntax)
+        values = SparkValueParser(options, zone: zone)
+        self.isCaseSensitive = isCaseSensitive
+        primitivesAsString = options.flag("primitivesAsString")
+        prefersDecimal = options.flag("prefersDecimal")
+        infersTimestamps = options.flag("inferTimestamp")
+        dropsNullFields = options.flag("dropFieldIfAllNull")
+    }
+
+    /// Whether a value that can be read as a type can still widen it.
+    var dependsOnSpelling: Bool { prefersDecimal || infersTimestamps }
+
+    /// The schema in Spark's DDL; nil if the sample is malformed.
+    func text(of sample: Bytes) -> String? {
+        guard let json = scanner.scan(sample) else { return nil }
+
+        let type = type(of: 0, in: json)
         switch type {
-        case .row: return Self.text(Self.finished(type) ?? .row([]))
-        case .array(.row): return Self.text(Self.finished(type) ?? .array(.row([])))
-        default: return Self.text(Self.finished(type) ?? .string)
+        case .row: return Self.text(finished(type) ?? .row([]))
+        case .array(.row): return Self.text(finished(type) ?? .array(.row([])))
+        default: return Self.text(finished(type) ?? .string)
         }
     }
 
-    func type(of value: Int) -> SQLType {
+    func type(of value: Int, in json: ScannedJSON) -> SQLType {
         switch json.entries[value].kind {
         case .null: return .null
-        case .string: return json.extent(value) == 0 ? .null : .string
+        case .string: return json.extent(value) == 0 ? .null : type(ofString: json.bytes(value))
         case .array:
-            let types = json.parts(of: value).map(type)
+            let types = json.parts(of: value).map { type(of: $0, in: json) }
             return .array(
                 types.reduce(.null) { Self.merged($0, $1, isCaseSensitive: isCaseSensitive) })
         case .object:
             let fields = json.parts(of: value).map {
                 let name = scanner.validText(
                     json.name(of: $0, in: value), in: json, substitute: Self.surrogate)
-                return SQLField(String(decoding: name, as: UTF8.self), type(of: $0))
+                return SQLField(String(decoding: name, as: UTF8.self), type(of: $0, in: json))
             }
             return .row(Self.sorted(fields))
         case _ where primitivesAsString: return .string
         case .yes, .no: return .boolean
         default:
-            guard json.isInteger(value) else { return .double }
             let text = json.literal(value)
+            guard json.isInteger(value) else {
+                return (prefersDecimal ? Self.decimalType(of: Array(text)) : nil) ?? .double
+            }
             if ValueText.parseInteger(text) != nil { return .bigint }
             let digits = text.count { $0 != UInt8(ascii: "-") }
             return digits <= 38 ? .decimal(precision: digits, scale: 0) : .double
         }
+    }
+
+    private func type(ofString text: Bytes) -> SQLType {
+        if prefersDecimal, let type = values.plain(decimal: text).flatMap(Self.decimalType) {
+            return type
+        }
+
+        let instant = SQLType.timestampLTZ(precision: 6)
+        return infersTimestamps && values.time(in: text, as: ScalarType(instant)) != nil
+            ? instant : .string
+    }
+
+    /// The narrowest decimal for a number; nil for other text, and beyond 38 digits.
+    private static func decimalType(of text: [UInt8]) -> SQLType? {
+        let number = text.prefix { $0 | 0x20 != UInt8(ascii: "e") }
+        let power = String(decoding: text.dropFirst(number.count + 1), as: UTF8.self)
+        let unsigned = number.dropFirst(number.first.map("+-".utf8.contains) == true ? 1 : 0)
+        let point = unsigned.firstIndex(of: UInt8(ascii: ".")) ?? unsigned.endIndex
+        let fraction = unsigned[point...].dropFirst()
+        let digits = unsigned[..<point] + fraction
+        guard !digits.isEmpty, digits.allSatisfy({ $0 &- 0x30 <= 9 }),
+            let exponent = number.count == text.count ? 0 : Int16(power)
+        else { return nil }
+
+        let scale = fraction.count - Int(exponent)
+        let precision = max(digits.drop { $0 == 0x30 }.count - min(scale, 0), scale, 1)
+        return precision <= 38 ? .decimal(precision: precision, scale: max(scale, 0)) : nil
     }
 
     private static func sorted(_ fields: [SQLField]) -> [SQLField] {
@@ -71,19 +118,21 @@ struct SparkJSONSchema {
         case _ where left.isNumeric && right.isNumeric:
             guard left != .double, right != .double else { return .double }
             let digits = [left, right].map { $0 == .bigint ? 20 : $0.digits?.whole ?? 0 }
-            return .decimal(precision: max(digits[0], digits[1]), scale: 0)
+            let scale = max(ScalarType(left).scale, ScalarType(right).scale)
+            let precision = max(digits[0], digits[1]) + scale
+            return precision <= 38 ? .decimal(precision: precision, scale: scale) : .double
         default: return .string
         }
     }
 
-    /// Replaces unknown types with STRING, and removes empty structs and fields without a name.
-    static func finished(_ type: SQLType) -> SQLType? {
+    /// Replaces or removes unknown types, and removes empty structs and fields without a name.
+    func finished(_ type: SQLType) -> SQLType? {
         switch type {
-        case .null: return .string
+        case .null: return dropsNullFields ? nil : .string
         case .array(let element): return finished(element).map(SQLType.array)
         case .row(let fields):
             let kept = fields.filter { !$0.name.isEmpty }.compactMap { field in
-                finished(field.type).map { SQLField(finished(name: field.name), $0) }
+                finished(field.type).map { SQLField(Self.finished(name: field.name), $0) }
             }
             return kept.isEmpty ? nil : .row(kept)
         default: return type

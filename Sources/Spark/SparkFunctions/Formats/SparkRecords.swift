@@ -26,11 +26,16 @@ package struct SparkRecordFormat {
     package var failsFast: Bool { options.failsFast }
     package var corruptRecordName: String { options.corruptRecordName }
 
-    /// The quote and escape characters of CSV, its separator, and whether white space can precede
-    /// a quote.
-    package var quoting: (quote: UInt8?, escape: UInt8?, separator: [UInt8], trims: Bool) {
+    /// The quote and escape characters of CSV, its separator, whether white space can precede a
+    /// quote, and whether a quote within a value leaves it open.
+    package var quoting:
+        (quote: UInt8?, escape: UInt8?, separator: [UInt8], trims: Bool, keepsStrayQuotes: Bool)
+    {
         let syntax = CSVSyntax(options, isWritten: false)
-        return (syntax.quote, syntax.escape, syntax.separator, syntax.trimsStart)
+        return (
+            syntax.quote, syntax.escape, syntax.separator, syntax.trimsStart,
+            syntax.strayQuotes == .stopAtClosingQuote
+        )
     }
 }
 
@@ -91,6 +96,25 @@ package final class SparkRecordDecoder {
 
     /// Whether a CSV record has ended inside quotes, and whether a value had a stray quote.
     package var quoteFaults: (isOpen: Bool, isStray: Bool) { csv?.quoteFaults ?? (false, false) }
+
+    /// Why the first malformed record is malformed, and what helps.
+    package var firstMismatch: String {
+        csv?.firstMismatch ?? json?.firstMismatch
+            ?? "it is not a JSON object; fix its syntax, or set an option such as "
+            + (format.options.flag("multiLine") ? "allowComments" : "multiLine")
+    }
+
+    /// The first decimal that seems to have a decimal comma, which was dropped.
+    package var droppedComma: String? { (csv?.values ?? json?.values)?.droppedComma }
+
+    /// Why reading must stop, whatever the mode.
+    package var refusal: String? { csv?.refusal }
+
+    /// Whether a JSON record had several values, of which only the first was read.
+    package var hasIgnoredValues: Bool { json?.hasIgnoredValues ?? false }
+
+    /// Whether the query reads the column with the text of malformed records.
+    package var showsMalformed: Bool { !corruptRecords.isEmpty }
 
     /// Adds the rows of a record. A JSON array has one for each element. A malformed row is added
     /// only in the mode PERMISSIVE.
@@ -165,8 +189,7 @@ package final class SparkRecordEncoder {
 /// Infers the schema of JSON files.
 package final class SparkJSONInference {
     private let options: SparkFormatOptions
-    private let scanner: LenientJSON
-    private let primitivesAsString: Bool
+    private let schema: SparkJSONSchema
     private let isCaseSensitive: Bool
     private var type = SQLType.row([])
     private var hasMalformed = false
@@ -174,8 +197,8 @@ package final class SparkJSONInference {
 
     package init(_ format: SparkRecordFormat, isCaseSensitive: Bool) {
         self.isCaseSensitive = isCaseSensitive
-        (options, scanner) = (format.options, LenientJSON(format.options.jsonSyntax))
-        primitivesAsString = options.flag("primitivesAsString")
+        options = format.options
+        schema = SparkJSONSchema(options, zone: format.zone, isCaseSensitive: isCaseSensitive)
     }
 
     /// The number of leading records that are known not to change the schema.
@@ -187,18 +210,15 @@ package final class SparkJSONInference {
     package func add(_ record: Bytes) -> Bool {
         if shortcut.isKnown(record) { return true }
 
-        var found = scanner.scan(record).map {
-            SparkJSONSchema(
-                json: $0, scanner: scanner, primitivesAsString: primitivesAsString,
-                isCaseSensitive: isCaseSensitive
-            ).type(of: 0)
-        }
+        var found = schema.scanner.scan(record).map { schema.type(of: 0, in: $0) }
         if case .array(let element) = found { found = element }
         switch found {
         case .row(let fields)?:
             let earlier = type
             type = SparkJSONSchema.merged(type, .row(fields), isCaseSensitive: isCaseSensitive)
-            shortcut.note(hasChanged: type != earlier) { .jsonChecker(of: earlier) }
+            shortcut.note(hasChanged: type != earlier) {
+                schema.dependsOnSpelling ? nil : .jsonChecker(of: earlier)
+            }
         case .null? where record.first == UInt8(ascii: "["): break
         default:
             hasMalformed = true
@@ -213,7 +233,7 @@ package final class SparkJSONInference {
             let corrupt = SQLField(options.corruptRecordName, .string)
             type = SparkJSONSchema.merged(type, .row([corrupt]), isCaseSensitive: isCaseSensitive)
         }
-        if case .row(let fields) = SparkJSONSchema.finished(type) { return fields }
+        if case .row(let fields) = schema.finished(type) { return fields }
         return []
     }
 }
@@ -291,7 +311,7 @@ package final class SparkCSVValues {
     package func widen(_ earlier: SQLType, for text: Bytes) -> SQLType {
         guard earlier != .string, !text.isEmpty, !fits(text, earlier) else { return earlier }
         let instant = SQLType.timestampLTZ(precision: 6)
-        let digits = text.dropFirst(text[0] == UInt8(ascii: "-") ? 1 : 0).drop { $0 == 0x30 }.count
+        let digits = (wholeDigits(of: text) ?? []).drop { $0 == 0x30 }.count
         let decimal = SQLType.decimal(precision: min(max(digits, 1), 38), scale: 0)
         let candidates = [.int, .bigint, decimal, .double, .date, instant, .boolean]
         guard let found = candidates.first(where: { fits(text, $0) }) else { return .string }
@@ -304,15 +324,20 @@ package final class SparkCSVValues {
         return areTimes && !hasTimestampFormat ? instant : .string
     }
 
+    /// The digits of a whole number. Only with a locale can it have groups.
+    private func wholeDigits(of text: Bytes) -> ArraySlice<UInt8>? {
+        let number = decoder.values.locale.flatMap { $0.plain(text) } ?? Array(text)
+        let digits = number.dropFirst(number.first == UInt8(ascii: "-") ? 1 : 0)
+        return digits.allSatisfy { (0x30...0x39).contains($0) } ? digits : nil
+    }
+
     private func fits(_ text: Bytes, _ type: SQLType) -> Bool {
         switch type {
         case .null: return false
         case .timestampLTZ where legacyPattern != nil:
             return legacyPattern?.parse(text, in: zone) != nil
         case .date: return datePattern?.parse(text) != nil
-        case .decimal:
-            let digits = text.dropFirst(text[0] == UInt8(ascii: "-") ? 1 : 0)
-            guard digits.allSatisfy({ (0x30...0x39).contains($0) }) else { return false }
+        case .decimal: guard wholeDigits(of: text) != nil else { return false }
         default: break
         }
         return decoder.parse(text, as: ScalarType(type), into: scratch)

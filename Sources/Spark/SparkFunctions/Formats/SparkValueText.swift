@@ -7,9 +7,13 @@ final class SparkValueParser {
     private let (date, instant, wall): (SparkTimePattern?, SparkTimePattern?, SparkTimePattern?)
     private let legacy: LegacyPatterns?
     let forms: TextCodec.TimeForms
+    let locale: NumberLocale?
+    /// The first decimal whose last comma was dropped although no group of thousands follows it.
+    private(set) var droppedComma: String?
 
     init(_ options: SparkFormatOptions, zone: ZoneRules) {
         self.zone = options.zone ?? zone
+        locale = options.locale
         legacy = LegacyPatterns(options)
         forms = TextCodec.TimeForms(options, zone: self.zone)
         (date, instant) = (options.pattern("dateFormat"), options.pattern("timestampFormat"))
@@ -19,7 +23,10 @@ final class SparkValueParser {
     /// - Returns: false, without a change to the column, if the text is not a value of the type.
     func parse(_ text: Bytes, as type: ScalarType, into column: Column, at row: Int) -> Bool {
         guard type.kind != .decimal else {
-            let digits = text.filter { $0 != UInt8(ascii: ",") }
+            guard let digits = plain(decimal: text) else { return false }
+            if droppedComma == nil, locale == nil, Self.hasDecimalComma(text) {
+                droppedComma = text.excerpt
+            }
             return digits.allSatisfy { $0 > 0x20 }
                 && digits.withUnsafeBufferPointer {
                     JavaText.withASCIIDigits($0) { type.parse($0, into: column, at: row) }
@@ -28,6 +35,18 @@ final class SparkValueParser {
         guard let value = time(in: text, as: type) else { return false }
         column.set(row, integer: value)
         return true
+    }
+
+    private static func hasDecimalComma(_ text: Bytes) -> Bool {
+        guard let comma = text.lastIndex(of: UInt8(ascii: ",")) else { return false }
+        return text[..<comma].contains(UInt8(ascii: "."))
+            || text[(comma + 1)...].prefix { $0 != UInt8(ascii: ".") }.count != 3
+    }
+
+    /// A decimal's text with a point, and without the separators of groups.
+    func plain(decimal text: Bytes) -> [UInt8]? {
+        guard let locale else { return text.filter { $0 != UInt8(ascii: ",") } }
+        return locale.plain(text)
     }
 
     func time(in text: Bytes, as type: ScalarType) -> Int64? {

@@ -13,6 +13,7 @@ extension TextCodec {
         let codec = TextCodec(forms)
         // These words can look like numbers.
         guard ["nanValue", "positiveInf", "negativeInf"].allSatisfy({ options[$0] == nil }),
+            options.locale == nil || !types.contains(where: { $0?.storage == .decimal }),
             codec.use(CSVSyntax(options, isWritten: false))
         else { return nil }
 

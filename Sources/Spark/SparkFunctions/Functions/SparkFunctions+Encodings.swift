@@ -21,7 +21,7 @@ extension SparkFunctions {
             return site.building { call, output in
                 letters.reset()
                 arena.reset()
-                if let bytes = Base64.decode(call.text(0), in: arena) {
+                if let bytes = arena.bytes(ofBase64: call.text(0)) {
                     return output.append(raw: bytes)
                 }
 
@@ -32,7 +32,7 @@ extension SparkFunctions {
 
                 let padding = call.text(0).drop { $0 != UInt8(ascii: "=") }
                 guard !padding.contains(where: { $0.isAlphanumeric || "+/".utf8.contains($0) }),
-                    let bytes = Base64.decode(letters.bytes, in: arena)
+                    let bytes = arena.bytes(ofBase64: letters.bytes)
                 else {
                     throw DataError("the value \(call.text(0).excerpt) is not valid base64")
                 }
@@ -58,13 +58,13 @@ extension SparkFunctions {
             // MIME lines have 76 characters, which encode 57 bytes.
             for start in stride(from: 0, to: call.text(0).count, by: 57) {
                 if start > 0 { output.append(text: "\r\n") }
-                Base64.append(Bytes(rebasing: call.text(0)[start...].prefix(57)), to: output)
+                output.append(base64: Bytes(rebasing: call.text(0)[start...].prefix(57)))
             }
         }
     }
 
     private static let base64Line = Kernel("UNCHUNKED BASE64") { site in
-        site.building { call, output in Base64.append(call.text(0), to: output) }
+        site.building { call, output in output.append(base64: call.text(0)) }
     }
 
     private static func toBinary(_ name: String, fails: Bool) -> ScalarFunction {
@@ -114,7 +114,7 @@ extension SparkFunctions {
                 isPadded = isPadded || byte == UInt8(ascii: "=")
             }
             while !isPadded, letters.count % 4 != 0 { letters.append(ascii: "=") }
-            guard letters.count % 4 == 0, let bytes = Base64.decode(letters.bytes, in: arena) else {
+            guard letters.count % 4 == 0, let bytes = arena.bytes(ofBase64: letters.bytes) else {
                 throw malformed(call.text(0), "base64")
             }
             output.append(raw: bytes)
@@ -123,9 +123,7 @@ extension SparkFunctions {
 
     private static let characterSets: [ScalarFunction] = [
         .spark("ENCODE", of: [.string, .string], gives: .bytes) { site in
-            site.coding("ENCODE", substitute: "?") { name in
-                ["US-ASCII", "ISO-8859-1"].contains(name)
-            }
+            site.coding("ENCODE", substitute: "?") { name in !name.hasPrefix("UTF") }
         },
         .spark("DECODE") { call throws(ScriptError) in
             guard call.operands.count <= 2 else { return try lookUp(call) }
@@ -161,14 +159,7 @@ extension SparkFunctions {
     private static let urlEscapes: [ScalarFunction] = [
         .spark("URL_ENCODE", of: [.string], gives: .string) { site in
             site.building { [frame = site.frame] call, output in
-                for byte in try call.text(0).validUTF8(frame) {
-                    if byte.isAlphanumeric || byte.isOne(of: " .-*_") {
-                        output.append(byte: byte == 32 ? UInt8(ascii: "+") : byte)
-                    } else {
-                        output.append(ascii: "%")
-                        output.append(uppercaseHexadecimal: byte)
-                    }
-                }
+                output.append(formEncoded: try call.text(0).validUTF8(frame))
             }
         },
         .spark("URL_DECODE", of: [.string], gives: .string, kernel: unescaping),
@@ -188,21 +179,11 @@ extension SparkFunctions {
 
     private static func unescaping(_ site: FunctionFactory) -> RowFunction {
         return { [frame = site.frame] call in
-            var cursor = TextCursor(call.text(0))
             let output = frame.scratch.reset()
-            while let byte = cursor.next() {
-                guard byte == UInt8(ascii: "%") else {
-                    output.append(byte: byte == UInt8(ascii: "+") ? 32 : byte)
-                    continue
-                }
-                guard let high = cursor.next()?.hexadecimalValue,
-                    let low = cursor.next()?.hexadecimalValue
-                else {
-                    throw DataError(
-                        "[CANNOT_DECODE_URL] \(call.text(0).excerpt) has a % without two "
-                            + "hexadecimal digits; use try_url_decode to get NULL")
-                }
-                output.append(byte: high << 4 | low)
+            guard output.append(formDecoded: call.text(0)) else {
+                throw DataError(
+                    "[CANNOT_DECODE_URL] \(call.text(0).excerpt) has a % without two hexadecimal "
+                        + "digits; use try_url_decode to get NULL")
             }
             try call.set(repairing: output.bytes, frame)
         }
@@ -223,11 +204,6 @@ extension FunctionFactory {
             text.indices.count { text[$0] == mark[0] && text[$0...].starts(with: mark) }
         }
         return { call in
-            if call.text(1).count == 6, call.text(1).decoded.uppercased() == "UTF-32" {
-                throw DataError(
-                    "[UNSUPPORTED_FEATURE] the character set UTF-32 is not supported; use UTF-8"
-                )
-            }
             try convert(call)
             let found = count(in: call.text(-1))
             guard found > 0, substitutes(call.text(1).decoded.uppercased()),

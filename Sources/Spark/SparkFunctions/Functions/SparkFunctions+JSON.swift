@@ -170,14 +170,13 @@ extension FunctionCall {
         let options = try SparkFormatOptions(self, at: 1, .json)
         let sample = Array(try constantText(0).utf8)
         if sample.allSatisfy({ $0 <= 0x20 }) { return "STRING" }
-        let scanner = LenientJSON(options.jsonSyntax)
-        defer { withExtendedLifetime((scanner, sample)) {} }
-        let schema = sample.withUnsafeBufferPointer(scanner.scan).map {
-            SparkJSONSchema(
-                json: $0, scanner: scanner, primitivesAsString: options.flag("primitivesAsString"),
-                isCaseSensitive: settings.isCaseSensitive
-            ).text
+        guard let zone = try? SparkZones.rules(named: "UTC") else {
+            throw ScriptError("the time zone UTC is missing; install the package tzdata")
         }
+        let inference = SparkJSONSchema(
+            options, zone: zone, isCaseSensitive: settings.isCaseSensitive)
+        defer { withExtendedLifetime(inference) {} }
+        let schema = sample.withUnsafeBufferPointer(inference.text)
         guard let schema else {
             throw ScriptError("the argument of schema_of_json is not valid JSON; fix the sample")
         }

@@ -151,12 +151,7 @@ struct SparkReturn {
                 ? properties.isAlphabetic
                     || "0123456789_-!.~'()*,;:$&+=@/".unicodeScalars.contains(scalar)
                 : !properties.isWhitespace && properties.generalCategory != .control
-            return isKept
-                ? String(scalar)
-                : scalar.utf8.map {
-                    "%" + String(0x100 + Int($0), radix: 16).dropFirst().uppercased()
-                }
-                .joined()
+            return isKept ? String(scalar) : PercentEncoding.component.encoded(String(scalar))
         }.joined()
     }
 

@@ -60,6 +60,7 @@ enum KnownSettings {
         "spark.sql.execution.pyspark.binaryAsBytes": "true",
         arrowFunctionsKey: "true",
         "spark.sql.execution.pythonUDTF.arrow.enabled": "false",
+        SessionConfig.charsetsKey: "true",
         "spark.sql.pyspark.inferNestedDictAsStruct.enabled": "false",
         "spark.sql.pyspark.jvmStacktrace.enabled": "false",
         "spark.sql.pyspark.legacy.inferArrayTypeFromFirstElement.enabled": "false",

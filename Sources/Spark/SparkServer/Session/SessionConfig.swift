@@ -11,6 +11,8 @@ internal import SparkWire
 struct SessionConfig: Sendable {
     static let timeZoneKey = "spark.sql.session.timeZone"
     static let ansiKey = "spark.sql.ansi.enabled"
+    /// Every character set is available, whatever its value.
+    static let charsetsKey = "spark.sql.legacy.javaCharsets"
     static let timeParserKey = "spark.sql.legacy.timeParserPolicy"
     static let standbysKey = "spark.millrace.standbys"
     static let intervalKey = "spark.millrace.interval"
@@ -176,6 +178,7 @@ struct SessionConfig: Sendable {
             guard word != "legacy", word != "corrected" else { return }
             throw .unsupported("\(key)=\(value)", instead: "set it to CORRECTED or LEGACY")
         } else if key.hasPrefix("spark.sql.legacy."), word == "true" || word == "legacy" {
+            guard key != charsetsKey else { return }
             throw .unsupported("\(key)=\(value)", instead: "remove it to get Spark 4's behavior")
         } else if key == timeZoneKey, (try? SparkZones.rules(named: value)) == nil {
             throw invalid("TIME_ZONE", "use a name such as Europe/Paris, or an offset")

@@ -71,15 +71,11 @@ package struct GRPCStatus: Error, Sendable {
         return result + [("grpc-status-details-bin", Base64.encode(details.bytes))]
     }
 
-    private static func needsEscape(_ byte: UInt8) -> Bool {
-        byte < 0x20 || byte > 0x7E || byte == UInt8(ascii: "%")
-    }
-
     /// Truncates a text so that it has about `limit` bytes when it is percent-encoded.
     private static func shortened(_ text: String, to limit: Int) -> String {
         var (result, size) = (String.UnicodeScalarView(), 0)
         for scalar in text.unicodeScalars {
-            size += scalar.utf8.reduce(0) { $0 + (needsEscape($1) ? 3 : 1) }
+            size += scalar.utf8.reduce(0) { $0 + (PercentEncoding.header.escapes($1) ? 3 : 1) }
             guard size <= limit else { return String(result) + "..." }
             result.append(scalar)
         }
@@ -87,14 +83,9 @@ package struct GRPCStatus: Error, Sendable {
     }
 
     private static func percentEncoded(_ text: String) -> String {
-        let (digits, last) = (Array("0123456789ABCDEF".utf8), text.utf8.count - 1)
-        let bytes = text.utf8.enumerated().flatMap { index, byte -> [UInt8] in
-            // A header's value must not start or end with a space.
-            guard needsEscape(byte) || byte == 0x20 && (index == 0 || index == last) else {
-                return [byte]
-            }
-            return [UInt8(ascii: "%"), digits[Int(byte >> 4)], digits[Int(byte & 15)]]
-        }
-        return String(decoding: bytes, as: UTF8.self)
+        var encoded = PercentEncoding.header.encoded(text)
+        // A header's value must not start or end with a space.
+        if encoded.hasPrefix(" ") { encoded = "%20" + encoded.dropFirst() }
+        return encoded.hasSuffix(" ") ? encoded.dropLast() + "%20" : encoded
     }
 }

@@ -1,4 +1,5 @@
 internal import CommandIO
+internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
@@ -12,9 +13,8 @@ enum ProduceCommand {
         path: ["produce"], summary: "Send records from standard input or files",
         details: """
             By default, each line of text is one record. LF and CRLF end a line. A byte order mark
-            is removed, and UTF-16 with a byte order mark is converted to UTF-8. With -D or
-            --whole-files, bytes are sent unchanged. -D and -K accept the escapes \\n, \\r, \\t,
-            \\0, \\\\, \\xHH and octal \\NNN.
+            is removed. With -D or --whole-files, bytes are sent unchanged. -D and -K accept the
+            escapes \\n, \\r, \\t, \\0, \\\\, \\xHH and octal \\NNN.
 
             All files are checked before the first record is sent. A record that is too large, or
             has no key on a compacted topic, is reported with its file and line; the other records
@@ -53,6 +53,9 @@ enum ProduceCommand {
                 "delimiter", short: "D", .text("TEXT"),
                 "Split the input at TEXT instead of reading text lines"),
             Flag("whole-files", "Send each file as one record"),
+            Flag(
+                "encoding", .text("NAME"),
+                "Convert the input to UTF-8 from this character set, such as UTF-16"),
             Flag("null", short: "Z", "Send empty keys and values as null (tombstones)"),
             Flag("null-text", .text("TEXT"), "Send keys and values that equal TEXT as null"),
             Flag("prompt", .text("TEXT"), "Print TEXT before each line that is typed"),
@@ -125,6 +128,12 @@ enum ProduceCommand {
             key: invocation.text("message-key").map { Array($0.utf8) },
             partition: invocation.integer("partition").map { Int32(clamping: $0) },
             headers: headers, isEmptyNull: invocation.has("null"))
+        if let name = invocation.text("encoding") {
+            guard let encoding = TextEncoding(name: name) else {
+                throw .usage("unknown --encoding '\(name)'; use \(TextEncoding.examples)")
+            }
+            options.encoding = encoding
+        }
         options.headerDelimiter = try delimiter("header-delimiter")
         options.nullText = invocation.text("null-text").map { Array($0.utf8) }
         (options.isStrict, options.prompt) = (invocation.has("strict"), invocation.text("prompt"))

@@ -1,3 +1,4 @@
+package import MillraceBase
 internal import MillraceClientCore
 package import MillraceRecords
 package import MillraceSchemaClient
@@ -8,6 +9,8 @@ package struct ProduceOptions {
     let framing: RecordFraming
     let keyDelimiter: [UInt8]?
     let limit: Int
+    /// Input in another character set is converted to UTF-8.
+    package var encoding = TextEncoding.utf8
     /// Encode the JSON of keys and values.
     package var schemas: (key: JSONToFramed?, value: JSONToFramed?)
     /// Ends the headers at the start of each line.

@@ -85,7 +85,7 @@ package final class ProduceRun {
         try source.withDescriptor { descriptor throws(CLIError) in
             inputs.append((source.name, position))
             var reader = RecordReader(
-                descriptor, name: source.name, framing: options.framing,
+                descriptor, name: source.name, framing: options.framing, encoding: options.encoding,
                 expectsNulBytes: options.keyDelimiter?.contains(0) ?? false)
             let isTyped = descriptor == 0 && Terminal.inputIsTerminal
             func prompt() {

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceNet
 
@@ -32,8 +33,10 @@ struct RecordReader {
     private let name: String
     private let framing: RecordFraming
     private let delimiter: [UInt8]
-    private var decoder: TextDecoder?
-    private var checksEncoding: Bool
+    private let encoding: TextEncoding
+    private let converter: TextConverter?
+    /// Whether the next read starts a text that must be checked.
+    private var checksStart: Bool
     private var chunk = [UInt8](repeating: 0, count: 256 << 10)
     private var buffer: [UInt8] = []
     /// Where the next record starts in `buffer`, and where the search for its end resumes.
@@ -42,15 +45,20 @@ struct RecordReader {
     private var isAtEnd = false
     private var count = 0
 
-    /// - Parameter expectsNulBytes: disables the check for UTF-16 without a byte order mark.
-    init(_ descriptor: Int32, name: String, framing: RecordFraming, expectsNulBytes: Bool) {
+    /// - Parameter expectsNulBytes: disables the check that lines are text.
+    init(
+        _ descriptor: Int32, name: String, framing: RecordFraming, encoding: TextEncoding,
+        expectsNulBytes: Bool
+    ) {
         (self.descriptor, self.name, self.framing) = (descriptor, name, framing)
         switch framing {
-        case .lines: (delimiter, decoder) = ([0x0A], TextDecoder())
+        case .lines: delimiter = [0x0A]
         case .delimited(let bytes): delimiter = bytes
         case .wholeFiles: delimiter = []
         }
-        checksEncoding = framing == .lines && !expectsNulBytes
+        self.encoding = encoding
+        converter = encoding.isUTF8 ? nil : TextConverter(from: encoding)
+        checksStart = framing == .lines && !expectsNulBytes
     }
 
     /// The next record, or nil at the end of the input.
@@ -71,7 +79,6 @@ struct RecordReader {
                 searched = start
                 return try finish(record, isTerminated: true)
             }
-            if let problem = decoder?.problem { throw failure(problem) }
             if isAtEnd { return try remainder() }
             if framing != .wholeFiles, !hasInput { try beforeWaiting() }
             try fill()
@@ -98,18 +105,15 @@ struct RecordReader {
         _ record: ArraySlice<UInt8>, isTerminated: Bool
     ) throws(CLIError) -> ArraySlice<UInt8> {
         var record = record
-        if framing == .lines {
-            // Concatenated files have byte order marks after the first line too.
-            if record.starts(with: Self.byteOrderMark) { record = record.dropFirst(3) }
-            if isTerminated, record.last == Self.carriageReturn { record = record.dropLast() }
+        // Concatenated files have byte order marks after the first line too.
+        if framing == .lines || converter != nil, record.starts(with: Self.byteOrderMark) {
+            record = record.dropFirst(3)
         }
-        if checksEncoding, record.count >= 2 {
-            checksEncoding = false
-            guard !TextDecoder.looksLikeUTF16(record.prefix(256)) else {
-                throw failure(
-                    "the input looks like UTF-16 without a byte order mark; convert it to UTF-8 "
-                        + "with iconv, or use -D '\\n' to send the bytes unchanged")
-            }
+        if framing == .lines, isTerminated, record.last == Self.carriageReturn {
+            record = record.dropLast()
+        }
+        if let converter, converter.failures > 0, record.contains(TextConverter.invalidByte) {
+            throw failure("the text is not valid \(encoding.name); fix it, or change --encoding")
         }
         count += 1
         return record
@@ -151,11 +155,23 @@ struct RecordReader {
             throw failure("read failed: \(NetError.text(of: errno))")
         }
         isAtEnd = length == 0
-        if decoder == nil {
-            buffer += chunk[..<length]
-        } else {
-            decoder?.decode(chunk[..<length], into: &buffer)
+        if checksStart { try check(start: Array(chunk[..<min(length, 16)])) }
+        checksStart = false
+        guard let converter else { return buffer += chunk[..<length] }
+        let bytes = chunk[..<length]
+        bytes.withUnsafeBufferPointer { converter.convert($0, isLast: length == 0, into: &buffer) }
+    }
+
+    private func check(start: [UInt8]) throws(CLIError) {
+        let alternative = "or use -D '\\n' to send the bytes unchanged"
+        if let compression = FileCompression(head: start) {
+            throw failure(
+                "the input is compressed with \(compression.name); decompress it into a pipe, "
+                    + alternative)
         }
+        guard let name = encoding.advice(forHead: start) else { return }
+        throw failure(
+            "the input looks like \(name); convert it with --encoding \(name), \(alternative)")
     }
 
     /// An error in the record that is being read.

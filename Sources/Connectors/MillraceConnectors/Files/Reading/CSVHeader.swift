@@ -21,7 +21,7 @@ struct CSVHeader {
 
 /// Finds the header in the first lines of a CSV file.
 struct CSVHeaderSearch {
-    private static let linesMax = 100
+    static let linesMax = 100
 
     private let schema: RowSchema
     private let options: CSVReadOptions
@@ -113,11 +113,8 @@ struct CSVHeaderSearch {
                 } && !scanner.text(1, in: text).isEmpty
         }
         if options.hasHeader, options.columnNames == nil {
-            header.names = (0..<scanner.count).map { index in
-                let name = scanner.text(index, in: text).trimmed
-                return String(
-                    decoding: name.isUTF8 ? Array(name) : TextEncoding.windows1252.decode(name),
-                    as: UTF8.self)
+            header.names = (0..<scanner.count).map {
+                String(decoding: scanner.text($0, in: text).trimmed, as: UTF8.self)
             }
         }
         let names = header.names
@@ -158,6 +155,10 @@ struct CSVHeaderSearch {
     private func checked(_ header: CSVHeader, isCut: Bool) throws -> CSVHeader {
         let found = header.text.withUnsafeBufferPointer { $0.excerpt(limit: 200) }
         let line = max(header.lines, 1)
+        guard options.columnNames != nil || header.text.withUnsafeBufferPointer(\.isUTF8) else {
+            throw BadFile(
+                "the header is not valid text; \(FileText.encodingRemedy)", line: line)
+        }
         guard header.matchCount > 0, !isCut || header.length < FileText.lookahead else {
             let names = schema.columns.map(\.name).joined(separator: ", ")
             throw BadFile(

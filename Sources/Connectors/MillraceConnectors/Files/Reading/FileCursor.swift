@@ -17,7 +17,7 @@ protocol RecordCursor: AnyObject {
 final class FileCursor: RecordCursor {
     private enum Phase {
         case opening
-        /// A gzip file is checked to its end first, so that a damaged one delivers nothing.
+        /// A compressed file is checked to its end first, so that a damaged one delivers nothing.
         case verifying(FileBytes)
         case header(FileText)
         /// Moves to the checkpoint and compares the text before it.
@@ -25,6 +25,8 @@ final class FileCursor: RecordCursor {
         case records(FileText)
         /// The last record may be incomplete.
         case held
+        /// The fault follows the records that were read.
+        case failed(BadFile)
         case finished
     }
 
@@ -46,7 +48,7 @@ final class FileCursor: RecordCursor {
     private var run = CSVRun()
     private var phase = Phase.opening
     private var isResumed = false
-    private var decodesSingleBytes = false
+    private var converter: TextConverter?
 
     var checkpoint: FileProgress? {
         isResumed && (progress.hasRecords || progress.isFinished) ? progress : nil
@@ -70,7 +72,7 @@ final class FileCursor: RecordCursor {
         switch phase {
         case .opening:
             let bytes = try FileBytes(file, in: store)
-            // A gzip file that passes its check is complete.
+            // A compressed file that passes its check is complete.
             if bytes.isCompressed { mayGrow = false }
             let isVerified = !bytes.isCompressed || earlier?.isSameVersion(as: file) == true
             phase = isVerified ? .header(FileText(bytes, source.encoding)) : .verifying(bytes)
@@ -86,15 +88,14 @@ final class FileCursor: RecordCursor {
             case _ where progress.isInLongLine: skipLongLine(text)
             default: commit(readRecords(text, &progress, &batch, &budget), of: text)
             }
+        case .failed(let fault): throw fault
         case .held, .finished: break
         }
     }
 
     private func readHeader(_ text: FileText) throws {
-        decodesSingleBytes = source.encoding.isSingleByte && !text.isUTF16
-        if earlier == nil, !source.encoding.isSingleByte, !text.isUTF16 {
-            try text.withWindow(Self.checkEncoding)
-        }
+        converter = text.recordConverter
+        if earlier == nil, source.encoding.isUTF8 { try text.withWindow(Self.checkEncoding) }
         var header = (length: 0, lines: 0)
         do {
             header = try text.withWindow { window in
@@ -102,7 +103,7 @@ final class FileCursor: RecordCursor {
                 if mayGrow, text.isAtEnd, earlier == nil, head.count == window.count {
                     head = head.part(0, (head.lastIndex(where: \.endsLine) ?? -1) + 1)
                 }
-                return try parser.begin(head, notes: FileNotes(path: path, context: context))
+                return try begin(with: head)
             }
         } catch is BadFile where earlier?.isSameVersion(as: file) == false { throw changed() }
         if let earlier {
@@ -114,6 +115,17 @@ final class FileCursor: RecordCursor {
             text.consume(header.length)
             (progress.offset, progress.checksum) = (text.offset, text.checksum)
             (progress.line, isResumed, phase) = (header.lines + 1, true, .records(text))
+        }
+    }
+
+    /// - Returns: the bytes and lines before the first record.
+    private func begin(with head: TextBytes) throws -> (length: Int, lines: Int) {
+        let notes = FileNotes(path: path, context: context)
+        guard let converter else { return try parser.begin(head, notes: notes) }
+
+        return try converter.converted(head).prefix(FileText.lookahead).withUnsafeBufferPointer {
+            let header = try parser.begin($0, notes: notes)
+            return ($0.prefix(header.length).count { !UTF8.isContinuation($0) }, header.lines)
         }
     }
 
@@ -134,8 +146,7 @@ final class FileCursor: RecordCursor {
         }
         guard invalid.count > 1 else { return }
         throw BadFile(
-            "the file is not UTF-8; save it as UTF-8, or set encoding: .windows1252",
-            line: invalid[0])
+            "the file is not UTF-8; \(FileText.encodingRemedy)", line: invalid[0])
     }
 
     // MARK: Resuming
@@ -181,11 +192,15 @@ final class FileCursor: RecordCursor {
     ) -> Int {
         let (framing, isAtEnd, mayGrow) = (ParserFraming(parser: parser), text.isAtEnd, mayGrow)
         guard budget > 0, !batch.isFull else { return 0 }
-        let plainLines = parser.plainLines
+        let plainLines = converter == nil ? parser.plainLines : nil
         defer { run.finish(path: path, into: &batch) }
         return text.withWindow { window in
             framing.split(window, isAtEnd: isAtEnd) { rest, extent in
                 guard extent.length <= FileText.recordBytesMax else {
+                    if let cause = parser.causeOfLongRecord {
+                        phase = .failed(BadFile(cause, line: progress.line))
+                        return .stop(using: 0)
+                    }
                     let head = rest.part(0, FileText.recordBytesMax)
                     run.finish(path: path, into: &batch)
                     reject(Array(head), cause: "the line is longer than 1 MiB", &progress, &batch)
@@ -267,16 +282,23 @@ final class FileCursor: RecordCursor {
     private func deliver(
         _ record: TextBytes, _ progress: inout FileProgress, _ batch: inout SourceBatch
     ) -> Bool {
-        if record.isUTF8 { return deliver(parser.parse(record), of: record, &progress, &batch) }
-        guard decodesSingleBytes else {
-            let cause =
-                "the line is not valid UTF-8; save the file as UTF-8, or set encoding: .windows1252"
-            return deliver(.bad(cause: cause), of: record, &progress, &batch)
+        guard let converter, record.contains(where: { $0 >= 0x80 }) else {
+            return deliver(parse(record), of: record, &progress, &batch)
         }
-        return source.encoding.decode(record).withUnsafeBufferPointer { converted in
+        return converter.converted(record).withUnsafeBufferPointer { converted in
             _ = parser.scan(converted)
-            return deliver(parser.parse(converted), of: record, &progress, &batch)
+            return deliver(parse(converted), of: record, &progress, &batch)
         }
+    }
+
+    @inline(__always) private func parse(_ record: TextBytes) -> ParsedRecord {
+        if record.isUTF8 { return parser.parse(record) }
+
+        let remedy =
+            source.encoding.isUTF8
+            ? FileText.encodingRemedy
+            : "fix the file, or declare another character set"
+        return .bad(cause: "the line is not valid \(source.encoding.name); \(remedy)")
     }
 
     private func deliver(

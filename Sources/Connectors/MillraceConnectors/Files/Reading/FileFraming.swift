@@ -11,8 +11,11 @@ package final class FileFraming: RecordFraming {
         case endOfFile
     }
 
-    /// `trims` is whether spaces can precede a quote.
-    package typealias Quoting = (quote: UInt8?, escape: UInt8?, separator: [UInt8], trims: Bool)
+    /// `trims` is whether spaces can precede a quote. With `keepsStrayQuotes`, only a quote at the
+    /// end of a field closes it.
+    package typealias Quoting = (
+        quote: UInt8?, escape: UInt8?, separator: [UInt8], trims: Bool, keepsStrayQuotes: Bool
+    )
 
     private let ending: Ending
     private let quoting: Quoting?
@@ -89,7 +92,9 @@ package final class FileFraming: RecordFraming {
 
     /// The position after a field's quoted part, or `start` if it has none.
     private func endOfQuotes(in window: TextBytes, from start: Int) -> Int {
-        guard let (quote, escape, _, trims) = quoting else { return start }
+        guard let (quote, escape, separator, trims, keepsStrayQuotes) = quoting else {
+            return start
+        }
         var index = start
         while trims, index < window.count, window[index] == .space { index += 1 }
         guard index < window.count, window[index] == quote else { return start }
@@ -101,7 +106,9 @@ package final class FileFraming: RecordFraming {
             {
                 index += 1
             } else if byte == quote {
-                break
+                guard keepsStrayQuotes else { break }
+                let rest = window[index...].drop { $0 == .space }
+                if rest.first?.endsLine != false || rest.starts(with: separator) { break }
             }
         }
         return index

@@ -35,10 +35,13 @@ protocol FileParser: AnyObject {
     func rejectsPrefix(_ prefix: TextBytes) -> Bool
     /// Whether a record is whole although no line ending follows it.
     func isWhole(_ record: TextBytes) -> Bool
+    /// Set if a record that is too long stops the file, because the next line starts no record.
+    var causeOfLongRecord: String? { get }
 }
 
 extension FileParser {
     var plainLines: PlainCSVLines? { nil }
+    var causeOfLongRecord: String? { nil }
     func rejectsPrefix(_: TextBytes) -> Bool { false }
     func isWhole(_: TextBytes) -> Bool { false }
 }
@@ -61,36 +64,37 @@ final class TextFileParser: FileParser {
     func parse(_ record: TextBytes) -> ParsedRecord { .value(record) }
 }
 
-/// Reads the lines that are not blank. The lanes decode them and report malformed JSON.
+/// Reads the lines that are not blank, or the objects of a file that is an array or is indented.
+/// The lanes decode them and report malformed JSON.
 final class JSONLinesParser: FileParser {
     private let expectsObjects: Bool
+    /// Whether records end with their value instead of their line.
+    private var isDocument = false
 
     init(expectsObjects: Bool) { self.expectsObjects = expectsObjects }
 
     func begin(_ head: TextBytes, notes: FileNotes) throws -> (length: Int, lines: Int) {
-        var (start, number) = (0, 1)
-        while start < head.count {
-            let end = head.lineEnd(from: start)
-            let line = head.part(start, end).trimmed
-            (start, number) = (head.afterLineEnding(at: end), number + 1)
-            guard !line.isEmpty else { continue }
-            let opening = line.lazy.filter { !$0.isSpaceOrTab }.prefix(2)
-            let next = head.part(start, head.lineEnd(from: start))
-            let isArray =
-                opening.elementsEqual("[".utf8)
-                || expectsObjects && opening.elementsEqual("[{".utf8)
-            let isIndented = opening.elementsEqual("{".utf8) && next.trimmed.first == .quote
-            guard isArray || isIndented else { break }
-            throw BadFile(
-                "the file is \(isArray ? "a JSON array" : "indented JSON"), not one JSON value "
-                    + "per line; replace it with the output of jq -c '\(isArray ? ".[]" : ".")'",
-                line: number - 1)
-        }
-        return (0, 0)
+        let layout = JSONLayout(head)
+        isDocument = expectsObjects && layout != nil
+        guard layout == .document, !expectsObjects else { return (0, 0) }
+
+        throw BadFile(
+            "the file is a JSON document, not one JSON value per line; replace it with the output "
+                + "of jq -c '.[]' or jq -c '.'", line: 1)
+    }
+
+    var causeOfLongRecord: String? {
+        isDocument
+            ? "the JSON object is longer than the limit of 1 MiB, or is not closed; if its member "
+                + "NAME has the rows, replace the file with the output of jq -c '.NAME[]'" : nil
     }
 
     /// Also ends a record where the next object follows without a line break, as from Firehose.
     func scan(_ text: TextBytes) -> RecordExtent {
+        if isDocument {
+            return isGap(text) ? JSONLayout.gapExtent(in: text) : JSONLayout.valueExtent(in: text)
+        }
+
         var index = 0
         while index < text.count, !text[index].endsLine {
             if text[index] == UInt8(ascii: "{"), Self.followsObject(index, in: text) {
@@ -100,6 +104,10 @@ final class JSONLinesParser: FileParser {
             index &+= 1
         }
         return RecordExtent(length: text.lineEnd(from: index))
+    }
+
+    private func isGap(_ text: TextBytes) -> Bool {
+        isDocument && text.first.map(JSONLayout.separatesValues) == true
     }
 
     private static func followsObject(_ index: Int, in text: TextBytes) -> Bool {
@@ -125,13 +133,15 @@ final class JSONLinesParser: FileParser {
     }
 
     func isWhole(_ record: TextBytes) -> Bool {
-        record.trimmed.last == UInt8(ascii: "}") && !rejectsPrefix(record.withoutByteOrderMark)
+        isGap(record)
+            || record.trimmed.last == UInt8(ascii: "}")
+                && !rejectsPrefix(record.withoutByteOrderMark)
     }
 
     func parse(_ record: TextBytes) -> ParsedRecord {
         // Concatenated files have a byte order mark at the start of each part.
         let line = record.withoutByteOrderMark
-        return line.trimmed.isEmpty ? .blank : .value(line)
+        return line.trimmed.isEmpty || isGap(line) ? .blank : .value(line)
     }
 
     func rejectsPrefix(_ prefix: TextBytes) -> Bool { !JSONSyntaxCheck().accepts(prefix) }

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// The checkpoint of one file. `ParquetCursor` describes what the fields mean for Parquet.
 package struct FileProgress: Equatable {
     /// A last record without a line ending. It lies beyond `offset`, because a longer version of

@@ -1,3 +1,4 @@
+package import MillraceBase
 public import MillraceStreams
 internal import Synchronization
 
@@ -106,7 +107,8 @@ package struct FileSource: SourceConnector {
     let syntax: FileSyntax
     private(set) var pattern: FilePattern?
     let pollInterval: Duration
-    package var encoding: TextEncoding
+    package var encoding = TextEncoding.utf8
+    private var encodingProblem: String?
     let readsAppendedLines: Bool
     let continuesPastBadFiles: Bool
     let lastLineDelay: Duration
@@ -131,11 +133,16 @@ package struct FileSource: SourceConnector {
     ) {
         self.lastLineDelay = lastLineDelay
         (self.location, self.syntax, self.pollInterval) = (location, syntax, pollInterval)
-        self.encoding = encoding == .windows1252 ? .windows1252 : .utf8
         self.readsAppendedLines = readsAppendedLines
         (self.continuesPastBadFiles, pattern) = (
             continuesPastBadFiles, matching.map(FilePattern.init)
         )
+        if let known = TextEncoding(name: encoding.name) {
+            self.encoding = known
+        } else {
+            encodingProblem =
+                "the encoding '\(encoding.name)' is unknown; use \(TextEncoding.examples)"
+        }
     }
 
     /// Selects the files that a glob matches from the location's top, and those in the directories
@@ -161,7 +168,7 @@ package struct FileSource: SourceConnector {
         guard pollInterval > .zero, pollInterval <= .seconds(86_400) else {
             return "pollInterval must be positive and at most 24 hours, not \(pollInterval)"
         }
-        return location.problem ?? syntax.problem ?? pattern?.problem
+        return location.problem ?? syntax.problem ?? pattern?.problem ?? encodingProblem
     }
 
     @usableFromInline package var summary: String {

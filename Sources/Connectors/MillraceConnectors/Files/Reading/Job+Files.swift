@@ -20,8 +20,8 @@ extension FileSourceFormat where Element == Text {
 extension FileSourceFormat where Element: Codable & SendableMetatype {
     /// One JSON value per line. The options are those of `Format.json`.
     ///
-    /// Blank lines are skipped. A line can have several objects, as Firehose writes them. Field
-    /// names must match exactly.
+    /// Blank lines are skipped. A line can have several objects, as Firehose writes them. A file
+    /// can also be an array of objects, or be indented. Field names must match exactly.
     @inlinable
     public static func jsonLines(
         _ type: Element.Type = Element.self, timestamps: TimestampFormat = .milliseconds,
@@ -39,24 +39,34 @@ extension FileSourceFormat where Element: Codable & SendableMetatype {
     }
 }
 
-/// How a file source decodes lines that are not valid UTF-8. UTF-16 is detected.
+/// The character set of a source's files. A line that is not valid in it is a bad record.
 public enum FileEncoding: Hashable, Sendable {
-    /// Such lines are bad records.
+    /// With or without a byte order mark.
     case utf8
-    /// As Windows-1252, which also covers the printable characters of ISO 8859-1.
+    /// It also covers the printable characters of ISO 8859-1.
     case windows1252
+    /// Any that `iconv -l` lists, such as `UTF-16`, `Shift_JIS` or `GBK`.
+    case named(String)
+
+    var name: String {
+        switch self {
+        case .utf8: "UTF-8"
+        case .windows1252: "windows-1252"
+        case .named(let name): name
+        }
+    }
 }
 
 extension Job {
     /// Reads each file under a location exactly once, in name order, and watches for new files.
     ///
-    /// gzip files are decompressed. Names that start with `.` or `_` are skipped, and so are
+    /// Compressed files are decompressed. Names that start with `.` or `_` are skipped, and so are
     /// temporary names such as `*.tmp`.
     ///
-    /// Lines can end with LF, CRLF or CR, and text can be UTF-8 or UTF-16. A glob has `*`, `?`,
-    /// `[a-z]` and `{a,b}`. A new or growing file is checked sooner than `pollInterval`, and after
-    /// a slow listing the source waits four times as long as it took. `lastLineDelay` is at most 24
-    /// hours. A new `name` reads all files again, and more than one partition loses the order.
+    /// Lines can end with LF, CRLF or CR. A glob has `*`, `?`, `[a-z]` and `{a,b}`. A new or
+    /// growing file is checked sooner than `pollInterval`, and after a slow listing the source
+    /// waits four times as long as it took. `lastLineDelay` is at most 24 hours. A new `name` reads
+    /// all files again, and more than one partition loses the order.
     /// - Parameters:
     ///   - name: identifies the checkpoint and the journal topic. The default is `files`.
     ///   - matching: a glob such as `*.{csv,csv.gz}`. It applies to the file's name, or to its

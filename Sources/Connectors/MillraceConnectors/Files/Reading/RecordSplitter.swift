@@ -1,4 +1,5 @@
 internal import CMillraceColumns
+package import MillraceBase
 
 /// Reads a text file once from its start, as records that other threads can parse. `FileCursor`
 /// reads a file that may grow, from a checkpoint.
@@ -41,7 +42,14 @@ package final class RecordSplitter {
         text.map { $0.isAtEnd && $0.count == 0 } ?? detached.extents.isEmpty
     }
 
-    /// Passes the next records to `body`. UTF-16 is the only encoding that is converted.
+    /// Passes the start of the text to `body`, before anything is read.
+    package func withHead(_ body: (Record) -> Void) {
+        guard let text else { return }
+        grow(text, after: 0)
+        text.withWindow { body($0.part(0, min($0.count, FileText.lookahead))) }
+    }
+
+    /// Passes the next records to `body`. They are UTF-8, unless the encoding has single bytes.
     /// - Returns: false at the end of the file.
     package func read(
         upTo limit: Int, _ body: (UnsafeBufferPointer<Record>) throws -> Void

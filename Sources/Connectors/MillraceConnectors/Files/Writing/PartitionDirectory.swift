@@ -78,6 +78,11 @@ struct PartitionDirectory: ~Copyable {
 
     /// Stops once the name is too long.
     private static func escape(_ text: UnsafeRawBufferPointer, to out: inout ByteWriter) {
-        PercentEncoding.portable.write(text.prefix(nameBytesMax + 1), to: &out)
+        let name = text.assumingMemoryBound(to: UInt8.self).part(
+            0, min(text.count, nameBytesMax + 1))
+        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 3 * name.count) {
+            let count = PercentEncoding.portable.encode(name, to: $0)
+            out.writeBytes(UnsafeRawBufferPointer(start: $0.baseAddress, count: count))
+        }
     }
 }

@@ -31,6 +31,8 @@ package struct ParquetField {
 
     package var isINT96: Bool { leaf?.physical == .int96 }
 
+    package var hasFixedLength: Bool { leaf?.size ?? 0 > 0 }
+
     var leaves: [ParquetField] { leaf == nil ? children.flatMap(\.leaves) : [self] }
 
     /// - Parameter isEntry: describes one entry of a repeated node. The levels include the node's.
