@@ -101,12 +101,17 @@ def test_missing_fields_and_values_larger_than_a_batch(spark, directory):
     ([[None, 1, 128]], "array<byte>", "does not fit"),
     ([-1000, 999], "decimal(3, 0)", "does not fit"),
     ([Decimal("9.99"), Decimal("10.00")], "decimal(3, 2)", "does not fit"),
-    ([b"a"] * 1500 + [b"\xc3", b"\xa9"], "string", "not valid UTF-8"),
 ])
 @pytest.mark.parametrize("use_dictionary", [False, True])
 def test_one_unfit_value_in_a_vector_is_reported(spark, directory, values, declared, cause, use_dictionary):
     with pytest.raises(PySparkException, match=cause):
         written(spark, directory, {"x": values}, f"x {declared}", use_dictionary=use_dictionary).collect()
+
+
+@pytest.mark.parametrize("use_dictionary", [False, True])
+def test_strings_keep_bytes_that_are_not_text(spark, directory, use_dictionary):
+    frame = written(spark, directory, {"x": [b"a"] * 1500 + [b"\xc3", b"\xa9"]}, "x string", use_dictionary=use_dictionary)
+    assert frame.selectExpr("x", "hex(x)").collect() == [("a", "61")] * 1500 + [("\ufffd", "C3"), ("\ufffd", "A9")]
 
 
 @pytest.mark.parametrize("count", [20, pytest.param(300, marks=pytest.mark.slow)])
