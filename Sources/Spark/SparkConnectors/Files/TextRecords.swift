@@ -29,7 +29,9 @@ final class TextRecords {
 
     init(_ file: ListedFile, options: FileOptions, warn: @escaping (String) -> Void) throws {
         let format = options.format
-        (url, self.warn, encoding) = (file.url, warn, try options.encoding())
+        url = file.url
+        self.warn = warn
+        encoding = try options.encoding()
         converter = encoding.isSingleByte ? TextConverter(from: encoding) : nil
         isParsed = format != .text
         comment = format == .csv ? options["comment"]?.utf8.first : nil
@@ -45,10 +47,15 @@ final class TextRecords {
     }
 
     private init(_ piece: RecordSplitter, of other: TextRecords, warn: @escaping (String) -> Void) {
-        (splitter, url, encoding, self.warn) = (piece, other.url, other.encoding, warn)
+        splitter = piece
+        url = other.url
+        encoding = other.encoding
+        self.warn = warn
         converter = other.converter.map { _ in TextConverter(from: other.encoding) }
-        (isParsed, comment) = (other.isParsed, other.comment)
-        (isDocument, hasMultilineValues) = (other.isDocument, other.hasMultilineValues)
+        isParsed = other.isParsed
+        comment = other.comment
+        isDocument = other.isDocument
+        hasMultilineValues = other.hasMultilineValues
     }
 
     /// The number of the line, or with `multiLine` of the record, that `takeRecord` has.
