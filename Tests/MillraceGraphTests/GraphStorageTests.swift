@@ -112,10 +112,10 @@ import Testing
 
     @Test func memoryLimitCoversCgroupAncestors() {
         #expect(
-            ProcessMemory.cgroupFiles(of: "5:cpu:/x\n4:memory:/\n0::/a/b\n") == [
+            MemoryLimit.cgroupFiles(of: "5:cpu:/x\n4:memory:/\n0::/a/b\n") == [
                 "/sys/fs/cgroup/memory/memory.limit_in_bytes", "/sys/fs/cgroup/memory.max",
                 "/sys/fs/cgroup/a/memory.max", "/sys/fs/cgroup/a/b/memory.max",
             ])
-        #expect((1 << 20..<1 << 50).contains(ProcessMemory.limit()))
+        #expect((1 << 20..<1 << 50).contains(MemoryLimit.process.bytes))
     }
 }

@@ -1,5 +1,6 @@
 import Deployment
 import Foundation
+import MillraceBase
 import MillraceNet
 import TestSupport
 import Testing
@@ -30,7 +31,7 @@ final class PoolKeyTests {
         let path = try write(String(repeating: "k", count: 32) + "\r\n")
         let key = try PoolKey(path: path, jobUser: nil).key(ofJob: "app")
         #expect(
-            HexText.of(key) == "2564e24d4f8aa21dd6a93ee828ae00389d0232c88c4fd31ba432a8640e449403")
+            key.hexText == "2564e24d4f8aa21dd6a93ee828ae00389d0232c88c4fd31ba432a8640e449403")
     }
 
     @Test func missingShortOrExposedKeyIsRefused() throws {

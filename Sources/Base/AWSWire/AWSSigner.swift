@@ -73,7 +73,7 @@ package struct AWSSigner: Sendable {
         let requestHash = try Self.hash(Array(canonical.joined(separator: "\n").utf8))
         let message = "\(scheme)-HMAC-SHA256\n\(time)\n\(scope)\n\(requestHash)"
         let key = Array("\(scheme)\(keys.secret)".utf8)
-        let signature = AWSText.hex(try (scopeParts + [message]).reduce(key, Self.hmac))
+        let signature = try (scopeParts + [message]).reduce(key, Self.hmac).hexText
         let authorization =
             "authorization: \(scheme)-HMAC-SHA256 Credential=\(keys.id)/\(scope), "
             + "SignedHeaders=\(names), Signature=\(signature)"
@@ -85,12 +85,7 @@ package struct AWSSigner: Sendable {
 
     /// The time in the form 20240131T235959Z.
     private static func currentTime() -> String {
-        var now = Glibc.time(nil)
-        var parts = tm()
-        gmtime_r(&now, &parts)
-        var text = [CChar](repeating: 0, count: 32)
-        let count = strftime(&text, 32, "%Y%m%dT%H%M%SZ", &parts)
-        return String(decoding: text.prefix(count).map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        SystemClock.timestamp().rfc3339.prefix(19).filter { $0 != "-" && $0 != ":" } + "Z"
     }
 
     /// The value of the Content-MD5 header for a body in parts.
@@ -114,7 +109,7 @@ package struct AWSSigner: Sendable {
         guard EVP_Digest(bytes, bytes.count, &digest, nil, EVP_sha256(), nil) == 1 else {
             throw AWSError("OpenSSL failed to compute a SHA-256 digest")
         }
-        return AWSText.hex(digest)
+        return digest.hexText
     }
 
     private static func hmac(key: [UInt8], _ text: String) throws -> [UInt8] {

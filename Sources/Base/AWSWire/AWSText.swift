@@ -7,13 +7,6 @@ extension UInt8 {
 
 /// The text encodings of AWS requests and responses.
 package enum AWSText {
-    /// Lower-case hexadecimal digits.
-    package static func hex(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        let text = bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
-        return String(decoding: text, as: UTF8.self)
-    }
-
     /// Decodes a key in a listing with `encoding-type=url`, where `+` is a space.
     /// - Returns: nil for an invalid escape or invalid UTF-8.
     package static func formDecoded(_ text: String) -> String? {

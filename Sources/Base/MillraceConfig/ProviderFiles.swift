@@ -53,14 +53,12 @@ struct ProviderFiles: Sendable {
 
     private mutating func text(of path: String) throws(Failure) -> String {
         if let text = texts[path] { return text }
-        guard let file = fopen(path, "re") else { throw Self.failure(reading: path) }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: Self.bytesMax + 1)
-        let count = fread(&bytes, 1, Self.bytesMax + 1, file)
-        guard ferror(file) == 0 else { throw Self.failure(reading: path) }
-        guard count <= Self.bytesMax else { throw Failure("\(path) is larger than 1 MiB") }
+        guard let bytes = SystemFiles.read(path, limit: Self.bytesMax + 1) else {
+            throw Self.failure(reading: path)
+        }
+        guard bytes.count <= Self.bytesMax else { throw Failure("\(path) is larger than 1 MiB") }
         let text: String
-        do { text = try String(textFile: bytes[..<count]) } catch {
+        do { text = try String(textFile: bytes) } catch {
             throw Failure("\(path) \(error)")
         }
         texts[path] = text

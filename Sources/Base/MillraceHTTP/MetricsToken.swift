@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// Guards the pages that name topics, groups, jobs and users. Loopback needs no token.
@@ -27,12 +28,8 @@ package struct MetricsToken: Sendable {
 
     /// The first word of the file.
     private var token: Substring? {
-        let descriptor = open(file, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
-        guard descriptor >= 0 else { return nil }
-        defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: 4096)
-        let count = max(read(descriptor, &bytes, 4096), 0)
-        return String(decoding: bytes[..<count], as: UTF8.self)
+        let bytes = SystemFiles.read(file, limit: 4096, waits: false) ?? []
+        return String(decoding: bytes, as: UTF8.self)
             .split { $0.isWhitespace || $0 == "\u{FEFF}" }.first
     }
 }

@@ -1,5 +1,6 @@
 internal import CMillraceRegex
 internal import Glibc
+internal import MillraceBase
 
 /// A regular expression in RE2's syntax. Matching takes time linear in the text.
 package final class LinearRegex: Sendable {
@@ -100,9 +101,7 @@ package final class LinearRegex: Sendable {
             guard stepsMax > 1 << 20 else { continue }
             stepsMax = 0
 
-            var time = timespec()
-            clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
-            let now = Duration.seconds(time.tv_sec) + .nanoseconds(time.tv_nsec)
+            let now = SystemClock.threadCPU()
             if let deadline, now > deadline { return nil }
             deadline = deadline ?? now + limit
         }

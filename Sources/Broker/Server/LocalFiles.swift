@@ -1,45 +1,27 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// File operations that report a failure as a `CommandError`.
 package enum LocalFiles {
     /// Makes a directory with its parents.
     package static func makeDirectory(_ path: String) throws(CommandError) {
-        var partial = path.hasPrefix("/") ? "/" : ""
-        for part in path.split(separator: "/") {
-            partial += (partial.isEmpty || partial.hasSuffix("/") ? "" : "/") + part
-            guard mkdir(partial, 0o777) != 0, errno != EEXIST else { continue }
-            throw CommandError(
-                "cannot create the directory \(partial): \(NetError.text(of: errno))")
-        }
+        guard !SystemFiles.createDirectories(path, mode: 0o777) else { return }
+        throw CommandError("cannot create the directory \(path): \(errorText(errno))")
     }
 
     /// The path without links and dots.
     package static func absolute(_ path: String) throws(CommandError) -> String {
-        guard let found = realpath(path, nil) else {
-            throw CommandError("\(path): \(NetError.text(of: errno))")
+        guard let found = SystemFiles.resolved(path) else {
+            throw CommandError("\(path): \(errorText(errno))")
         }
-        defer { free(found) }
-        return String(cString: found)
-    }
-
-    /// One name in the directory, nil if there is none.
-    package static func firstEntry(of directory: String) throws(CommandError) -> String? {
-        try entries(of: directory).first
+        return found
     }
 
     /// The sorted names in a directory.
     package static func entries(of directory: String) throws(CommandError) -> [String] {
-        guard let stream = opendir(directory) else {
-            throw CommandError("\(directory): \(NetError.text(of: errno))")
-        }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if name != ".", name != ".." { names.append(name) }
+        guard let names = SystemFiles.names(in: directory) else {
+            throw CommandError("\(directory): \(errorText(errno))")
         }
         return names.sorted()
     }
@@ -52,15 +34,10 @@ package enum LocalFiles {
         let temporary = "\(path).new"
         // A leftover file would keep its mode.
         unlink(temporary)
-        let descriptor = open(
-            temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, isSecret ? 0o600 : 0o666)
-        guard descriptor >= 0, let file = fdopen(descriptor, "w") else {
-            throw CommandError("cannot write \(path): \(NetError.text(of: errno))")
-        }
-        let bytes = Array(text.utf8)
-        let count = fwrite(bytes, 1, bytes.count, file)
-        guard fclose(file) == 0, count == bytes.count, rename(temporary, path) == 0 else {
-            throw CommandError("cannot write \(path): \(NetError.text(of: errno))")
+        guard SystemFiles.create(temporary, with: text.utf8, mode: isSecret ? 0o600 : 0o666),
+            rename(temporary, path) == 0
+        else {
+            throw CommandError("cannot write \(path): \(errorText(errno))")
         }
     }
 
@@ -70,20 +47,6 @@ package enum LocalFiles {
         let exists = stat(path, &previous) == 0
         try write(text, to: path, isSecret: exists)
         if exists { chmod(path, previous.st_mode & 0o777) }
-    }
-
-    /// The file's text; nil if it is not there.
-    package static func text(of path: String, max: Int = 1 << 20) -> String? {
-        guard let file = fopen(path, "re") else { return nil }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        var chunk = [UInt8](repeating: 0, count: 16384)
-        while bytes.count < max {
-            let count = fread(&chunk, 1, chunk.count, file)
-            guard count > 0 else { break }
-            bytes += chunk[..<count]
-        }
-        return String(decoding: bytes, as: UTF8.self)
     }
 
     /// The last line of a file that is not empty.

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// The type of a setting's value, with Kafka's number for it in DescribeConfigs.
 package enum ConfigType: String, Sendable {
     case boolean, string, int, short, long, double, list, `class`, password
@@ -115,7 +117,8 @@ package struct ConfigTable: Sendable {
         var best: (name: String, distance: Int)?
         for key in keys {
             let limit = best?.distance ?? max(2, name.utf8.count / 3) + 1
-            let distance = editDistance(name, key.name, limit: limit)
+            let isClose = abs(name.utf8.count - key.name.utf8.count) < limit
+            let distance = isClose ? min(editDistance(name, key.name), limit) : limit
             if distance < limit { best = (key.name, distance) }
         }
         return best?.name
@@ -130,23 +133,6 @@ package struct ConfigTable: Sendable {
     package static let topic = ConfigTable(TopicKeys.rows)
     package static let group = ConfigTable(GroupConfigKeys.rows)
     package static let clientMetrics = ConfigTable(ClientMetricsKeys.rows)
-}
-
-/// Levenshtein's distance of two texts, or `limit` where it is at least that.
-func editDistance(_ a: String, _ b: String, limit: Int) -> Int {
-    let (a, b) = (Array(a.utf8), Array(b.utf8))
-    if abs(a.count - b.count) >= limit { return limit }
-    var row = Array(0...b.count)
-    for (i, byte) in a.enumerated() {
-        var diagonal = row[0]
-        row[0] = i + 1
-        for j in 0..<b.count {
-            let substituted = diagonal + (byte == b[j] ? 0 : 1)
-            diagonal = row[j + 1]
-            row[j + 1] = min(substituted, min(row[j], diagonal) + 1)
-        }
-    }
-    return min(row[b.count], limit)
 }
 
 /// The broker's rows as one text, for the test of how long they take to read.

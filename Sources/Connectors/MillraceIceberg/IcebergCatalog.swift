@@ -1,5 +1,6 @@
 internal import Glibc
 public import MillraceAWS
+internal import MillraceBase
 internal import MillraceConnectors
 public import MillraceStreams
 
@@ -76,9 +77,8 @@ public struct IcebergCatalog: Sendable {
         var root = warehouse ?? ""
         if !root.contains("://"), !root.hasPrefix("/") || root.contains("/.") {
             if !isReadOnly { try stores(root).create() }
-            if let real = realpath(root, nil) {
-                root = String(cString: real)
-                free(real)
+            if let real = SystemFiles.resolved(root) {
+                root = real
             } else if !isReadOnly {
                 throw ConnectorError("cannot resolve the path \(root)")
             }

@@ -1,5 +1,6 @@
 internal import CMillracePostgres
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// A libpq connection whose calls block, but never beyond a timeout or the job's cancellation.
@@ -46,8 +47,8 @@ final class PostgresConnection {
     private func connect(_ given: [String: String], password: Secret?) throws {
         var parameters = given
         parameters["password"] = try password.flatMap(context.valueIfPresent)
-        handle = Self.withCStrings(parameters.map(\.key)) { keywords in
-            Self.withCStrings(parameters.map(\.value)) { PQconnectStartParams(keywords, $0, 0) }
+        handle = withCStrings(parameters.map(\.key)) { keywords in
+            withCStrings(parameters.map(\.value)) { PQconnectStartParams(keywords, $0, 0) }
         }
         PQsetNoticeProcessor(handle, { _, _ in }, nil)
         // Only verbose messages reveal the SQLSTATE of a refused connection.
@@ -82,7 +83,7 @@ final class PostgresConnection {
     /// Runs one statement with parameters in text format.
     @discardableResult
     func execute(_ statement: String, _ parameters: [String]) throws -> Reply {
-        let sent = Self.withCStrings(parameters) {
+        let sent = withCStrings(parameters) {
             PQsendQueryParams(handle, statement, Int32(parameters.count), nil, $0, nil, nil, 0)
         }
         guard sent == 1 else { throw lost() }
@@ -260,14 +261,5 @@ final class PostgresConnection {
         return ConnectorError(
             "cannot connect to \(address): \(message)\(advice.map { "; \($0)" } ?? "")",
             needsAction: advice != nil)
-    }
-
-    /// Passes C strings, followed by a null pointer.
-    private static func withCStrings<Result>(
-        _ strings: [String], _ body: ([UnsafePointer<CChar>?]) -> Result
-    ) -> Result {
-        let copies = strings.map { strdup($0) }
-        defer { for copy in copies { free(copy) } }
-        return body(copies.map { UnsafePointer($0) } + [nil])
     }
 }

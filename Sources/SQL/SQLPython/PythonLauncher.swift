@@ -1,4 +1,5 @@
 @preconcurrency internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// Starts an interpreter with the package `_millrace`, whose `__main__.py` dispatches on the role.
@@ -38,37 +39,19 @@ package struct PythonLauncher {
         let unassigned = Self.firstDescriptor + Int32(descriptors.count)
         let archive = try code.openArchive(minimum: unassigned)
         let copies = descriptors.map { fcntl($0, F_DUPFD_CLOEXEC, unassigned) }
-        let words = command(code, archive: archive).map { strdup($0) }
-        let variables = environment.map { strdup($0) }
-        var actions = posix_spawn_file_actions_t()
-        var attributes = posix_spawnattr_t()
-        posix_spawn_file_actions_init(&actions)
-        posix_spawnattr_init(&attributes)
-        defer {
-            posix_spawn_file_actions_destroy(&actions)
-            posix_spawnattr_destroy(&attributes)
-            for copy in copies + [archive] { close(copy) }
-            for text in words + variables { free(text) }
-        }
+        defer { for copy in copies + [archive] { close(copy) } }
         guard !copies.contains(-1) else { throw .interpreter(EMFILE) }
-        for (index, copy) in copies.enumerated() {
-            posix_spawn_file_actions_adddup2(&actions, copy, Self.firstDescriptor + Int32(index))
-        }
-        // Copying a descriptor onto itself keeps it open across exec.
-        posix_spawn_file_actions_adddup2(&actions, archive, archive)
-        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+
+        var start = ProcessStart(
+            command(code, archive: archive),
+            descriptors: zip(Self.firstDescriptor..., copies).map { ($0, .copy($1)) }
+                + [(archive, .copy(archive)), (STDIN_FILENO, .nothing)])
         // Standard output carries query results or a bundle. Only a sink may add to it.
-        if role != .sink {
-            posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
-        }
-        var unblocked = sigset_t()
-        sigemptyset(&unblocked)
-        posix_spawnattr_setsigmask(&attributes, &unblocked)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK))
-        var process: pid_t = 0
-        let error = posix_spawnp(
-            &process, interpreter, &actions, &attributes, words + [nil], variables + [nil])
-        guard error == 0 else { throw .interpreter(error) }
+        if role != .sink { start.descriptors.append((STDOUT_FILENO, .copy(STDERR_FILENO))) }
+        start.environment = environment
+        start.blockedSignals = []
+        start.hasOwnGroup = true
+        guard let process = start.spawn() else { throw .interpreter(errno) }
         return process
     }
 

@@ -1,5 +1,6 @@
 internal import CMillrace
 @preconcurrency internal import Glibc
+internal import MillraceBase
 
 /// The files of the Python package in `Sources/Python/_millrace`.
 ///
@@ -18,14 +19,14 @@ struct PythonPackage {
     init() throws(PythonLauncher.Failure) {
         guard let assets = getenv(Self.variable).map({ String(cString: $0) }), !assets.isEmpty
         else {
-            root = "\(Self.resolve("/proc/self/exe") ?? "/proc/self/exe")/\(Self.name)"
+            root = "\(SystemFiles.resolved("/proc/self/exe") ?? "/proc/self/exe")/\(Self.name)"
             files = embeddedAssets.map { asset in
                 let text = asset.text.withUTF8Buffer { Array($0) }
                 return (String(asset.path.dropFirst(Self.name.count + 1)), text)
             }
             return
         }
-        root = Self.resolve("\(assets)/\(Self.name)") ?? "\(assets)/\(Self.name)"
+        root = SystemFiles.resolved("\(assets)/\(Self.name)") ?? "\(assets)/\(Self.name)"
         try addFiles(below: "")
         if boot.isEmpty { throw Self.unreadable("\(root)/boot.py", error: ENOENT) }
     }
@@ -57,14 +58,10 @@ struct PythonPackage {
 
     /// Selects the same files as `AssetPlugin`.
     private mutating func addFiles(below prefix: String) throws(PythonLauncher.Failure) {
-        guard let listing = opendir("\(root)/\(prefix)") else {
+        guard let names = SystemFiles.names(in: "\(root)/\(prefix)") else {
             throw Self.unreadable("\(root)/\(prefix)", error: errno)
         }
-        defer { closedir(listing) }
-        while let entry = readdir(listing) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
+        for name in names {
             if name.hasPrefix(".") || name == "__pycache__" { continue }
             var status = stat()
             let path = "\(root)/\(prefix)\(name)"
@@ -73,21 +70,14 @@ struct PythonPackage {
                 try addFiles(below: "\(prefix)\(name)/")
                 continue
             }
-            guard let file = fopen(path, "re") else { throw Self.unreadable(path, error: errno) }
-            defer { fclose(file) }
-            var text = [UInt8](repeating: 0, count: status.st_size)
-            let count = fread(&text, 1, status.st_size, file)
-            guard !text[..<count].contains(0) else {
+            guard let text = SystemFiles.read(path) else {
+                throw Self.unreadable(path, error: errno)
+            }
+            guard !text.contains(0) else {
                 throw .setup("\(path) is not a text file; remove it from the Python package")
             }
-            files.append((prefix + name, Array(text[..<count])))
+            files.append((prefix + name, text))
         }
-    }
-
-    private static func resolve(_ path: String) -> String? {
-        guard let resolved = realpath(path, nil) else { return nil }
-        defer { free(resolved) }
-        return String(cString: resolved)
     }
 
     private static func unreadable(_ path: String, error: Int32) -> PythonLauncher.Failure {

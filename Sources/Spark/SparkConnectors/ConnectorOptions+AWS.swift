@@ -1,5 +1,6 @@
 internal import LaneHost
 internal import MillraceAWS
+internal import MillraceBase
 internal import MillraceStreams
 internal import QueryHost
 internal import SQLConnectors

@@ -83,10 +83,10 @@ final class RateSource: StreamSource {
     }
 
     func open(at position: String?, _ context: SourceContext) -> String {
-        position ?? RatePosition(count: 0, time: wallMilliseconds()).json(Self.names)
+        position ?? RatePosition(count: 0, time: SystemClock.milliseconds()).json(Self.names)
     }
 
-    func refresh() { now = wallMilliseconds() }
+    func refresh() { now = SystemClock.milliseconds() }
 
     func end(after start: String, isLimited: Bool) throws -> String {
         var position = try RatePosition(start, Self.names)

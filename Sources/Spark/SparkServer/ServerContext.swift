@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceAuth
+internal import MillraceBase
 internal import QueryHost
 internal import SQLLanguage
 internal import SparkConnectors
@@ -117,36 +118,6 @@ enum ConsoleOutput {
     /// Writes a text in one piece.
     /// - Returns: false if the write has failed, such as after the reader has exited.
     @discardableResult static func write(_ text: String) -> Bool {
-        lock.withLock { _ in writeAll(Array(text.utf8)[...], to: STDOUT_FILENO) }
-    }
-}
-
-/// - Returns: false if a write has failed, with the cause in `errno`.
-func writeAll(_ bytes: ArraySlice<UInt8>, to file: Int32) -> Bool {
-    var rest = bytes
-    while !rest.isEmpty {
-        let count = rest.withUnsafeBytes { write(file, $0.baseAddress, $0.count) }
-        if count < 0, errno == EAGAIN {
-            var entry = pollfd(fd: file, events: Int16(POLLOUT), revents: 0)
-            poll(&entry, 1, -1)
-        } else if count < 0, errno != EINTR {
-            return false
-        }
-        rest = rest.dropFirst(max(count, 0))
-    }
-    return true
-}
-
-/// A random version 4 UUID in its usual text form.
-func randomUUID() -> String {
-    var bytes = Crypto.randomBytes(16)
-    bytes[6] = bytes[6] & 0x0F | 0x40
-    bytes[8] = bytes[8] & 0x3F | 0x80
-    return [0..<4, 4..<6, 6..<8, 8..<10, 10..<16].map { bytes[$0].hexText }.joined(separator: "-")
-}
-
-extension Collection<UInt8> {
-    var hexText: String {
-        map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        lock.withLock { _ in SystemFiles.write(Array(text.utf8), to: STDOUT_FILENO) }
     }
 }

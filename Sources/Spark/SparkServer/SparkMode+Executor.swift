@@ -1,4 +1,5 @@
 @preconcurrency internal import Glibc
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLLanguage
@@ -40,7 +41,7 @@ extension SparkMode {
         guard let child else { return missing }
         var text = [UInt8](repeating: 0, count: 64)
         let count = read(ends[0], &text, 64)
-        while waitpid(child, nil, 0) < 0, errno == EINTR {}
+        ProcessStart.wait(for: child)
         return count > 0 ? String(decoding: text[..<count], as: UTF8.self) : missing
     }
 

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceRuntime
 package import MillraceStreams
 
@@ -15,17 +16,11 @@ package struct DiskSpace: SpillSpace {
             return chosen
         }
         let usual = stateRoot
-        createDirectories(usual)
+        SystemFiles.createDirectories(usual)
         return access(usual, W_OK | X_OK) == 0 ? usual : "/tmp"
     }
 
     package init() {}
-
-    static func createDirectories(_ path: String) {
-        for end in path.indices.filter({ path[$0] == "/" }) + [path.endIndex] {
-            mkdir(String(path[..<end]), 0o700)
-        }
-    }
 
     package func makeFile() throws -> any SpillFile { try TemporaryFile() }
 
@@ -65,7 +60,7 @@ package final class TemporaryFile: SpillFile {
         let unnamed = 0o20_000_000 | O_DIRECTORY | O_RDWR | O_CLOEXEC
         descriptor = open(directory, unnamed, 0o600)
         guard descriptor < 0 else { return }
-        DiskSpace.createDirectories(directory)
+        SystemFiles.createDirectories(directory)
         var template = Array("\(directory)/millrace-spill-XXXXXX".utf8CString)
         descriptor = mkstemp(&template)
         guard descriptor >= 0 else { throw failure(errno) }

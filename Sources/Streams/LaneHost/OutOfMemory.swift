@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceGraph
 internal import MillraceRuntime
 internal import SQLValues
@@ -63,7 +64,7 @@ package enum OutOfMemory {
         isObserved.store(false, ordering: .relaxed)
         CrashReport.install { OutOfMemory.exit() }
         // A worker sends this signal to a process that exceeds its limit.
-        if ProcessMemory.workerLimit != nil { signal(SIGXCPU) { _ in OutOfMemory.exit() } }
+        if MemoryLimit.workerBytes != nil { signal(SIGXCPU) { _ in OutOfMemory.exit() } }
         ProcessHeap.configure
     }
 

@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import Glibc
+internal import MillraceBase
 internal import MillraceGraph
 
 /// Keeps free memory in glibc's heaps small. Each thread has its own heap, and all of them count
@@ -37,7 +38,7 @@ package enum ProcessHeap {
         func use(of limit: Int?, _ field: String) -> Double {
             limit.map { Double(bytes(field)) / Double($0) } ?? 0
         }
-        let resident = use(of: ProcessMemory.workerLimit, "RssAnon:")
+        let resident = use(of: MemoryLimit.workerBytes, "RssAnon:")
         if resident > 0.6 { trim() }
 
         let used = max(use(of: dataLimit, "VmData:"), resident)
@@ -52,15 +53,8 @@ package enum ProcessHeap {
 
     /// A size in `/proc/self/status`, or 0.
     private static func bytes(_ field: String) -> Int {
-        guard let file = fopen("/proc/self/status", "re") else { return 0 }
-        defer { fclose(file) }
-
-        var line = [CChar](repeating: 0, count: 256)
-        while fgets(&line, Int32(line.count), file) != nil {
-            guard strncmp(line, field, field.utf8.count) == 0 else { continue }
-            return strtol(Array(line.dropFirst(field.utf8.count)), nil, 10) << 10
-        }
-        return 0
+        let line = SystemFiles.lines(of: "/proc/self/status").first { $0.hasPrefix(field) }
+        return line.map { atol(String($0.dropFirst(field.count))) << 10 } ?? 0
     }
 
     /// Returns free memory to the system, once the caller has had time to release its own.

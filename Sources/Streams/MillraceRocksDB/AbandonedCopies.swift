@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// Removes the copies of jobs and checkpoints that no longer run on this host.
@@ -13,9 +14,9 @@ package enum AbandonedCopies {
             var status = stat()
             return lstat(path, &status) == 0 && now - status.st_mtim.tv_sec > ageMaxSeconds
         }
-        for job in Files.names(in: root) where job.hasSuffix(".state") {
+        for job in SystemFiles.names(in: root) ?? [] where job.hasSuffix(".state") {
             let directory = "\(root)/\(job)"
-            for name in Files.names(in: directory)
+            for name in SystemFiles.names(in: directory) ?? []
             where name.hasPrefix("lane-") && name.hasSuffix(".lock") {
                 let lockFile = "\(directory)/\(name)"
                 guard isOld(lockFile),

@@ -1,5 +1,6 @@
 internal import CMillraceRocksDB
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// An error text that RocksDB has allocated.
@@ -216,12 +217,6 @@ final class WriteBatch {
         guard let value else { return rocksdb_writebatch_delete(handle, key.chars, key.count) }
         rocksdb_writebatch_put(handle, key.chars, key.count, value.chars, value.count)
     }
-}
-
-private func withCStrings(_ texts: [String], _ body: ([UnsafePointer<CChar>?]) -> Void) {
-    let copies = texts.map { strdup($0) }
-    defer { for copy in copies { free(copy) } }
-    body(copies.map { UnsafePointer($0) })
 }
 
 extension Bytes {

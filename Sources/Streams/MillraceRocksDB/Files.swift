@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// The file system operations of a state directory.
@@ -8,31 +9,10 @@ enum Files {
         return lstat(path, &status) == 0
     }
 
-    /// Empty if the directory cannot be read.
-    static func names(in directory: String) -> [String] {
-        guard let stream = opendir(directory) else { return [] }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            // An entry is only as long as its name, so the field must not be copied.
-            let offset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 0
-            let start = UnsafeRawPointer(entry) + offset
-            let name = String(cString: start.assumingMemoryBound(to: CChar.self))
-            if name != ".", name != ".." { names.append(name) }
-        }
-        return names
-    }
-
     /// New directories are private to the user: state may be confidential.
     static func createDirectories(_ path: String) throws(StateCopyError) {
-        var partial = path.hasPrefix("/") ? "" : "."
-        for part in path.split(separator: "/") {
-            partial += "/" + part
-            guard mkdir(partial, 0o700) != 0 else { continue }
-            let code = errno
-            guard !exists(partial) else { continue }
-            throw .system("cannot create the state directory \(partial)", code)
-        }
+        guard !SystemFiles.createDirectories(path) else { return }
+        throw .system("cannot create the state directory \(path)", errno)
     }
 
     /// Asks the kernel to read a file into the page cache.
@@ -49,10 +29,7 @@ enum Files {
 
     /// Removes a file or a directory tree. Symbolic links are not followed.
     static func remove(_ path: String) throws(StateCopyError) {
-        guard unlink(path) != 0, errno != ENOENT else { return }
-        guard errno == EISDIR else { throw .system("cannot remove \(path)", errno) }
-        for name in names(in: path) { try remove("\(path)/\(name)") }
-        guard rmdir(path) == 0 else { throw .system("cannot remove \(path)", errno) }
+        guard SystemFiles.remove(path) else { throw .system("cannot remove \(path)", errno) }
     }
 }
 

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// The directory that holds one job's copies on a host. Several processes may share it.
@@ -19,7 +20,7 @@ struct StateDirectory {
     }
 
     private var slots: [(lane: Int32, slot: Int)] {
-        Files.names(in: location.directory).compactMap { name in
+        (SystemFiles.names(in: location.directory) ?? []).compactMap { name in
             let parts = name.dropFirst("lane-".count).split(separator: ".")
             guard name.hasPrefix("lane-"), parts.count == 3, parts[2] == "lock",
                 let lane = Int32(parts[0]), let slot = Int(parts[1])

@@ -78,7 +78,7 @@ final class LaneDriver {
             if let offset = batch.shuffled {
                 shuffled = ((shuffled?.bytes ?? 0) + batch.shuffleBytes, offset)
             }
-            let cpu = threadCPU()
+            let cpu = SystemClock.threadCPU()
             // Python functions use the CPU in another process, while the operators wait.
             let cost = max(cpu - (chargedCPU ?? cpu), lastBatch.process)
             lane.charge(cpu: cost, at: writing.loop.now)

@@ -26,13 +26,7 @@ package struct StatusWriter {
     }
 
     /// What lanes call a process of this host.
-    package static func name(ofProcess id: Int32) -> String {
-        var name = [CChar](repeating: 0, count: 256)
-        gethostname(&name, name.count - 1)
-        let host = String(
-            decoding: name.prefix { $0 != 0 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        return "\(host):\(id)"
-    }
+    package static func name(ofProcess id: Int32) -> String { "\(hostName()):\(id)" }
 
     mutating func write(_ status: LaneStatus) async {
         var status = status
@@ -52,9 +46,8 @@ package struct StatusWriter {
 
     /// Tells of a lane that cannot do so itself.
     mutating func write(_ lane: LaneStatus, stoppedBy why: String) async {
-        var (status, now) = (lane, timespec())
-        clock_gettime(CLOCK_REALTIME, &now)
-        status.at = Timestamp(Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000)
+        var status = lane
+        status.at = SystemClock.timestamp()
         status.stoppedBy = why
         if status.health != lane.health { status.healthSince = status.at }
         await write(status)

@@ -44,8 +44,7 @@ package struct BadRecord: Error, Hashable, Sendable, CustomStringConvertible {
             let start = text.unicodeScalars.prefix(100)
             return "'\(String(start))'" + (start.endIndex < text.endIndex ? "…" : "")
         }
-        let digits = key.prefix(32).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        return "0x" + digits.joined() + (key.count > 32 ? "…" : "")
+        return "0x" + key.prefix(32).hexText + (key.count > 32 ? "…" : "")
     }
 
     /// The dead letter: the record, with the cause and the position in additional headers.

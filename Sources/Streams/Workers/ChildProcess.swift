@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Synchronization
 
@@ -85,7 +86,7 @@ final class ChildProcess: Sendable {
         // No program gets them: each is started without all that this process has open.
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else {
-            return .notStarted("cannot create a pipe: \(NetError.text(of: errno))")
+            return .notStarted("cannot create a pipe: \(errorText(errno))")
         }
         defer { close(ends[0]) }
         let started = Self.start(plan, output: ends[1])
@@ -123,7 +124,7 @@ final class ChildProcess: Sendable {
         let keyPipe = plan.key.map(filledPipe)
         if let keyPipe {
             guard keyPipe >= 0 else {
-                return .failure(PoolError("cannot pass the job's key: \(NetError.text(of: errno))"))
+                return .failure(PoolError("cannot pass the job's key: \(errorText(errno))"))
             }
             plan.environment["MILLRACE_JOB_KEY_FD"] = "\(keyPipe)"
         }
@@ -159,7 +160,7 @@ final class ChildProcess: Sendable {
         }
         guard process < 0 else { return .success(process) }
         let call = step.map { String(cString: $0) } ?? ""
-        return .failure(PoolError("\(call): \(NetError.text(of: error))"))
+        return .failure(PoolError("\(call): \(errorText(error))"))
     }
 
     /// Returns the reading end of a pipe that holds the bytes and has no writer, or −1.

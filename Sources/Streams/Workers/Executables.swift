@@ -29,7 +29,7 @@ package struct Executable: Sendable {
     /// Reads a file.
     package init(path: String) throws(PoolError) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw PoolError("\(path): \(NetError.text(of: errno))") }
+        guard descriptor >= 0 else { throw PoolError("\(path): \(errorText(errno))") }
         defer { close(descriptor) }
         var status = stat()
         guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
@@ -45,14 +45,7 @@ package struct Executable: Sendable {
                 "\(path) is \(size) bytes; a job executable must be 1 to \(JobRecord.sizeMax) "
                     + "bytes")
         }
-        bytes = [UInt8](unsafeUninitializedCapacity: size) { buffer, count in
-            while count < size {
-                let got = read(descriptor, buffer.baseAddress.map { $0 + count }, size - count)
-                if got < 0, errno == EINTR { continue }
-                guard got > 0 else { break }
-                count += got
-            }
-        }
+        bytes = SystemFiles.read(from: descriptor, limit: size) ?? []
         guard bytes.count == size else {
             throw PoolError("cannot read all of \(path): check that it is not being modified")
         }
@@ -133,23 +126,23 @@ struct ExecutableFolder: Sendable {
         let partial = "\(file).part"
         unlink(partial)
         let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o700)
-        guard descriptor >= 0 else { return PoolError("\(partial): \(NetError.text(of: errno))") }
+        guard descriptor >= 0 else { return PoolError("\(partial): \(errorText(errno))") }
         var problem: PoolError?
         do throws(ClientError) {
             problem = try await Self.copy(record, to: descriptor, client, &index)
         } catch { problem = PoolError("cannot download the job executable: \(error)") }
         if problem == nil, fchmod(descriptor, 0o555) != 0 {
-            problem = PoolError("\(partial): \(NetError.text(of: errno))")
+            problem = PoolError("\(partial): \(errorText(errno))")
         }
         if close(descriptor) != 0, problem == nil {
-            problem = PoolError("\(partial): \(NetError.text(of: errno))")
+            problem = PoolError("\(partial): \(errorText(errno))")
         }
         if problem == nil, Self.hash(of: partial) != record.executable {
             problem = PoolError(
                 "the job executable does not match its submitted SHA-256: submit the job again")
         }
         if problem == nil, rename(partial, file) != 0 {
-            problem = PoolError("\(file): \(NetError.text(of: errno))")
+            problem = PoolError("\(file): \(errorText(errno))")
         }
         if problem != nil { unlink(partial) }
         return problem
@@ -171,7 +164,7 @@ struct ExecutableFolder: Sendable {
             guard let bytes = piece.value, offset + bytes.count <= record.size else { return }
             pieces[offset] = bytes.count
             if !write(bytes, at: offset, to: descriptor) {
-                problem = PoolError("cannot write the job executable: \(NetError.text(of: errno))")
+                problem = PoolError("cannot write the job executable: \(errorText(errno))")
             }
         }
         if let known = index.range(of: record.executable) {
@@ -238,7 +231,7 @@ struct ExecutableFolder: Sendable {
 
     /// Removes what is none of these, nor on its way to become one.
     func keep(only hashes: Set<String>) {
-        for name in JobFolder.names(in: path) {
+        for name in SystemFiles.names(in: path) ?? [] {
             let hash = name.prefix { $0 != "." }
             if !hash.isEmpty, !hashes.contains(String(hash)) { unlink(file(name)) }
         }

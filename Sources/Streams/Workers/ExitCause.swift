@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceRuntime
 
 /// How a job process ended.
@@ -68,16 +69,8 @@ package struct ExitCause: Sendable {
     /// The number of processes that the kernel has killed for lack of memory, in this cgroup if
     /// that is known.
     static func kernelKills() -> Int {
-        for path in ["/sys/fs/cgroup/memory.events", "/proc/vmstat"] {
-            guard let file = fopen(path, "re") else { continue }
-            defer { fclose(file) }
-            var buffer = [CChar](repeating: 0, count: 128)
-            while fgets(&buffer, 128, file) != nil {
-                guard strncmp(buffer, "oom_kill ", 9) == 0 else { continue }
-                return atol(Array(buffer.dropFirst(9)))
-            }
-        }
-        return 0
+        let lines = ["/sys/fs/cgroup/memory.events", "/proc/vmstat"].lazy.flatMap(SystemFiles.lines)
+        return lines.first { $0.hasPrefix("oom_kill ") }.flatMap { Int($0.dropFirst(9)) } ?? 0
     }
 
     /// Examines one line of output.

@@ -92,7 +92,7 @@ struct JobLauncher {
             }
         } catch {
             token?.revoke()
-            JobFolder.remove(path)
+            SystemFiles.remove(path)
             // Unlike other obstacles, a full disk is checked again.
             let isFull = Self.diskProblem(of: settings) != nil
             post(isFull ? .ended(number, "\(error)") : .cannotStart(number, "\(error)"))

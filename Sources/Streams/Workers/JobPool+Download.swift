@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 extension JobPool {
     /// Stores a job's executable in a directory, in a file that is named after its hash.
     package func download(_ record: JobRecord, into directory: String) async -> PoolError? {
@@ -6,5 +8,5 @@ extension JobPool {
     }
 
     /// Deletes a directory of downloads.
-    package static func removeDownloads(in directory: String) { JobFolder.remove(directory) }
+    package static func removeDownloads(in directory: String) { SystemFiles.remove(directory) }
 }

@@ -250,7 +250,7 @@ package struct JobPool: Sendable {
             let made = try CodeSignature(of: record.statement, ifCertified: tls)
         else { return }
         record.certificate = String(decoding: made.certificates, as: UTF8.self)
-        record.signature = HexText.of(made.signature)
+        record.signature = made.signature.hexText
     }
 
     /// Waits until the workers have made up their mind about a job that was just submitted.

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceNet
 internal import MillraceStreams
 
@@ -111,7 +112,7 @@ package struct JobRecord: Equatable, Sendable {
         if let worker, Self.problem(ofName: worker) != nil {
             return "'\(worker.prefix(80))' is not a valid worker name"
         }
-        let isDigest = executable.utf8.count == 64 && HexText.bytes(executable) != nil
+        let isDigest = executable.utf8.count == 64 && [UInt8](hexText: executable) != nil
         guard isDigest, executable == executable.lowercased() else {
             return "'\(executable.prefix(80))' is not a valid SHA-256 digest"
         }

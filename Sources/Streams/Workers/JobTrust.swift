@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceNet
 
 /// Whose jobs a worker runs.
@@ -23,7 +24,7 @@ struct JobTrust {
                 "the job is not signed: submit it with the --cert and --key of a submitter "
                     + "certificate (millrace cert client NAME --submits)")
         }
-        guard let signature = HexText.bytes(text) else {
+        guard let signature = [UInt8](hexText: text) else {
             throw PoolError("the job signature is malformed: submit the job again")
         }
         do throws(NetError) {

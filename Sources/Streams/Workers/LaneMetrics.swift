@@ -176,7 +176,7 @@ final class LaneMetrics: Sendable {
             $0.stoppedBy == nil ? Double($0.blockedMs) / 1000 : 0
         }
         gauge("report_age_seconds", "Time since the lane's last status report.") {
-            let age = RunningWorker.now().timestamp.rawValue &- $0.at.rawValue
+            let age = SystemClock.milliseconds() &- $0.at.rawValue
             return $0.isComplete == true ? 0 : Double(age) / 1000
         }
         gauge("future_watermark", "1 while a watermark is over an hour ahead, otherwise 0.") {

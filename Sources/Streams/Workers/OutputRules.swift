@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Tells job processes which directories the worker deletes. `OutputPlace` applies the rules.
 ///
@@ -50,17 +51,6 @@ enum OutputRules {
 
     /// Empty without /proc, which systemd requires.
     private static func mounts() -> [Mount] {
-        guard let file = fopen("/proc/self/mountinfo", "re") else { return [] }
-        defer { fclose(file) }
-
-        var buffer: UnsafeMutablePointer<CChar>?
-        var capacity = 0
-        defer { free(buffer) }
-
-        var mounts: [Mount] = []
-        while getline(&buffer, &capacity, file) > 0, let line = buffer {
-            if let mount = Mount(String(cString: line)) { mounts.append(mount) }
-        }
-        return mounts
+        SystemFiles.lines(of: "/proc/self/mountinfo").compactMap { Mount($0) }
     }
 }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MillraceAuth
+internal import MillraceBase
 internal import MillraceNet
 
 /// The secret that all workers share. Each job gets a key that is derived from it.
@@ -23,7 +24,7 @@ package struct PoolKey: Sendable {
         if file >= 0 { close(file) }
         guard count >= 0 else {
             throw PoolError(
-                "\(Self.setting): cannot read \(path): \(NetError.text(of: code)); copy the file "
+                "\(Self.setting): cannot read \(path): \(errorText(code)); copy the file "
                     + "from another worker, or run \(Self.command)")
         }
         if let jobUser,
@@ -51,5 +52,5 @@ package struct PoolKey: Sendable {
     }
 
     /// A public name for the key. It is no part of a job's key, because no job's name has a space.
-    package var fingerprint: String { HexText.of(Array(key(ofJob: "pool key").prefix(4))) }
+    package var fingerprint: String { key(ofJob: "pool key").prefix(4).hexText }
 }

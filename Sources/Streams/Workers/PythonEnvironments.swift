@@ -20,7 +20,7 @@ struct PythonEnvironments: Sendable {
     func prepare(_ job: String, for user: JobUser?) throws(PoolError) -> String {
         let directory = "\(path)/\(job)"
         try JobFolder.makeShared(directory)
-        for name in JobFolder.names(in: directory) where !name.hasPrefix(".") {
+        for name in SystemFiles.names(in: directory) ?? [] where !name.hasPrefix(".") {
             _ = Self.reserve("\(directory)/\(name)", for: user)
         }
         return directory
@@ -40,13 +40,13 @@ struct PythonEnvironments: Sendable {
         _ name: String, of job: String, from folder: String, builtBy user: JobUser?
     ) throws(PoolError) {
         let path = "\(path)/\(job)"
-        guard name.utf8.count == 32, HexText.bytes(name) != nil else {
+        guard name.utf8.count == 32, [UInt8](hexText: name) != nil else {
             throw PoolError("'\(name.prefix(80))' is not a valid name of a Python environment")
         }
         let target = "\(path)/\(name)"
         let partial = "\(path)/.\(UInt64.random(in: 0 ... .max))"
         guard access(target, F_OK) != 0 else { return }
-        defer { JobFolder.remove(partial) }
+        defer { SystemFiles.remove(partial) }
         let builder = user?.user ?? geteuid()
         let isStored =
             rename("\(folder)/environment", partial) == 0
@@ -55,7 +55,7 @@ struct PythonEnvironments: Sendable {
             && (rename(partial, target) == 0 || errno == ENOTEMPTY || errno == EEXIST)
         guard isStored else {
             throw PoolError(
-                "cannot store the Python environment in \(path): \(NetError.text(of: errno)); "
+                "cannot store the Python environment in \(path): \(errorText(errno)); "
                     + "check the free space and the permissions of millrace.worker.dir")
         }
     }
@@ -76,7 +76,7 @@ struct PythonEnvironments: Sendable {
         let mode: mode_t = isDirectory || status.st_mode & S_IXUSR != 0 ? 0o555 : 0o444
         guard fchown(file, geteuid(), getegid()) == 0, fchmod(file, mode) == 0 else { return false }
         return !isDirectory
-            || JobFolder.names(in: file).allSatisfy {
+            || (SystemFiles.names(in: file) ?? []).allSatisfy {
                 seal($0, in: file, builder: builder, depth: depth + 1)
             }
     }
@@ -87,9 +87,9 @@ struct PythonEnvironments: Sendable {
     mutating func expire(
         keeping used: Set<String>, for retention: Duration, at now: Instant
     ) -> [String] {
-        let jobs = JobFolder.names(in: path).filter { rmdir("\(path)/\($0)") != 0 }
+        let jobs = (SystemFiles.names(in: path) ?? []).filter { rmdir("\(path)/\($0)") != 0 }
         let unused = jobs.flatMap { job in
-            JobFolder.names(in: "\(path)/\(job)").map { "\(job)/\($0)" }
+            (SystemFiles.names(in: "\(path)/\(job)") ?? []).map { "\(job)/\($0)" }
         }.filter { !used.contains($0) }
         unusedSince = Dictionary(uniqueKeysWithValues: unused.map { ($0, unusedSince[$0] ?? now) })
         return unusedSince.filter { now - $0.value >= retention }.keys.compactMap { name in

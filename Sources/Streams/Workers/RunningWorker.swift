@@ -92,7 +92,7 @@ struct RunningWorker {
 
     /// Returns the work that is left once all processes have ended.
     mutating func closing() -> @Sendable () async -> Void {
-        let now = Self.now()
+        let now = SystemClock.now()
         let last = reports.records(
             [:], at: now.instant, now.timestamp, submitted: { _ in nil }, lines: { _ in nil })
         return { [producer, leaving, outputs] in
@@ -102,16 +102,6 @@ struct RunningWorker {
             await outputs.finish()
             await leaving?.value
         }
-    }
-
-    static func now() -> Moment {
-        var (steady, wall) = (timespec(), timespec())
-        clock_gettime(CLOCK_MONOTONIC, &steady)
-        clock_gettime(CLOCK_REALTIME, &wall)
-        return Moment(
-            instant: Instant(
-                nanoseconds: Int64(steady.tv_sec) * 1_000_000_000 + Int64(steady.tv_nsec)),
-            timestamp: Timestamp(Int64(wall.tv_sec) * 1000 + Int64(wall.tv_nsec) / 1_000_000))
     }
 
     /// - Returns: whether it has stopped.
@@ -132,11 +122,11 @@ struct RunningWorker {
             return await step(.job(job, record.map { entry(job, $0) }))
         case .member(.changed(let isFirst)):
             if isFirst, cleanAt == nil { copySharedPieces() }
-            cleanAt = isFirst ? cleanAt ?? Self.now().instant + settings.cleaningInterval : nil
+            cleanAt = isFirst ? cleanAt ?? SystemClock.instant() + settings.cleaningInterval : nil
             askForWorkers()
         case .member(.lost(let error)):
             log.error("cannot join the worker group; retrying", ["cause": "\(error)"])
-            joinAt = Self.now().instant + .seconds(5)
+            joinAt = SystemClock.instant() + .seconds(5)
         case .workers(let number, let living) where number == round:
             log.info(
                 "worker group membership changed", ["living": "\(living.joined(separator: " "))"])
@@ -158,7 +148,7 @@ struct RunningWorker {
         case .marked(let job): marking.remove(job)
         case .cleaned(let cleaner):
             self.cleaner = cleaner
-            if cleanAt != nil { cleanAt = Self.now().instant + settings.cleaningInterval }
+            if cleanAt != nil { cleanAt = SystemClock.instant() + settings.cleaningInterval }
         case .tick: return await tick()
         case .stop:
             // The others begin while what runs here hands over.
@@ -192,7 +182,7 @@ struct RunningWorker {
     }
 
     private mutating func tick() async -> Bool {
-        let now = Self.now()
+        let now = SystemClock.now()
         if let joinAt, now.instant >= joinAt, leaving == nil {
             await membership?.leave()
             membership = nil
@@ -327,7 +317,7 @@ struct RunningWorker {
             .union(children.values.compactMap(\.environment))
         let expired = launcher.environments.expire(
             keeping: used, for: settings.cleaningInterval * 6, at: now)
-        if !expired.isEmpty { Task { for path in expired { JobFolder.remove(path) } } }
+        if !expired.isEmpty { Task { for path in expired { SystemFiles.remove(path) } } }
     }
 
     /// Reports the processes with a source that cannot replay to the state machine, and marks their
@@ -371,7 +361,7 @@ struct RunningWorker {
             do throws(ClientError) {
                 try await cleaner.clean(client, admin, with: producer)
                 try await JobPool(client, admin)
-                    .removeAbandonedChecks(at: Self.now().timestamp.rawValue)
+                    .removeAbandonedChecks(at: SystemClock.milliseconds())
             } catch { log.warn("cannot clean up the worker pool's topics", ["cause": "\(error)"]) }
             post(.cleaned(cleaner))
         }
@@ -402,7 +392,7 @@ struct RunningWorker {
                 pages.showSignature(of: job, expiring: record.signatureExpiry)
             }
             try JobTrust(settings).check(record)
-            guard !record.isAbandoned(at: Self.now().timestamp.rawValue) else {
+            guard !record.isAbandoned(at: SystemClock.milliseconds()) else {
                 throw PoolError("the upgrade check is over a day old; check the hosts' clocks")
             }
             if record.hasExecutors, record.mayRun(on: identity), launcher.poolKey == nil {
@@ -421,7 +411,7 @@ struct RunningWorker {
     private mutating func step(_ event: WorkerCore.Event) async -> Bool {
         reviewAt = .zero
         var effects: [WorkerCore.Effect] = []
-        core.step(event, at: Self.now().instant, into: &effects)
+        core.step(event, at: SystemClock.instant(), into: &effects)
         for effect in effects {
             switch effect {
             case .fetch(let record): fetch(record)

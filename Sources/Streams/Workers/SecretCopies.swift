@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Synchronization
 
@@ -100,20 +101,13 @@ package final class SecretCopies: Sendable {
 
     /// Skips names that start with a dot, such as the `..data` of a Kubernetes volume.
     private func names(in source: String) throws(PoolError) -> [String] {
-        guard let stream = opendir(source) else {
+        guard let all = SystemFiles.names(in: source) else {
             if errno == ENOENT { return [] }
             throw Self.failure("read", source)
         }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if name.utf8.first != UInt8(ascii: ".") { names.append(name) }
-            guard names.count <= Self.countMax else {
-                throw PoolError("\(source) has more than \(Self.countMax) files; remove some")
-            }
+        let names = all.filter { $0.utf8.first != UInt8(ascii: ".") }
+        guard names.count <= Self.countMax else {
+            throw PoolError("\(source) has more than \(Self.countMax) files; remove some")
         }
         return names
     }
@@ -123,20 +117,12 @@ package final class SecretCopies: Sendable {
         var status = stat()
         let exists = stat(file, &status) == 0
         if exists, status.st_mode & S_IFMT != S_IFREG { return nil }
-        let descriptor = exists ? open(file, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC) : -1
-        guard descriptor >= 0 else {
+        guard exists, let value = SystemFiles.read(file, limit: Self.bytesMax + 1, waits: false)
+        else {
             if errno == ENOENT { return nil }
             throw Self.failure("read", file)
         }
-        defer { close(descriptor) }
-        var value = [UInt8]()
-        var buffer = [UInt8](repeating: 0, count: 4096)
-        while value.count <= Self.bytesMax {
-            let count = Glibc.read(descriptor, &buffer, buffer.count)
-            if count == 0 { return value }
-            guard count > 0 else { throw Self.failure("read", file) }
-            value += buffer[..<count]
-        }
+        guard value.count > Self.bytesMax else { return value }
         throw PoolError("\(file) is too large: a secret has at most \(Self.bytesMax) bytes")
     }
 
@@ -152,19 +138,14 @@ package final class SecretCopies: Sendable {
         let file = openat(directory, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o400)
         guard file >= 0 else { throw Self.failure("write", "\(path)/\(name)") }
         defer { close(file) }
-        var rest = value[...]
-        while !rest.isEmpty {
-            let count = rest.withUnsafeBytes { Glibc.write(file, $0.baseAddress, $0.count) }
-            guard count > 0 else { throw Self.failure("write", "\(path)/\(name)") }
-            rest = rest.dropFirst(count)
-        }
-        guard owner.map({ fchown(file, $0.user, $0.group) == 0 }) ?? true,
+        guard SystemFiles.write(value, to: file),
+            owner.map({ fchown(file, $0.user, $0.group) == 0 }) ?? true,
             renameat(directory, temporary, directory, name) == 0
         else { throw Self.failure("write", "\(path)/\(name)") }
     }
 
     private static func failure(_ verb: String, _ path: String) -> PoolError {
-        let cause = NetError.text(of: errno)
+        let cause = errorText(errno)
         return PoolError("cannot \(verb) \(path): \(cause)")
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// The directories in which jobs keep local copies of their state, one per job. They survive
@@ -21,11 +22,11 @@ package struct StateDirectories: Sendable {
                 Self.give(directory, in: AT_FDCWD, from: status.st_uid, to: $0, depth: 0)
             }
             // The job could not open its files, and can rebuild them.
-            if isKept != true { JobFolder.remove(directory) }
+            if isKept != true { SystemFiles.remove(directory) }
         }
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST,
             owner.map({ lchown(directory, $0.user, $0.group) == 0 }) ?? true
-        else { throw PoolError("cannot create \(directory): \(NetError.text(of: errno))") }
+        else { throw PoolError("cannot create \(directory): \(errorText(errno))") }
         return directory
     }
 
@@ -41,15 +42,15 @@ package struct StateDirectories: Sendable {
         var status = stat()
         guard fstat(file, &status) == 0, [former, owner.user].contains(status.st_uid), depth < 100
         else { return false }
-        let entries = status.st_mode & S_IFMT == S_IFDIR ? JobFolder.names(in: file) : []
+        let entries = status.st_mode & S_IFMT == S_IFDIR ? (SystemFiles.names(in: file) ?? []) : []
         return entries.allSatisfy { give($0, in: file, from: former, to: owner, depth: depth + 1) }
             && fchown(file, owner.user, owner.group) == 0
     }
 
     /// Removes the directories of all other jobs.
     package func keep(only jobs: Set<String>) {
-        for name in JobFolder.names(in: path) where !jobs.contains(name) {
-            JobFolder.remove("\(path)/\(name)")
+        for name in SystemFiles.names(in: path) ?? [] where !jobs.contains(name) {
+            SystemFiles.remove("\(path)/\(name)")
         }
     }
 }

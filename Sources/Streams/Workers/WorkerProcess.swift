@@ -56,7 +56,7 @@ package final class WorkerProcess: Sendable {
         }
         identity = Placement.member(
             name: settings.name, run: .random(in: .min ... .max),
-            start: RunningWorker.now().timestamp.rawValue, key: poolKey?.fingerprint)
+            start: SystemClock.milliseconds(), key: poolKey?.fingerprint)
         do throws(ClientError) {
             var client = try settings.client()
             client.clientID = identity
@@ -64,7 +64,7 @@ package final class WorkerProcess: Sendable {
             self.client = client
         } catch { throw PoolError("\(error)") }
         // What the jobs of an earlier run have left.
-        JobFolder.remove("\(settings.directory)/run")
+        SystemFiles.remove("\(settings.directory)/run")
         for folder in ["environments", "executables", "run", "state"] {
             try JobFolder.makeShared("\(settings.directory)/\(folder)")
         }

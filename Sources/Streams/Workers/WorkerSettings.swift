@@ -82,7 +82,7 @@ package struct WorkerSettings: Sendable {
             return text == "" ? nil : text
         }
         func number(_ key: String) -> Int { text(key).flatMap { Int($0) } ?? 0 }
-        name = text("millrace.worker.name") ?? Self.hostName
+        name = text("millrace.worker.name") ?? hostName()
         try Self.check(name: name)
         let servers: BootstrapServers
         do throws(BootstrapServers.UnknownScheme) {
@@ -241,13 +241,6 @@ package struct WorkerSettings: Sendable {
         else { throw ConfigError("millrace.http.listener: '\(text)' is not a valid host:port") }
         let host = text[..<colon].filter { $0 != "[" && $0 != "]" }
         return NodeSettings.Address(host: host, port: port)
-    }
-
-    private static var hostName: String {
-        var bytes = [CChar](repeating: 0, count: 256)
-        guard gethostname(&bytes, bytes.count - 1) == 0 else { return "worker" }
-        return String(
-            decoding: bytes.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 }
 

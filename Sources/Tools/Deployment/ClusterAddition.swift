@@ -135,7 +135,7 @@ package struct ClusterAddition {
                 try LocalFiles.replace(file.path, with: file.text)
             }
             let path = "\(directory)/\(node.name)/\(InstallScript.grantsFile)"
-            let lines = (LocalFiles.text(of: path) ?? "").split(whereSeparator: \.isNewline)
+            let lines = (SystemFiles.text(of: path) ?? "").split(whereSeparator: \.isNewline)
             let missing = grants.filter { !lines.contains($0[...]) }
             guard !missing.isEmpty else { continue }
             try LocalFiles.replace(
@@ -151,13 +151,13 @@ package struct ClusterAddition {
         for file in try LocalFiles.entries(of: partial) { unlink("\(partial)/\(file)") }
         // During a CA rotation, the nodes trust more than the CA in ca/.
         let trusted = "\(directory)/\(templateName)/ca.crt"
-        guard let ca = LocalFiles.text(of: trusted) else {
+        guard let ca = SystemFiles.text(of: trusted) else {
             throw CommandError("cannot read \(trusted): copy ca/ca.crt there")
         }
         try LocalFiles.write(ca, to: "\(partial)/ca.crt")
         try fill(partial)
         guard rename(partial, "\(directory)/\(name)") == 0 else {
-            throw CommandError("cannot create \(directory)/\(name): \(NetError.text(of: errno))")
+            throw CommandError("cannot create \(directory)/\(name): \(errorText(errno))")
         }
     }
 
@@ -169,7 +169,7 @@ package struct ClusterAddition {
             authority)
         try LocalFiles.write(node.file.text, to: "\(folder)/server.properties", isSecret: true)
         let grants = "\(directory)/\(templateName)/\(InstallScript.grantsFile)"
-        if let text = LocalFiles.text(of: grants) {
+        if let text = SystemFiles.text(of: grants) {
             try LocalFiles.write(text, to: "\(folder)/\(InstallScript.grantsFile)")
         }
         try LocalFiles.write(

@@ -46,7 +46,7 @@ struct ClusterDirectory {
 
     /// `cluster init` numbers its nodes from 1, and states their count at the start of README.txt.
     private static func recordedNodeID(in path: String) throws(CommandError) -> Int32 {
-        if let text = LocalFiles.text(of: "\(path)/\(lastNodeIDFile)") {
+        if let text = SystemFiles.text(of: "\(path)/\(lastNodeIDFile)") {
             guard let id = Int32(text.filter { !$0.isWhitespace && $0 != "\u{FEFF}" }) else {
                 throw CommandError(
                     "\(path)/\(lastNodeIDFile) is damaged: write the highest node id that the "
@@ -54,7 +54,7 @@ struct ClusterDirectory {
             }
             return id
         }
-        let title = (LocalFiles.text(of: "\(path)/README.txt") ?? "").prefix { !$0.isNewline }
+        let title = (SystemFiles.text(of: "\(path)/README.txt") ?? "").prefix { !$0.isNewline }
         return title.split { " ,".contains($0) }.compactMap { Int32($0) }.first ?? 0
     }
 

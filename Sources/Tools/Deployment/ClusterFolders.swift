@@ -274,7 +274,7 @@ package struct ClusterFolders {
     package func write(to path: String, cloud: GoogleCloud? = nil) throws(CommandError) -> String {
         try LocalFiles.makeDirectory(path)
         let directory = try LocalFiles.absolute(path)
-        if let name = try LocalFiles.firstEntry(of: directory) {
+        if let name = try LocalFiles.entries(of: directory).first {
             throw CommandError(
                 "\(path) is not empty (it contains \(name)): use an empty or new directory")
         }

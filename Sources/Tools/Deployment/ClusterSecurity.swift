@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Settings
@@ -116,7 +117,7 @@ package struct ClusterSecurity {
             try write(node.file.text, to: "\(node.name)/server.properties", isSecret: true)
         }
         changedFiles += try WebService.secure(in: self)
-        if let readme = LocalFiles.text(of: "\(directory)/README.txt") {
+        if let readme = SystemFiles.text(of: "\(directory)/README.txt") {
             try write(updated(readme: readme), to: "README.txt")
         }
     }
@@ -189,7 +190,7 @@ package struct ClusterSecurity {
         of host: String, _ update: (String) -> String?
     ) throws(CommandError) {
         let path = "\(host)/install.sh"
-        guard let script = LocalFiles.text(of: "\(directory)/\(path)").flatMap(update) else {
+        guard let script = SystemFiles.text(of: "\(directory)/\(path)").flatMap(update) else {
             return warnings.append(
                 "\(path) was not updated because its generated lines have been edited: take the "
                     + "commands from a new cluster's script, or restart the service yourself")
@@ -202,7 +203,7 @@ package struct ClusterSecurity {
         _ text: String, to path: String, isSecret: Bool = false
     ) throws(CommandError) {
         let file = "\(directory)/\(path)"
-        guard LocalFiles.text(of: file) != text else { return }
+        guard SystemFiles.text(of: file) != text else { return }
         var previous = stat()
         let keepsMode = !isSecret && stat(file, &previous) == 0
         try LocalFiles.write(text, to: file, isSecret: isSecret || keepsMode)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Synchronization
@@ -23,14 +24,14 @@ package enum FreePorts {
             let descriptor = socket(
                 AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
             guard descriptor >= 0 else {
-                throw CommandError("cannot create a socket: \(NetError.text(of: errno))")
+                throw CommandError("cannot create a socket: \(errorText(errno))")
             }
             sockets.append(descriptor)
             var port = UInt16.random(in: range)
             while !bind(descriptor, to: port) {
                 tries += 1
                 guard errno == EADDRINUSE, tries < triesMax else {
-                    throw CommandError("cannot find a free port: \(NetError.text(of: errno))")
+                    throw CommandError("cannot find a free port: \(errorText(errno))")
                 }
                 port = .random(in: range)
             }

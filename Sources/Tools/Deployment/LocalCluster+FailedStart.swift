@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import Server
 internal import Storage
 
@@ -18,7 +19,7 @@ extension LocalCluster {
             found.nodes.map(\.logFile) + found.workers.map(\.logFile)
             + found.services.values.map(\.logFile).sorted()
         let sections = logs.compactMap { log in
-            LocalFiles.text(of: log).map { "==> \(log.dropFirst(directory.count + 1)) <==\n\($0)" }
+            SystemFiles.text(of: log).map { "==> \(log.dropFirst(directory.count + 1)) <==\n\($0)" }
         }
         try LocalFiles.write(sections.joined(separator: "\n"), to: saved)
         let folders =

@@ -21,7 +21,7 @@ extension LocalCluster {
         try LocalFiles.makeDirectory(path)
         let directory = try LocalFiles.absolute(path)
         if let name = try LocalFiles.entries(of: directory).first(where: { $0 != failureLog }) {
-            let isCluster = LocalFiles.text(of: "\(directory)/node-1/server.properties") != nil
+            let isCluster = SystemFiles.text(of: "\(directory)/node-1/server.properties") != nil
             throw CommandError(
                 "\(path) is not empty (it contains \(name))"
                     + (isCluster

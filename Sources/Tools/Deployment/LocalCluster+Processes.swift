@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Storage
@@ -154,30 +155,9 @@ extension LocalCluster {
         for node in nodes where node.processID != nil {
             throw CommandError("node \(node.id) is running: stop it first with millrace local down")
         }
-        do throws(FileFault) {
-            try Self.removeContents(of: directory)
-            try PosixFileSystem().removeIfPresent(directory)
-        } catch {
-            throw CommandError(error.description)
-        }
-    }
-
-    /// Follows no link. A job's Python environment has links, and its directories are read-only.
-    private static func removeContents(of directory: String) throws(FileFault) {
-        chmod(directory, 0o700)
-        // `PosixFileSystem.list` would leave out a link whose target is gone.
-        guard let listing = opendir(directory) else { return }
-        defer { closedir(listing) }
-        while let entry = readdir(listing) {
-            let name = withUnsafePointer(to: &entry.pointee.d_name) {
-                String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
-            }
-            guard name != ".", name != ".." else { continue }
-            var status = stat()
-            if lstat("\(directory)/\(name)", &status) == 0, status.st_mode & S_IFMT == S_IFDIR {
-                try removeContents(of: "\(directory)/\(name)")
-            }
-            try PosixFileSystem().removeIfPresent("\(directory)/\(name)")
+        let contents = (SystemFiles.names(in: directory) ?? []).map { "\(directory)/\($0)" }
+        for path in contents + [directory] where !SystemFiles.remove(path) {
+            throw CommandError("cannot remove \(path): \(errorText(errno))")
         }
     }
 }

@@ -26,7 +26,7 @@ extension LocalCluster {
     private func logFile(_ service: Service) -> String { "\(directory)/\(service)/\(service).log" }
 
     private func port(of service: Service) -> UInt16? {
-        LocalFiles.text(of: portFile(service)).flatMap { UInt16($0.filter(\.isNumber)) }
+        SystemFiles.text(of: portFile(service)).flatMap { UInt16($0.filter(\.isNumber)) }
     }
 
     /// Whether the service has been started for this cluster before.
@@ -101,7 +101,7 @@ extension LocalCluster {
         if service == .console, let registry = cluster.services[.registry] {
             environment["MILLRACE_SCHEMA_REGISTRY"] = registry.url
             environment["MILLRACE_SCHEMA_REGISTRY_LOGIN"] = cluster.security
-                .flatMap { LocalFiles.text(of: $0.users[0].passwordFile) }
+                .flatMap { SystemFiles.text(of: $0.users[0].passwordFile) }
                 .map { "admin:\($0.trimmed)" }
         }
         try LocalFiles.write("\(port)\n", to: portFile(service), isSecret: true)
@@ -110,7 +110,7 @@ extension LocalCluster {
             ["\(service)", process.argument, "--output=json"] + connectionFlags(service, cluster),
             environment: environment, log: log)
         try LocalFiles.write("\(started)\n", to: process.file, isSecret: true)
-        while LocalFiles.text(of: log)?.contains("{\"url\"") != true {
+        while SystemFiles.text(of: log)?.contains("{\"url\"") != true {
             guard process.id != nil || process.isStarting else { return false }
             guard ContinuousClock.now < deadline else {
                 throw CommandError("the \(service) is not ready yet: see \(log)", exitCode: 3)

@@ -72,7 +72,7 @@ package struct LocalCluster {
                 "cannot read \(path): only the cluster's owner and root can use it", exitCode: 4)
         }
         guard realpathExists(path),
-            LocalFiles.text(of: "\(path)/node-1/server.properties") != nil
+            SystemFiles.text(of: "\(path)/node-1/server.properties") != nil
         else {
             throw CommandError(
                 "\(path) contains no local cluster: create one with millrace local up --dir "
@@ -98,9 +98,6 @@ package struct LocalCluster {
     package static func makeDirectory(_ path: String) throws(CommandError) {
         try LocalFiles.makeDirectory(path)
     }
-
-    /// A small file's text; nil if it cannot be read.
-    package static func text(of path: String) -> String? { LocalFiles.text(of: path) }
 
     /// Writes a file whole or not at all.
     package static func write(_ text: String, to path: String) throws(CommandError) {

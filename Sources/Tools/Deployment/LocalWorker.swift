@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import Server
 
 /// One worker of a local cluster: its files and its process.
@@ -17,7 +18,7 @@ struct LocalWorker {
     /// The port of its metrics.
     var port: UInt16? {
         let key = "millrace.http.listener=\(LocalPlan.host):"
-        return LocalFiles.text(of: configFile)?.split(separator: "\n")
+        return SystemFiles.text(of: configFile)?.split(separator: "\n")
             .first { $0.hasPrefix(key) }.flatMap { UInt16($0.dropFirst(key.count)) }
     }
 

@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import Server
 internal import Settings
 
@@ -8,7 +9,7 @@ package enum MonitoringFiles {
     /// Gives every host the cluster's token, and lists the hosts in `prometheus.yml`.
     package static func update(_ cluster: ClusterInventory) throws(CommandError) {
         let path = "\(cluster.directory)/\(tokenFile)"
-        let saved = LocalFiles.text(of: path)?.split { $0.isWhitespace || $0 == "\u{FEFF}" }.first
+        let saved = SystemFiles.text(of: path)?.split { $0.isWhitespace || $0 == "\u{FEFF}" }.first
         let token = saved.map(String.init) ?? SecurityDefaults.secret()
         guard
             token.allSatisfy({
@@ -24,7 +25,7 @@ package enum MonitoringFiles {
     }
 
     private static func write(_ text: String, to path: String) throws(CommandError) {
-        if LocalFiles.text(of: path) != text {
+        if SystemFiles.text(of: path) != text {
             try LocalFiles.write(text, to: path, isSecret: true)
         }
     }

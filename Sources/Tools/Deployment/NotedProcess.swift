@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import Server
 
 /// A process whose id stands in a file.
@@ -14,7 +15,8 @@ struct NotedProcess {
     }
 
     private var noted: Int32? {
-        LocalFiles.text(of: file)?.split(whereSeparator: \.isWhitespace).first.flatMap { Int32($0) }
+        SystemFiles.text(of: file)?.split(whereSeparator: \.isWhitespace).first
+            .flatMap { Int32($0) }
     }
 
     /// The file goes with the stop or the kill of a process, and stays when it dies by itself.

@@ -1,3 +1,4 @@
+internal import MillraceBase
 package import Server
 
 /// Records that the operator wants a cluster without authentication.
@@ -5,7 +6,7 @@ extension ClusterInventory {
     private var consentFile: String { "\(directory)/insecure.txt" }
 
     /// Whether the cluster is secure, or open because of `--insecure`.
-    package var hasChosenSecurity: Bool { isSecure || LocalFiles.text(of: consentFile) != nil }
+    package var hasChosenSecurity: Bool { isSecure || SystemFiles.text(of: consentFile) != nil }
 
     package func acceptOpenAccess() throws(CommandError) {
         guard !hasChosenSecurity else { return }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import Server
 
 /// The copies of the pool key in the workers' directories, of `cluster init` or of `local up`.
@@ -28,7 +29,7 @@ package struct PoolKeyFiles {
         var keys: [String] = []
         for file in workers.map({ "\(directory)/\($0)/\(Self.fileName)" })
         where !rotates && access(file, F_OK) == 0 {
-            guard let text = LocalFiles.text(of: file) else {
+            guard let text = SystemFiles.text(of: file) else {
                 throw CommandError("cannot read \(file): run the command as the file's owner")
             }
             if text.count(where: { !$0.isWhitespace }) >= 32 { keys.append(text) }
@@ -68,11 +69,11 @@ package struct PoolKeyFiles {
                 "worker \(worker) keeps its pool key file \(own): give it the same contents on all "
                     + "workers, or remove \(Self.setting) and run millrace cluster pool-key")
         }
-        if LocalFiles.text(of: "\(folder)/\(Self.fileName)") != key {
+        if SystemFiles.text(of: "\(folder)/\(Self.fileName)") != key {
             try writeKey(to: folder)
             changedFiles.append("\(worker)/\(Self.fileName)")
         }
-        if let script = LocalFiles.text(of: "\(folder)/install.sh") {
+        if let script = SystemFiles.text(of: "\(folder)/install.sh") {
             let updated = InstallScript.updated(worker: script)
             if let updated, updated != script {
                 try LocalFiles.replace("\(folder)/install.sh", with: updated)

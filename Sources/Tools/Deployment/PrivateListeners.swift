@@ -37,10 +37,12 @@ package enum PrivateListeners {
         }
         for file in services + cluster.workerNames.map({ "\($0)/install.sh" }) {
             let path = "\(cluster.directory)/\(file)"
-            if let text = LocalFiles.text(of: path) { texts.append((path, moved(text, by: moves))) }
+            if let text = SystemFiles.text(of: path) {
+                texts.append((path, moved(text, by: moves)))
+            }
         }
 
-        texts.removeAll { LocalFiles.text(of: $0.path) == $0.text }
+        texts.removeAll { SystemFiles.text(of: $0.path) == $0.text }
         for (path, text) in texts where !isDryRun { try LocalFiles.replace(path, with: text) }
         return texts.map(\.path)
     }
@@ -87,6 +89,6 @@ extension ClusterInventory {
 extension ClusterInventory.Host {
     fileprivate var clientSettings: String {
         let files = nodeID == nil ? [settingsFile] : WebService.allCases.map(\.settingsFile)
-        return files.compactMap { LocalFiles.text(of: "\(directory)/\($0)") }.joined()
+        return files.compactMap { SystemFiles.text(of: "\(directory)/\($0)") }.joined()
     }
 }

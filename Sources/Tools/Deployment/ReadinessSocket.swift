@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Server
 
@@ -13,7 +14,7 @@ final class ReadinessSocket {
     init() throws(CommandError) {
         descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0, bindToName() else {
-            throw CommandError("cannot create a Unix socket: \(NetError.text(of: errno))")
+            throw CommandError("cannot create a Unix socket: \(errorText(errno))")
         }
     }
 

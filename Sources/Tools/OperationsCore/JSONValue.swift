@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A JSON document that keeps the order of its keys and writes integers exactly.
 package enum JSONValue: Sendable, ExpressibleByStringLiteral, ExpressibleByIntegerLiteral,
     ExpressibleByBooleanLiteral, ExpressibleByArrayLiteral
@@ -37,7 +39,7 @@ package enum JSONValue: Sendable, ExpressibleByStringLiteral, ExpressibleByInteg
         case .integer(let value): text += "\(value)"
         case .number(let value): text += value.isFinite ? "\(value)" : "null"
         case .raw(let json): text += json
-        case .text(let value): Self.quote(value, into: &text)
+        case .text(let value): text += value.jsonLiteral
         case .list(let elements):
             let isFlat = elements.allSatisfy { !$0.isNested }
             Self.write(
@@ -48,8 +50,7 @@ package enum JSONValue: Sendable, ExpressibleByStringLiteral, ExpressibleByInteg
         case .object(let members):
             Self.write(members.count, "{", "}", indent: indent, flat: indent == nil, &text) {
                 index, text, inner in
-                Self.quote(members[index].0, into: &text)
-                text += ": "
+                text += members[index].0.jsonLiteral + ": "
                 members[index].1.write(into: &text, indent: inner)
             }
         }
@@ -75,23 +76,5 @@ package enum JSONValue: Sendable, ExpressibleByStringLiteral, ExpressibleByInteg
         }
         if count > 0, let indent, !flat { text += "\n" + String(repeating: " ", count: indent) }
         text += close
-    }
-
-    private static func quote(_ value: String, into text: inout String) {
-        text += "\""
-        for scalar in value.unicodeScalars {
-            switch scalar {
-            case "\"": text += "\\\""
-            case "\\": text += "\\\\"
-            case "\n": text += "\\n"
-            case "\r": text += "\\r"
-            case "\t": text += "\\t"
-            case "\u{0}"..."\u{1F}", "\u{7F}"..."\u{9F}":
-                let hex = String(scalar.value, radix: 16)
-                text += "\\u" + String(repeating: "0", count: 4 - hex.count) + hex
-            default: text.unicodeScalars.append(scalar)
-            }
-        }
-        text += "\""
     }
 }

@@ -1,6 +1,7 @@
 internal import CMillraceEdit
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import QueryHost
 internal import SQLRuntime
 
@@ -35,9 +36,7 @@ final class LineEditor {
         let home = environmentVariable("HOME").map { "\($0)/.local/state" }
         guard let base = environmentVariable("XDG_STATE_HOME") ?? home else { return nil }
         let path = "\(base)/millrace/sql_history"
-        for slash in path.indices.dropFirst() where path[slash] == "/" {
-            mkdir(String(path[..<slash]), 0o700)
-        }
+        SystemFiles.createDirectories("\(base)/millrace")
         let file = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0o600)
         guard file >= 0 else { return nil }
         defer { close(file) }

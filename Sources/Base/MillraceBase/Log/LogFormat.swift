@@ -82,24 +82,7 @@ package enum LogFormat: Sendable {
 
     /// A JSON string. A text that is cut is cut between characters.
     private static func appendQuoted(_ text: String, to line: inout [UInt8]) {
-        line.append(UInt8(ascii: "\""))
-        var count = 0
-        for scalar in text.unicodeScalars {
-            switch scalar {
-            case "\"": line += #"\""#.utf8
-            case "\\": line += #"\\"#.utf8
-            case "\n": line += #"\n"#.utf8
-            case "\t": line += #"\t"#.utf8
-            case "\r": line += #"\r"#.utf8
-            case _ where scalar.isUnsafeForDisplay:
-                let digits = String(scalar.value, radix: 16)
-                line += "\\u\(String(repeating: "0", count: 4 - digits.utf8.count))\(digits)".utf8
-            default: line += UTF8.encode(scalar) ?? UTF8.encodedReplacementCharacter
-            }
-            count += 1
-            if count >= fieldBytesMax { break }
-        }
-        line.append(UInt8(ascii: "\""))
+        line += String(text.unicodeScalars.prefix(fieldBytesMax)).jsonLiteral.utf8
     }
 }
 
@@ -107,13 +90,7 @@ extension Timestamp {
     /// RFC 3339 in UTC with milliseconds: `2026-01-31T23:59:59.123Z`.
     package var rfc3339: String {
         let (date, inDay) = CivilDate.split(milliseconds: rawValue)
-        func padded(_ value: Int64, _ width: Int) -> String {
-            let digits = String(value)
-            return String(repeating: "0", count: max(0, width - digits.utf8.count)) + digits
-        }
-        let time = [inDay / 3_600_000, inDay / 60_000 % 60, inDay / 1000 % 60]
-            .map { padded($0, 2) }.joined(separator: ":")
-        return "\(padded(date.year, 4))-\(padded(date.month, 2))-\(padded(date.day, 2))T\(time)"
-            + ".\(padded(inDay % 1000, 3))Z"
+        let clock = CivilDate.clockText(seconds: inDay / 1000)
+        return "\(date.text)T\(clock).\((inDay % 1000).padded(3))Z"
     }
 }

@@ -162,7 +162,7 @@ package final class LogSink: Sendable {
     }
 
     func write(_ entry: LogEntry, about subject: String? = nil) {
-        let now = Self.wallClock()
+        let now = SystemClock.timestamp()
         var entry = entry
         if var code = entry.code, code != "audit.change" {
             if code.hasPrefix("audit.") { code += " \(entry.level.rawValue)" }
@@ -184,12 +184,6 @@ package final class LogSink: Sendable {
             if count <= 0 { return }
             written += count
         }
-    }
-
-    static func wallClock() -> Timestamp {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return Timestamp(Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000)
     }
 }
 

@@ -33,12 +33,21 @@ extension String {
             case "\t": result += keepingLayout ? "\t" : #"\t"#
             case "\r": result += #"\r"#
             case _ where scalar.isUnsafeForDisplay:
-                let digits = String(scalar.value, radix: 16)
-                result += #"\u"# + String(repeating: "0", count: 4 - digits.utf8.count) + digits
+                result += #"\u"# + scalar.value.padded(4, radix: 16)
             default: result.unicodeScalars.append(scalar)
             }
         }
         return result
+    }
+
+    /// A JSON string that is safe to display.
+    package var jsonLiteral: String {
+        var text = ""
+        for scalar in unicodeScalars {
+            if scalar == "\"" || scalar == "\\" { text += "\\" }
+            text.unicodeScalars.append(scalar)
+        }
+        return "\"\(text.escapedForDisplay())\""
     }
 
     /// The number of terminal columns that the text occupies.

@@ -53,6 +53,17 @@ package struct CivilDate: Hashable, Sendable {
         return year * 365 &+ leapDays &+ (153 &* sinceMarch &+ 2) / 5 &+ day &- (Self.epochDay + 1)
     }
 
+    /// As in ISO 8601, such as `2026-03-01`.
+    package var text: String {
+        "\(year < 0 ? "-" : "")\(year.magnitude.padded(4))-\(month.padded(2))-\(day.padded(2))"
+    }
+
+    /// The time of day so many seconds after midnight, such as `13:05:00`.
+    package static func clockText(seconds: Int64) -> String {
+        [seconds / 3600, seconds / 60 % 60, seconds % 60].map { $0.padded(2) }.joined(
+            separator: ":")
+    }
+
     /// Whether the month and the day exist.
     @inlinable @inline(__always) package var isValid: Bool {
         month >= 1 && month <= 12 && day >= 1

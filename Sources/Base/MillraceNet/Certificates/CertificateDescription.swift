@@ -82,10 +82,7 @@ package struct CertificateDescription: Sendable, Equatable {
         defer { BN_free(number) }
         var bytes = [UInt8](repeating: 0, count: Int(BN_num_bits(number) + 7) / 8)
         BN_bn2bin(number, &bytes)
-        return bytes.map { byte in
-            let digits = String(byte, radix: 16)
-            return byte < 16 ? "0" + digits : digits
-        }.joined()
+        return bytes.hexText
     }
 
     private static func keyAlgorithm(of certificate: OpaquePointer) -> String {

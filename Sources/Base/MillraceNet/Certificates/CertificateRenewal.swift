@@ -1,5 +1,6 @@
 internal import CMillraceTLS
 internal import Glibc
+internal import MillraceBase
 
 /// The renewal of one PEM certificate file. Nothing is written before `write`.
 package struct CertificateRenewal {
@@ -102,7 +103,7 @@ package struct CertificateRenewal {
         for (path, bytes) in files {
             var status = stat()
             guard stat(path, &status) == 0 else {
-                throw .tls("cannot read \(path): \(NetError.text(of: errno))")
+                throw .tls("cannot read \(path): \(errorText(errno))")
             }
             try PEMFile.stage(bytes, for: path, mode: status.st_mode & 0o777)
             // Only root can keep another user's ownership.

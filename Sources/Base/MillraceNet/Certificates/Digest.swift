@@ -1,4 +1,5 @@
 internal import CMillraceTLS
+internal import MillraceBase
 
 /// SHA-256 of bytes that come in pieces.
 package final class SHA256Digest {
@@ -20,7 +21,7 @@ package final class SHA256Digest {
         var digest = [UInt8](repeating: 0, count: 32)
         var count: UInt32 = 0
         EVP_DigestFinal_ex(context, &digest, &count)
-        return HexText.of(digest)
+        return digest.hexText
     }
 
     /// The digest of some bytes, in hexadecimal.
@@ -28,24 +29,5 @@ package final class SHA256Digest {
         let digest = SHA256Digest()
         bytes.withUnsafeBytes { digest.add($0) }
         return digest.finish()
-    }
-}
-
-/// Bytes as hexadecimal digits.
-package enum HexText {
-    package static func of(_ bytes: [UInt8]) -> String {
-        let digits = Array("0123456789abcdef".utf8)
-        return String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] },
-            as: UTF8.self)
-    }
-
-    /// - Returns: nil if it is no such text.
-    package static func bytes(_ text: String) -> [UInt8]? {
-        let digits = text.utf8.map { Character(UnicodeScalar($0)).hexDigitValue }
-        guard digits.count % 2 == 0, !digits.contains(nil) else { return nil }
-        return stride(from: 0, to: digits.count, by: 2).map { index in
-            UInt8((digits[index] ?? 0) << 4 | (digits[index + 1] ?? 0))
-        }
     }
 }

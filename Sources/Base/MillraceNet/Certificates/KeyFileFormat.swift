@@ -10,7 +10,7 @@ package enum KeyFileFormat: Equatable, Sendable {
 
     package init(of source: PEMSource) {
         self = .other
-        guard case .file(let path) = source, let bytes = try? PEM.readFile(path) else { return }
+        guard case .file = source, let bytes = try? PEM.bytes(of: source, "the key") else { return }
         var store: OpaquePointer?
         bytes.withUnsafeBufferPointer { buffer in
             var cursor = buffer.baseAddress

@@ -22,7 +22,7 @@ package final class KeyMaterial {
 
     /// Whether a file can serve as both certificate and key.
     package static func mayHoldKey(_ path: String) -> Bool {
-        guard let bytes = try? PEM.readFile(path) else { return false }
+        guard let bytes = try? PEM.bytes(of: .file(path), "the key") else { return false }
         if PEM.hasKey(bytes) || isJavaStore(bytes) { return true }
         guard let store = decode(bytes, with: d2i_PKCS12) else { return false }
         PKCS12_free(store)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Writes certificates and keys through a temporary file, so a reader never sees part of one.
 enum PEMFile {
@@ -16,21 +17,16 @@ enum PEMFile {
         let descriptor = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
         guard descriptor >= 0 else {
             let code = errno
-            throw .tls("cannot write \(PEMSource.printable(path)): \(NetError.text(of: code))")
+            throw .tls("cannot write \(PEMSource.printable(path)): \(errorText(code))")
         }
-        var code: Int32 = fchmod(descriptor, mode) == 0 ? 0 : errno
-        var done = 0
-        while code == 0, done < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Glibc.write(descriptor, $0.baseAddress.map { $0 + done }, bytes.count - done)
-            }
-            if count > 0 { done += count } else if errno != EINTR { code = errno }
-        }
-        if code == 0, fsync(descriptor) != 0 { code = errno }
+        let isWritten =
+            fchmod(descriptor, mode) == 0 && SystemFiles.write(bytes, to: descriptor)
+            && fsync(descriptor) == 0
+        var code = isWritten ? 0 : errno
         if close(descriptor) != 0, code == 0 { code = errno }
         guard code == 0 else {
             unlink(temporary)
-            throw .tls("cannot write \(path): \(NetError.text(of: code))")
+            throw .tls("cannot write \(path): \(errorText(code))")
         }
     }
 
@@ -39,6 +35,6 @@ enum PEMFile {
         guard rename(temporary(for: path), path) != 0 else { return }
         let code = errno
         unlink(temporary(for: path))
-        throw .tls("cannot write \(path): \(NetError.text(of: code))")
+        throw .tls("cannot write \(path): \(errorText(code))")
     }
 }

@@ -50,7 +50,7 @@ final class Connector {
             peer: SocketAddress(ip: .anyIPv4, port: port), local: .unknown,
             profile: ConnectionProfile(settings, listener: nil), state: .connecting,
             handler: handler)
-        connection.openDeadline = EventLoop.monotonicNow() + settings.handshakeTimeout
+        connection.openDeadline = SystemClock.instant() + settings.handshakeTimeout
         let attempt = ConnectAttempt(host: host)
         connection.attempt = attempt
         loop.connections.put(connection)
@@ -104,7 +104,7 @@ final class Connector {
         dropSocket(connection)
         while !attempt.addresses.isEmpty {
             // An address may take its share of the time that is left.
-            let now = EventLoop.monotonicNow()
+            let now = SystemClock.instant()
             let left = max(.zero, connection.openDeadline - now)
             attempt.deadline = now + left / attempt.addresses.count
             let address = attempt.addresses.removeFirst()

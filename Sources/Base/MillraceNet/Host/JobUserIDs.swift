@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// The Unix user ids that a worker gives to jobs. No account has them.
 package enum JobUserIDs {
@@ -23,7 +24,8 @@ package enum JobUserIDs {
     }
 
     private static func isMapped(_ range: Range<UInt32>) -> Bool {
-        ProcTable.rows(of: "/proc/self/uid_map").contains { row in
+        SystemFiles.lines(of: "/proc/self/uid_map").contains { line in
+            let row = line.split(whereSeparator: \.isWhitespace)
             guard row.count == 3, let start = UInt64(row[0]), let count = UInt64(row[2]) else {
                 return false
             }

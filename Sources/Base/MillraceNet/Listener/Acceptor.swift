@@ -209,7 +209,7 @@ final class AcceptorList {
         if !isShort {
             isShort = true
             loop.log.error(
-                "cannot accept connections: \(NetError.text(of: code)); retrying every second; "
+                "cannot accept connections: \(errorText(code)); retrying every second; "
                     + "check the open-file limit (ulimit -n, LimitNOFILE) and free memory",
                 code: "net.descriptors")
         }

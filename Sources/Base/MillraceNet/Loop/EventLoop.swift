@@ -80,8 +80,8 @@ package final class EventLoop {
         self.waker = waker
         self.settings = settings
         self.log = log
-        now = Self.monotonicNow()
-        timestamp = Self.wallClockNow()
+        now = SystemClock.instant()
+        timestamp = SystemClock.timestamp()
         events = .allocate(capacity: 256)
         vectors = .allocate(capacity: Connection.vectorsMax)
         receiveBuffer = .allocate(
@@ -105,19 +105,6 @@ package final class EventLoop {
 
     /// Both clocks as of the beginning of this turn.
     package var moment: Moment { Moment(instant: now, timestamp: timestamp) }
-
-    private static func wallClockNow() -> Timestamp {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return Timestamp(Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000)
-    }
-
-    static func monotonicNow() -> Instant {
-        var time = timespec()
-        clock_gettime(CLOCK_MONOTONIC, &time)
-        return Instant(
-            nanoseconds: Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec))
-    }
 
     // MARK: what others give to the loop
 
@@ -187,8 +174,8 @@ package final class EventLoop {
     /// One turn; sleeps before it if there is nothing to do.
     package func turn() {
         let count = waitForEvents()
-        now = Self.monotonicNow()
-        timestamp = Self.wallClockNow()
+        now = SystemClock.instant()
+        timestamp = SystemClock.timestamp()
         // A request must see the messages that were posted before it arrived, such as a metadata
         // change that another loop has already acknowledged to the same client.
         for port in ports { port.drain() }
@@ -220,7 +207,7 @@ package final class EventLoop {
     private func nanoseconds(until deadline: Instant?) -> Int64 {
         guard let deadline else { return -1 }
         let left = deadline.nanoseconds.subtractingReportingOverflow(
-            Self.monotonicNow().nanoseconds
+            SystemClock.instant().nanoseconds
         )
         guard !left.overflow else { return .max }
         return max(0, left.partialValue)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Faults of sockets, TLS and the HTTP server.
 package enum NetError: Error, Equatable, Sendable {
@@ -20,22 +21,13 @@ package enum NetError: Error, Equatable, Sendable {
 extension NetError: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .system(let call, let code): "\(call): \(Self.text(of: code))"
+        case .system(let call, let code): "\(call): \(errorText(code))"
         case .addressInUse(let address): "\(address) is in use by another process"
         case .cannotBind(let address, let code):
-            "cannot listen on \(address): \(Self.text(of: code))"
+            "cannot listen on \(address): \(errorText(code))"
         case .invalidAddress(let text): "\(text) is not a valid address"
         case .unresolved(let host, let why): "cannot resolve \(host): \(why)"
         case .tls(let text): text
         }
-    }
-
-    /// The system's words for an `errno`.
-    package static func text(of code: Int32) -> String {
-        var buffer = [CChar](repeating: 0, count: 128)
-        let found = strerror_r(code, &buffer, buffer.count)
-        guard found == 0 else { return "error \(code)" }
-        return String(
-            decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
 }

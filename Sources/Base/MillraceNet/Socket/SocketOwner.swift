@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Asks the kernel which user holds the other end of a TCP connection on this machine.
 enum SocketOwner {
@@ -69,7 +70,8 @@ enum SocketOwner {
             let own = words(of: address.ip)
             return found == own || found == [0, 0, UInt32(0xFFFF).bigEndian] + own
         }
-        let rows = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap(ProcTable.rows)
+        let rows = ["/proc/net/tcp", "/proc/net/tcp6"].flatMap(SystemFiles.lines)
+            .map { $0.split(whereSeparator: \.isWhitespace) }
         return rows.first {
             $0.count > 9 && $0[9] != "0" && matches($0[1], peer) && matches($0[2], local)
         }.flatMap { UInt32($0[7]) }

@@ -1,4 +1,5 @@
 internal import CMillraceTLS
+internal import MillraceBase
 
 /// Spells a distinguished name as Java's `X500Principal.getName()` does, which Kafka uses.
 ///
@@ -69,8 +70,7 @@ package enum JavaName {
         if let keyword = keywords[type], let value = string(pair[1]) {
             return "\(keyword)=\(escaped(value))"
         }
-        let digits = pair[1].encoding.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }
-        return "\(keywords[type] ?? type)=#\(digits.joined())"
+        return "\(keywords[type] ?? type)=#\(pair[1].encoding.hexText)"
     }
 
     private static func dotted(_ oid: ArraySlice<UInt8>) -> String? {

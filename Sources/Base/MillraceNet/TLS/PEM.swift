@@ -21,11 +21,15 @@ enum PEM {
         switch source {
         case .inline(let text): return Array(text.utf8)
         case .file(let path):
-            do { return try readFile(path) } catch {
-                guard case .system(_, let code) = error else { throw error }
+            guard let bytes = SystemFiles.read(path, limit: bytesMax + 1) else {
+                let cause = errorText(errno)
                 guard PEMSource.printable(path) == path else { throw notAPath(what) }
-                throw .tls("cannot read \(what) \(path): \(NetError.text(of: code))")
+                throw .tls("cannot read \(what) \(path): \(cause)")
             }
+            guard bytes.count > bytesMax else { return bytes }
+            throw .tls(
+                "\(path) is too large for a certificate or key file: the limit is \(bytesMax) bytes"
+            )
         }
     }
 
@@ -42,23 +46,6 @@ enum PEM {
             "cannot read \(what): its path looks like PEM or base64 text and is not shown; give "
                 + "the path of a file (a node also takes PEM text in ssl.keystore.key, "
                 + "ssl.keystore.certificate.chain and ssl.truststore.certificates)")
-    }
-
-    static func readFile(_ path: String) throws(NetError) -> [UInt8] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .system("open", errno) }
-        defer { close(descriptor) }
-        var bytes: [UInt8] = []
-        var piece = [UInt8](repeating: 0, count: 64 * 1024)
-        while bytes.count <= bytesMax {
-            let count = Glibc.read(descriptor, &piece, piece.count)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw .system("read", errno) }
-            if count == 0 { return bytes }
-            bytes.append(contentsOf: piece[..<count])
-        }
-        throw .tls(
-            "\(path) is too large for a certificate or key file: the limit is \(bytesMax) bytes")
     }
 
     /// Breaks the base64 of each block at 64 columns. Blocks with headers stay as they are.

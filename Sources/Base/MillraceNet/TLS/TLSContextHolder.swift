@@ -101,7 +101,7 @@ package final class TLSContextHolder: Sendable {
 
     /// Looks whether the files have changed and takes them up if they look as at the last call.
     /// Listeners do this once a second.
-    package func reloadIfChanged() -> Reload { reloadIfChanged(at: EventLoop.monotonicNow()) }
+    package func reloadIfChanged() -> Reload { reloadIfChanged(at: SystemClock.instant()) }
 
     /// Loads changed files at once, for a client that is about to connect. If they cannot be
     /// loaded, for example because only one of two is written, the previous ones stay in use.

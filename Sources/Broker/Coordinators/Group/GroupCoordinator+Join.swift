@@ -113,16 +113,7 @@ extension GroupCoordinator {
     }
 
     /// Random, in the form of Java's `UUID.toString`.
-    private mutating func newUuid() -> String {
-        let uuid = Uuid.random(using: &generator)
-        func hex(_ value: UInt64, _ count: Int) -> String {
-            let digits = String(value, radix: 16)
-            return String(repeating: "0", count: count - digits.count) + digits
-        }
-        return hex(uuid.high >> 32, 8) + "-" + hex(uuid.high >> 16 & 0xFFFF, 4) + "-"
-            + hex(uuid.high & 0xFFFF, 4) + "-" + hex(uuid.low >> 48, 4) + "-"
-            + hex(uuid.low & 0xFFFF_FFFF_FFFF, 12)
-    }
+    private mutating func newUuid() -> String { Uuid.random(using: &generator).hyphenatedText }
 
     private mutating func add(
         _ joining: Joining, as member: String, _ now: Moment, _ effects: inout [GroupEffect]

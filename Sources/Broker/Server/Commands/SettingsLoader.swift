@@ -43,22 +43,15 @@ package enum SettingsLoader {
         at path: String, kind: String = "settings file", mebibytesMax: Int = 1
     ) throws(CommandError) -> (name: String, text: String) {
         let fileBytesMax = mebibytesMax << 20
-        func failure() -> CommandError {
-            CommandError(
+        guard let bytes = SystemFiles.read(path, limit: fileBytesMax + 1) else {
+            throw CommandError(
                 errno == ENOENT
-                    ? "\(path) does not exist"
-                    : "cannot read \(path): \(String(cString: strerror(errno)))")
+                    ? "\(path) does not exist" : "cannot read \(path): \(errorText(errno))")
         }
-        // Read to the end instead of by size: the path may be a pipe.
-        guard let file = fopen(path, "re") else { throw failure() }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: fileBytesMax + 1)
-        let count = fread(&bytes, 1, fileBytesMax + 1, file)
-        guard ferror(file) == 0 else { throw failure() }
-        guard count <= fileBytesMax else {
+        guard bytes.count <= fileBytesMax else {
             throw CommandError("\(path) is not a \(kind): it is larger than \(mebibytesMax) MiB")
         }
-        do { return (path, try String(textFile: bytes[..<count])) } catch {
+        do { return (path, try String(textFile: bytes)) } catch {
             throw CommandError("\(path) \(error)")
         }
     }

@@ -48,21 +48,10 @@ struct KeySetSource: Sendable {
     }
 
     private static func read(_ path: String) throws(CommandError) -> [UInt8] {
-        func failure() -> CommandError {
-            CommandError("cannot read \(path): \(String(cString: strerror(errno)))")
+        guard let bytes = SystemFiles.read(path, limit: bytesMax + 1, waits: false) else {
+            throw CommandError("cannot read \(path): \(errorText(errno))")
         }
-        // Opening a FIFO must not block.
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard descriptor >= 0 else { throw failure() }
-        defer { close(descriptor) }
-        var bytes = [UInt8]()
-        var piece = [UInt8](repeating: 0, count: 16 << 10)
-        while bytes.count <= bytesMax {
-            let count = Glibc.read(descriptor, &piece, piece.count)
-            guard count >= 0 else { throw failure() }
-            if count == 0 { return bytes }
-            bytes += piece[..<count]
-        }
+        guard bytes.count > bytesMax else { return bytes }
         throw CommandError("\(path) is larger than \(bytesMax) bytes")
     }
 }

@@ -274,7 +274,7 @@ final class ClientLink: ConnectionHandler {
     private static func text(of reason: CloseReason) -> String {
         switch reason {
         case .peerClosed: "it closed the connection"
-        case .socketError(let code): NetError.text(of: code)
+        case .socketError(let code): errorText(code)
         case .closedByUs(let why): why
         case .handshakeFailed(let failure):
             "the TLS handshake failed: \(failure.reason)"

@@ -31,21 +31,17 @@ package enum ClientFiles {
     }
 
     package static func text(at path: String, _ what: String) throws(ClientError) -> String {
-        guard let file = fopen(path, "re") else {
-            let cause = NetError.text(of: errno)
+        guard let bytes = SystemFiles.read(path, limit: bytesMax + 1) else {
+            let cause = errorText(errno)
             // A name without a directory or an extension may be the secret itself.
             let isPath = path.contains("/") || path.contains(".")
             let shown = isPath ? PEMSource.printable(path) : "(name not shown)"
             throw .settings("cannot read \(what) \(shown): \(cause)")
         }
-        defer { fclose(file) }
-        var bytes = [UInt8](repeating: 0, count: bytesMax + 1)
-        let count = fread(&bytes, 1, bytesMax + 1, file)
-        guard ferror(file) == 0 else {
-            throw .settings("cannot read \(what) \(path): \(NetError.text(of: errno))")
+        guard bytes.count <= bytesMax else {
+            throw .settings("\(what) \(path) is larger than 1 MiB")
         }
-        guard count <= bytesMax else { throw .settings("\(what) \(path) is larger than 1 MiB") }
-        do { return try String(textFile: bytes[..<count]) } catch {
+        do { return try String(textFile: bytes) } catch {
             throw .settings("\(what) \(path) \(error)")
         }
     }

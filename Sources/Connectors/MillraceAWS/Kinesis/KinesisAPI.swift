@@ -156,7 +156,7 @@ final class KinesisAPI {
     ) throws(KinesisFailure) -> [KinesisPutResults.Entry] {
         var fields = streamField
         fields["Records"] = .objects(
-            records.map { ["PartitionKey": $0.key, "Data": KinesisBytes.base64($0.data)] })
+            records.map { ["PartitionKey": $0.key, "Data": Base64.encode($0.data)] })
         let results: KinesisPutResults = try call("PutRecords", fields)
         guard results.entries.count == records.count else {
             throw invalidResponse(

@@ -16,19 +16,9 @@ package protocol KinesisClock {
 struct KinesisSystemClock: KinesisClock {
     let context: ConnectorContext
 
-    var now: Moment {
-        Moment(
-            instant: Instant(nanoseconds: nanoseconds(CLOCK_MONOTONIC)),
-            timestamp: Timestamp(nanoseconds(CLOCK_REALTIME) / 1_000_000))
-    }
+    var now: Moment { SystemClock.now() }
 
     func sleep(for duration: Duration) throws { try context.pause(for: duration) }
-
-    private func nanoseconds(_ clock: clockid_t) -> Int64 {
-        var time = timespec()
-        clock_gettime(clock, &time)
-        return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
-    }
 }
 
 /// The difference between the server's clock, which sets arrival times, and the host's.

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceStreams
 
 /// The names of the fields in Kinesis responses.
@@ -133,7 +134,7 @@ struct KinesisRecord: Decodable {
         arrival = try fields.time(.arrival)
         key = try fields.text(.key)
         let text = try fields.decode(String.self, forKey: .data)
-        guard let bytes = KinesisBytes.decode(base64: text) else { throw fields.invalid(.data) }
+        guard let bytes = Base64.decode(text.utf8) else { throw fields.invalid(.data) }
         data = bytes
     }
 

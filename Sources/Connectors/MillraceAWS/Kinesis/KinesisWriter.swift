@@ -141,7 +141,7 @@ package final class KinesisWriter: SinkWriter {
             }
             var data = record.value.map { Array($0) }
             if hasEnvelope {
-                let value = data.map { "\"" + KinesisBytes.base64($0) + "\"" } ?? "null"
+                let value = data.map { "\"" + Base64.encode($0) + "\"" } ?? "null"
                 data = Array((envelope + String(record.offset) + #","data":"# + value + "}").utf8)
             }
             entries.append(Entry(offset: record.offset, key: key, data: data ?? []))

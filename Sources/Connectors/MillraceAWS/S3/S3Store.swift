@@ -181,7 +181,7 @@ package final class S3Store: ManagedFileStore {
         request.body = contents
         // A bucket with Object Lock requires a checksum.
         let digest = try KinesisBytes.md5(contents[...]).bigEndian
-        request.headers["content-md5"] = KinesisBytes.base64(
+        request.headers["content-md5"] = Base64.encode(
             withUnsafeBytes(of: digest, Array.init))
         request.headers.merge(condition) { $1 }
         let response = try send(request)

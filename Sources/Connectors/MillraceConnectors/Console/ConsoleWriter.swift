@@ -59,7 +59,7 @@ public final class ConsoleWriter: SinkWriter {
             }
             guard written >= 0 || code == EINTR || code == EAGAIN else {
                 throw ConnectorError(
-                    "cannot write to standard output: \(systemMessage(code)); check where it is "
+                    "cannot write to standard output: \(errorText(code)); check where it is "
                         + "redirected", needsAction: true)
             }
             done += max(written, 0)

@@ -60,7 +60,7 @@ public final class SocketReader: SourceReader {
         }
         let dropped = lines.reset()
         context.warn(
-            "the connection to \(source.address) was lost (\(systemMessage(code))); \(next)"
+            "the connection to \(source.address) was lost (\(errorText(code))); \(next)"
                 + (dropped > 0 ? "; \(dropped) bytes of an incomplete line were dropped" : ""))
         return source.reconnects ? .more : .finished
     }

@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 /// Opens a TCP connection to the first address of a host that accepts one.
@@ -31,7 +32,7 @@ struct TCPDialer {
             if cause != ECONNREFUSED { cause = code }
         }
         throw ConnectorError(
-            "cannot connect to \(source.address): \(systemMessage(cause)); check the host and "
+            "cannot connect to \(source.address): \(errorText(cause)); check the host and "
                 + "port, or start a server there, for example with nc -lk \(source.port)",
             needsAction: true)
     }
@@ -71,11 +72,4 @@ func waitForDescriptor(_ descriptor: Int32, toBe events: Int32, timeout: Duratio
     var entry = pollfd(fd: descriptor, events: Int16(events), revents: 0)
     let milliseconds = min(max(timeout, .zero), .seconds(60)) / .milliseconds(1)
     return poll(&entry, 1, Int32(milliseconds.rounded(.up))) > 0
-}
-
-/// The system's text for an error number.
-func systemMessage(_ code: Int32) -> String {
-    var buffer = [CChar](repeating: 0, count: 256)
-    millrace_describe_error(code, &buffer, buffer.count)
-    return String(decoding: buffer.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self)
 }

@@ -58,9 +58,7 @@ final class FileCatalog: TableCatalog {
 
     private static func resolved(_ location: String) -> String {
         let path = TableFiles.normalized(location)
-        guard let real = realpath(path, nil) else { return path }
-        defer { free(real) }
-        return String(cString: real)
+        return SystemFiles.resolved(path) ?? path
     }
 
     private func listedVersion() throws -> Int {

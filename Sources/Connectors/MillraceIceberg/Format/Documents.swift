@@ -70,15 +70,3 @@ func refusal(_ text: String) -> ConnectorError { ConnectorError(text, needsActio
 func damage(_ cause: String) -> ConnectorError {
     refusal("the Iceberg table is damaged: \(cause); restore its files, or write to another table")
 }
-
-func unixMilliseconds() -> Int {
-    var time = timeval()
-    gettimeofday(&time, nil)
-    return time.tv_sec * 1000 + time.tv_usec / 1000
-}
-
-func randomUUID() -> String {
-    "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".map {
-        $0 == "x" ? String(Int.random(in: 0..<16), radix: 16) : String($0)
-    }.joined()
-}

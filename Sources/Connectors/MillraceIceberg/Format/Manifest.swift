@@ -148,7 +148,7 @@ package struct Manifest {
             ])
         self.entries = entries
         self.group = group
-        path = try files.write("metadata/\(randomUUID())-m0.avro", bytes)
+        path = try files.write("metadata/\(Uuid.random().standardText)-m0.avro", bytes)
         let ranges = spec.fields.enumerated().map { index, field in
             field.summary(of: entries.map { $0.file.partition.values[index] })
         }

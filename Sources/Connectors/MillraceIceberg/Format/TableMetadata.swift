@@ -64,7 +64,7 @@ package struct TableMetadata {
     }
 
     /// The time for the next change. Readers refuse a history that goes backwards.
-    var nextTime: Int { max(unixMilliseconds(), json[int: "last-updated-ms"] ?? 0) }
+    var nextTime: Int { max(Int(SystemClock.milliseconds()), json[int: "last-updated-ms"] ?? 0) }
 }
 
 /// What a new table starts with.
@@ -83,8 +83,8 @@ struct NewTable {
 
     func metadata(at location: String) -> JSONTree {
         object([
-            "format-version": 2, "table-uuid": randomUUID(), "location": location,
-            "last-sequence-number": 0, "last-updated-ms": unixMilliseconds(),
+            "format-version": 2, "table-uuid": Uuid.random().standardText, "location": location,
+            "last-sequence-number": 0, "last-updated-ms": Int(SystemClock.milliseconds()),
             "last-column-id": schema.lastID, "current-schema-id": 0, "schemas": [schema.schema],
             "default-spec-id": 0, "partition-specs": [spec],
             "last-partition-id": 999 + partitionFields.count,

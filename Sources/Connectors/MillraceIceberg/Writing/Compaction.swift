@@ -100,7 +100,8 @@ extension TableFiles {
     func writeData(_ file: TableFileWriter.File, layout: String, partition: Partition) throws
         -> ContentFile
     {
-        let path = try write("data/millrace-\(layout)-\(randomUUID()).parquet", file.bytes)
+        let path = try write(
+            "data/millrace-\(layout)-\(Uuid.random().standardText).parquet", file.bytes)
         return try ContentFile(file, kind: .data, path: path, partition: partition)
     }
 }

@@ -74,7 +74,7 @@ struct NewSnapshot {
             metadata: [
                 "snapshot-id": "\(id)", "sequence-number": "\(sequence)", "format-version": "2",
             ])
-        let path = try files.write("metadata/snap-\(id)-1-\(randomUUID()).avro", list)
+        let path = try files.write("metadata/snap-\(id)-1-\(Uuid.random().standardText).avro", list)
         json = object([
             "snapshot-id": id, "parent-snapshot-id": table.snapshotID, "sequence-number": sequence,
             "timestamp-ms": table.nextTime, "manifest-list": path,

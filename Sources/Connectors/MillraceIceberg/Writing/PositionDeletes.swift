@@ -55,7 +55,8 @@ enum PositionDeletes {
                 }
             }
             let file = try writer.finish()
-            let path = try files.write("data/\(randomUUID())-deletes.parquet", file.bytes)
+            let path = try files.write(
+                "data/\(Uuid.random().standardText)-deletes.parquet", file.bytes)
             return try ContentFile(file, kind: .positionDeletes, path: path, partition: partition)
         }
     }

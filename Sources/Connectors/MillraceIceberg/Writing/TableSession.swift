@@ -62,7 +62,8 @@ final class TableSession {
         try followTable()
         let snapshot = try NewSnapshot(
             edit, after: contents.manifests, of: table, in: files, notes: history.summary(state))
-        let expiry = SnapshotExpiry(table, options: sink.properties, now: unixMilliseconds())
+        let expiry = SnapshotExpiry(
+            table, options: sink.properties, now: Int(SystemClock.milliseconds()))
         let change = TableChange(
             snapshot: snapshot.json, properties: history.properties(state, snapshot: snapshot.json),
             expired: expiry.ids)

@@ -14,12 +14,8 @@ extension ZoneRules {
     /// The host's database is first, because it receives updates. Millrace's packages have the
     /// names that it may lack, such as US/Eastern. A Swift job runs outside the package's prefix.
     package static var searchPath: [String] {
-        var prefixes = ["/usr"]
-        if let executable = realpath("/proc/self/exe", nil) {
-            defer { free(executable) }
-            let parts = String(cString: executable).split(separator: "/").dropLast(2)
-            prefixes.insert(parts.map { "/\($0)" }.joined(), at: 0)
-        }
+        let parts = SystemFiles.executableDirectory.split(separator: "/").dropLast()
+        let prefixes = [parts.map { "/\($0)" }.joined(), "/usr"]
         return [systemDirectory] + prefixes.map { "\($0)/share/millrace/zoneinfo" }
     }
 
@@ -66,16 +62,11 @@ extension ZoneRules {
 
     /// - Returns: zero or an `errno` value.
     private static func read(_ path: String, into bytes: inout [UInt8]) -> Int32 {
-        let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard file >= 0 else { return errno }
-        defer { close(file) }
-        var buffer = [UInt8](repeating: 0, count: 8192)
-        while bytes.count <= fileSizeLimit {
-            let count = Glibc.read(file, &buffer, 8192)
-            if count == 0 { return 0 }
-            if count > 0 { bytes += buffer[..<count] } else if errno != EINTR { return errno }
+        guard let found = SystemFiles.read(path, limit: fileSizeLimit + 1, waits: false) else {
+            return errno
         }
-        return EFBIG
+        bytes = found
+        return found.count > fileSizeLimit ? EFBIG : 0
     }
 
     /// Parses a TZif file. Fails if it is malformed or has leap seconds, which Unix time omits.

@@ -7,11 +7,6 @@ enum LogicalText {
         scalar.scale == 3 ? 1000 : scalar.scale == 6 ? 1_000_000 : 1_000_000_000
     }
 
-    private static func padded(_ number: some BinaryInteger, _ width: Int = 2) -> String {
-        let digits = String(number)
-        return String(repeating: "0", count: max(width - digits.utf8.count, 0)) + digits
-    }
-
     /// - Returns: nil for a plain number, and for a time outside the years 0000 to 9999.
     static func time(_ datum: Datum, _ scalar: WireSchema.Scalar) -> String? {
         guard scalar.logical != .none else { return nil }
@@ -19,15 +14,13 @@ enum LogicalText {
         let seconds = floorDivide(datum.word, units)
         let days = scalar.logical == .date ? datum.word : floorDivide(seconds, 86_400)
         guard (-719_528...2_932_896).contains(days) else { return nil }
-        let civil = CivilDate(daysSince1970: days)
-        let date = "\(padded(civil.year, 4))-\(padded(civil.month))-\(padded(civil.day))"
+        let date = CivilDate(daysSince1970: days).text
         if scalar.logical == .date { return date }
-        let rest = floorModulo(seconds, 86_400)
-        var time = "\(padded(rest / 3600)):\(padded(rest / 60 % 60)):\(padded(rest % 60))"
+        var time = CivilDate.clockText(seconds: floorModulo(seconds, 86_400))
         let nanos = floorModulo(datum.word, units) * (1_000_000_000 / units) + Int64(datum.extra)
         if nanos > 0 {
             time +=
-                "." + padded(nanos, 9).prefix(nanos % 1000 > 0 ? 9 : nanos % 1_000_000 > 0 ? 6 : 3)
+                "." + nanos.padded(9).prefix(nanos % 1000 > 0 ? 9 : nanos % 1_000_000 > 0 ? 6 : 3)
         }
         if scalar.logical == .time { return days == 0 ? time : nil }
         return "\(date)T\(time)\(scalar.logical == .timestamp ? "Z" : "")"
@@ -58,9 +51,7 @@ enum LogicalText {
             throw SchemaError("the decimal has more than 38 digits")
         }
         let scale = Int(datum.extra)
-        guard scale > 0 else { return scale == 0 ? "\(value)" : "\(value)e\(-scale)" }
-        let digits = padded(value.magnitude, scale + 1)
-        return "\(value < 0 ? "-" : "")\(digits.dropLast(scale)).\(digits.suffix(scale))"
+        return scale >= 0 ? value.decimalText(scale: scale) : "\(value)e\(-scale)"
     }
 
     /// Parses a number exactly.

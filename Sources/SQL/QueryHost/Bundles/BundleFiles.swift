@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import MillraceStreams
 
@@ -23,7 +24,7 @@ package struct BundleFiles {
     }
 
     private static func failure(_ action: String, _ path: String) -> HostError {
-        HostError("cannot \(action) \(path): \(NetError.text(of: errno))")
+        HostError("cannot \(action) \(path): \(errorText(errno))")
     }
 
     /// Adds a file or a directory. One outside the script's directory keeps only its own name.
@@ -75,16 +76,8 @@ package struct BundleFiles {
 
     /// The entries of a directory, without hidden ones.
     package static func names(in directory: String) throws(HostError) -> [String] {
-        guard let stream = opendir(directory) else { throw failure("read", directory) }
-        defer { closedir(stream) }
-        var names: [String] = []
-        while let entry = readdir(stream) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if !name.hasPrefix(".") { names.append(name) }
-        }
-        return names.sorted()
+        guard let names = SystemFiles.names(in: directory) else { throw failure("read", directory) }
+        return names.filter { !$0.hasPrefix(".") }.sorted()
     }
 
     /// Maps a file into memory for the duration of `body`.
@@ -117,29 +110,10 @@ package struct BundleFiles {
                 "the job's bundle has the invalid path '\(path.prefix(200))'; submit the script "
                     + "again")
         }
-        var parent = directory
-        for part in parts.dropLast(contents == nil ? 0 : 1) {
-            parent += "/\(part)"
-            guard mkdir(parent, 0o700) == 0 || errno == EEXIST else {
-                throw failure("create", parent)
-            }
-        }
-        guard var rest = contents else { return }
-        let file = "\(directory)/\(path)"
-        let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw failure("create", file) }
-        defer { close(descriptor) }
-        guard write(&rest, to: descriptor) else { throw failure("write", file) }
-    }
+        let parent = ([directory] + parts.dropLast(contents == nil ? 0 : 1)).joined(separator: "/")
+        guard SystemFiles.createDirectories(parent) else { throw failure("create", parent) }
 
-    /// Writes until no bytes are left.
-    /// - Returns: false after an error.
-    package static func write(_ rest: inout Bytes, to descriptor: Int32) -> Bool {
-        while !rest.isEmpty {
-            let count = Glibc.write(descriptor, rest.baseAddress, rest.count)
-            guard count > 0 || errno == EINTR else { return false }
-            rest = Bytes(rebasing: rest[max(count, 0)...])
-        }
-        return true
+        let file = "\(directory)/\(path)"
+        if let contents, !SystemFiles.create(file, with: contents) { throw failure("write", file) }
     }
 }

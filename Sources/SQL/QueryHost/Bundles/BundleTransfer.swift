@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import SQLEngine
 internal import SQLPython
@@ -11,30 +12,25 @@ package enum BundleTransfer {
     }
 
     package static func write(_ encoded: ValueWriter, after text: String) throws(HostError) {
-        let isWritten = Array(text.utf8).withUnsafeBufferPointer { name in
-            var name = name
-            var rest = encoded.bytes
-            return BundleFiles.write(&name, to: STDOUT_FILENO)
-                && BundleFiles.write(&rest, to: STDOUT_FILENO)
-        }
-        guard isWritten else {
-            throw HostError("cannot write the bundle: \(NetError.text(of: errno))")
+        guard SystemFiles.write(Array(text.utf8), to: STDOUT_FILENO),
+            SystemFiles.write(UnsafeRawBufferPointer(encoded.bytes), to: STDOUT_FILENO)
+        else {
+            throw HostError("cannot write the bundle: \(errorText(errno))")
         }
     }
 
     package static func workingDirectory() throws(HostError) -> String {
-        guard let path = getcwd(nil, 0) else {
-            throw HostError("cannot read the working directory: \(NetError.text(of: errno))")
+        guard let path = SystemFiles.workingDirectory else {
+            throw HostError("cannot read the working directory: \(errorText(errno))")
         }
-        defer { free(path) }
-        return String(cString: path)
+        return path
     }
 
     /// Reads a bundle. With a directory, it creates that with the bundle's files.
     package static func read(_ path: String, into directory: String?) throws(HostError) -> JobBundle
     {
         if let directory, mkdir(directory, 0o700) != 0 {
-            throw HostError("cannot create \(directory): \(NetError.text(of: errno))")
+            throw HostError("cannot create \(directory): \(errorText(errno))")
         }
         return try BundleFiles.withContents(of: path) { bytes throws(HostError) in
             try JobBundle(bytes, unpackingInto: directory)

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceNet
 internal import MillraceStreams
 package import SQLEngine
@@ -67,7 +68,7 @@ package struct JobDependencies {
                         + "file, and give its path")
             }
             guard access(path, R_OK) == 0 else {
-                throw .usage("\(flag): cannot read '\(path)': \(NetError.text(of: errno))")
+                throw .usage("\(flag): cannot read '\(path)': \(errorText(errno))")
             }
             let alias = text.drop { $0 != "#" }.dropFirst()
             let name = String(alias.isEmpty ? path.split(separator: "/").last ?? "" : alias)
@@ -121,14 +122,11 @@ package struct JobDependencies {
         guard requirements != nil || !archives.isEmpty else { return try bundle.encoded(with: all) }
 
         let parent = environmentVariable("TMPDIR") ?? "/tmp"
-        var template = Array("\(parent)/millrace-requirements-XXXXXX".utf8CString)
-        guard let packed = mkdtemp(&template).map({ _ in Self.text(template) }) else {
+        let prefix = "\(parent)/millrace-requirements-"
+        guard let packed = SystemFiles.createTemporaryDirectory(prefix: prefix) else {
             throw .system("cannot create a directory in \(parent)")
         }
-        defer {
-            for name in (try? BundleFiles.names(in: packed)) ?? [] { unlink("\(packed)/\(name)") }
-            rmdir(packed)
-        }
+        defer { SystemFiles.remove(packed) }
         let arguments = [packed, requirements.map { "=\($0)" } ?? ""] + archives.map(\.path)
         // A path from the cluster is never run on this machine.
         let python = source(of: "python") == nil ? bundle.interpreter : "python3"
@@ -192,7 +190,7 @@ package struct JobDependencies {
                 python == "python3"
                 ? workerFix
                 : "set \(setting) to a path on the workers that the job's user can run, or omit it"
-            return HostError("cannot start \(python): \(NetError.text(of: error)); \(fix)")
+            return HostError("cannot start \(python): \(errorText(error)); \(fix)")
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import SQLPython
 
 /// Runs the Python roles that check or unpack a job's files. They need only the standard library.
@@ -20,8 +21,7 @@ package enum PythonTool {
                 if case .setup(let message) = error { throw HostError(message) }
                 continue
             }
-            var status: Int32 = 0
-            while waitpid(process, &status, 0) < 0, errno == EINTR {}
+            let status = ProcessStart.wait(for: process) ?? 0
             if status == failedStatus << 8 { throw HostError("") }
             if status == 0 { return true }
         }

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceRocksDB
 package import MillraceStreamCore
 package import MillraceStreams
@@ -15,7 +16,8 @@ package final class LaneResources: Sendable {
 
     /// Removes the local copies that no query has used for a week.
     package static func removeAbandonedCopies() {
-        AbandonedCopies.remove(under: DiskSpace.stateRoot, now: Int(wallMilliseconds() / 1000))
+        AbandonedCopies.remove(
+            under: DiskSpace.stateRoot, now: Int(SystemClock.milliseconds() / 1000))
     }
 
     /// The options of a query's lanes. Its budget becomes that of the process.

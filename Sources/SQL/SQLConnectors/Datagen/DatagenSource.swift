@@ -63,9 +63,7 @@ final class DatagenReader: SourceReader {
         let start = ContinuousClock.now
         allowance = min(allowance + (start - lastPoll) / .seconds(1) * rate, rate + 1)
         lastPoll = start
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        source.now = Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
+        source.now = SystemClock.milliseconds()
         source.zoneOffset = zone.offset(at: source.now)
         let first = source.row
         while allowance >= 1, source.row < end, !batch.isFull {

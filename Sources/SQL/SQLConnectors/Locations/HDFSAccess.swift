@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import SQLPython
 
 /// The NameNode or the nameservice of an HDFS URL, and the settings of its client.
@@ -65,12 +66,7 @@ package struct HDFSAccess: Sendable {
     }
 
     private static func properties(in path: String) -> [(String, String)] {
-        guard let file = fopen(path, "re") else { return [] }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        while let byte = UInt8(exactly: fgetc(file)) { bytes.append(byte) }
-
-        let text = String(decoding: bytes, as: UTF8.self).replacing(/(?s)<!--.*?-->/, with: "")
+        let text = (SystemFiles.text(of: path) ?? "").replacing(/(?s)<!--.*?-->/, with: "")
         return text.split(separator: "</property>").compactMap { property in
             guard let name = property.firstMatch(of: /<name>\s*([^<\s]+)/),
                 let value = property.firstMatch(of: /<value>\s*([^<\s]+)/)

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
@@ -338,7 +339,7 @@ final class ParquetLeaf {
                 let value = newScale == scale ? number : Self.rescale(number, scale, to: newScale),
                 value >= low, value <= high
             else {
-                overflow(index, Self.text(number, scale: scale))
+                overflow(index, number.decimalText(scale: scale))
                 continue
             }
             if isDecimal { decimals[index] = value } else { integers[index] = Int64(value) }
@@ -364,13 +365,6 @@ final class ParquetLeaf {
     private static func rescale(_ number: Int128, _ scale: Int, to new: Int) -> Int128? {
         guard let value = Decimals.rescale(number, from: scale, to: new) else { return nil }
         return new > scale || Decimals.rescale(value, from: new, to: scale) == number ? value : nil
-    }
-
-    private static func text(_ number: Int128, scale: Int) -> String {
-        let digits = String(number.magnitude)
-        let padded = String(repeating: "0", count: max(scale + 1 - digits.count, 0)) + digits
-        let fraction = scale == 0 ? "" : ".\(padded.suffix(scale))"
-        return "\(number < 0 ? "-" : "")\(padded.dropLast(scale))\(fraction)"
     }
 
     /// Widens the unscaled values.

@@ -36,7 +36,7 @@ package struct QueryContext: Sendable {
 }
 
 extension ResourceSettings {
-    private static let defaultMemory = ProcessMemory.limit() / 4
+    private static let defaultMemory = MemoryLimit.process.bytes / 4
 
     package var memoryBytes: Int { memory ?? Self.defaultMemory }
 

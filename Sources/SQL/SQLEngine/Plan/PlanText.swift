@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SQLValues
 
 /// Writes expressions and values for `EXPLAIN` and for state descriptions.
@@ -55,7 +56,7 @@ enum PlanText {
             return ValueText.string { ValueText.write(decimal: number, scale: scale, to: $0) }
         case (.decimal(let number), _): return "\(number)"
         case (.bytes(let bytes), .bytes):
-            return "x'\(bytes.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined())'"
+            return "x'\(bytes.hexText)'"
         case (.bytes(let bytes), _): return String(decoding: bytes, as: UTF8.self).quotedLiteral
         case (.list(let items), _): return OperatorText.list(items.map { text($0, .null) })
         }

@@ -73,7 +73,7 @@ struct SourcePoller: Sendable {
         _ batch: SourceBatch, from offset: Offset
     ) -> (FetchedRecords, InputQueues.Extent) {
         var builder = BatchBuilder(baseOffset: offset, capacity: batch.byteCount + 1024)
-        let now = Timestamp(wallMilliseconds())
+        let now = Timestamp(SystemClock.milliseconds())
         let rejections = batch.rejections
         let headerName = Array("source".utf8)
         let copies = rejections.isEmpty ? [] : batch.records

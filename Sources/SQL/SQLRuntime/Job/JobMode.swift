@@ -1,6 +1,8 @@
+internal import CMillrace
 internal import Glibc
 internal import LaneHost
 internal import Millrace
+internal import MillraceBase
 internal import MillraceNet
 package import QueryHost
 internal import SQLConnectors

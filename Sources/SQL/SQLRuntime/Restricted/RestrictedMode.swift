@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceNet
 internal import MillraceRuntime
 package import QueryHost
@@ -102,6 +103,6 @@ package struct RestrictedMode {
         ).planner
         for warning in planner.warnings + planner.missingInputs() { Console.warn(warning) }
         let encoded = try planner.bundle.encoded(with: BundleFiles(base: script.directory))
-        QueryEvents.send("bundle", HexText.of(Array(encoded.bytes)))
+        QueryEvents.send("bundle", encoded.bytes.hexText)
     }
 }

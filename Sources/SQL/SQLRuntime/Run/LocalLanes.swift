@@ -86,7 +86,7 @@ final class LocalLanes {
     /// Waits until the operators have what they need from a schema registry.
     func awaitPrerequisites() throws { for lane in driven.all { try lane.awaitPrerequisites() } }
 
-    func advanceClocks() { driven.setWallTime(Timestamp(wallMilliseconds())) }
+    func advanceClocks() { driven.setWallTime(Timestamp(SystemClock.milliseconds())) }
 
     // MARK: Reading
 
@@ -168,7 +168,7 @@ final class LocalLanes {
 
     /// Whether a timer or an operator needs a round without new input.
     var needsRound: Bool {
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         return driven.tasks.contains { $0.wantsCommit || $0.wakeTime <= now }
     }
 

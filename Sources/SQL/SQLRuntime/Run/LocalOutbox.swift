@@ -66,7 +66,8 @@ final class LocalOutbox {
         var skipped: Set<Int64> = []
         do {
             try writer.write(
-                records.batch(offsets, of: partition, defaultTime: Timestamp(wallMilliseconds())),
+                records.batch(
+                    offsets, of: partition, defaultTime: Timestamp(SystemClock.milliseconds())),
                 skipping: &skipped, onRejection: skip)
         } catch {
             throw error as? HostError

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// What a query in this process may use. PySpark sets them as `spark.millrace.*`.
 package struct ResourceSettings: Hashable, Sendable {
@@ -21,21 +22,16 @@ package struct ResourceSettings: Hashable, Sendable {
     /// The processors that the affinity mask and the container's quota leave to this process.
     package static let processors: Int = {
         var counts = [sysconf(Int32(_SC_NPROCESSORS_ONLN))]
-        let mask = lines(of: "/proc/self/status").first { $0.hasPrefix("Cpus_allowed:") }
+        let mask = SystemFiles.lines(of: "/proc/self/status").first {
+            $0.hasPrefix("Cpus_allowed:")
+        }
         let digits = mask?.drop { $0 != ":" }.compactMap(\.hexDigitValue) ?? []
         counts.append(digits.reduce(0) { $0 + $1.nonzeroBitCount })
-        let quota = lines(of: "/sys/fs/cgroup/cpu.max").flatMap { $0.split(separator: " ") }
-            .compactMap { Int($0) }
+        let quota = SystemFiles.lines(of: "/sys/fs/cgroup/cpu.max").flatMap {
+            $0.split(separator: " ")
+        }
+        .compactMap { Int($0) }
         if quota.count == 2, quota[1] > 0 { counts.append((quota[0] + quota[1] - 1) / quota[1]) }
         return counts.filter { $0 > 0 }.min() ?? 1
     }()
-
-    private static func lines(of path: String) -> [Substring] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: 8192)
-        let count = read(descriptor, &bytes, 8192)
-        return String(decoding: bytes.prefix(max(count, 0)), as: UTF8.self).split(separator: "\n")
-    }
 }

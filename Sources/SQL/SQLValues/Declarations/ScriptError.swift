@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A place in a script. Lines and columns count from 1; a column is a Unicode code point.
 package struct SourcePosition: Hashable, Sendable {
     package var line: Int
@@ -46,7 +48,8 @@ package struct ScriptError: Error, Hashable, CustomStringConvertible {
         let wanted = Array(name.lowercased().utf8.prefix(64))
         let close = candidates.prefix(5000).compactMap { name -> (name: String, edits: Int)? in
             let letters = Array(name.lowercased().utf8.prefix(64))
-            let count = edits(from: wanted, to: letters)
+            let count = editDistance(
+                String(decoding: wanted, as: UTF8.self), String(decoding: letters, as: UTF8.self))
             guard count <= max(2, wanted.count / 3) else { return nil }
             // Two edits turn any short name into any other, so half of it must stay.
             let isSimilar =
@@ -54,20 +57,6 @@ package struct ScriptError: Error, Hashable, CustomStringConvertible {
             return isSimilar ? (name, count) : nil
         }
         return close.min { $0.edits < $1.edits }?.name
-    }
-
-    private static func edits(from source: [UInt8], to target: [UInt8]) -> Int {
-        var costs = Array(0...target.count)
-        for (row, byte) in source.enumerated() {
-            var diagonal = row
-            costs[0] = row + 1
-            for column in target.indices {
-                let replaced = diagonal + (byte == target[column] ? 0 : 1)
-                diagonal = costs[column + 1]
-                costs[column + 1] = min(replaced, diagonal + 1, costs[column] + 1)
-            }
-        }
-        return costs[target.count]
     }
 }
 

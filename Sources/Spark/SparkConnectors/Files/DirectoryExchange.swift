@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceConnectors
 internal import SparkWire
 
@@ -14,7 +15,7 @@ struct DirectoryExchange {
     /// - Returns: false if the target has files.
     func create() -> Bool {
         guard rename(staging.path, target) == 0 else { return false }
-        sync(target + "/..")
+        SystemFiles.sync(directory: target + "/..")
         return true
     }
 
@@ -51,7 +52,7 @@ struct DirectoryExchange {
 
         switch status.st_mode & S_IFMT {
         case S_IFDIR:
-            for name in names(in: source) { try drain("\(path)/\(name)", isOld) }
+            for name in SystemFiles.names(in: source) ?? [] { try drain("\(path)/\(name)", isOld) }
             rmdir(source)
         case S_IFREG where !isOld(path.pathNames.joined(separator: "/")): try restore(path)
         default: unlink(source)
@@ -61,7 +62,7 @@ struct DirectoryExchange {
     private func restore(_ path: String) throws(SparkError) {
         var directory = target
         for name in path.pathNames.dropLast() {
-            if mkdir("\(directory)/\(name)", 0o777) == 0 { sync(directory) }
+            if mkdir("\(directory)/\(name)", 0o777) == 0 { SystemFiles.sync(directory: directory) }
             directory += "/\(name)"
         }
 
@@ -72,25 +73,6 @@ struct DirectoryExchange {
                 "\(target) was overwritten, but another writer's file \(staging.path + path) "
                     + "cannot be moved there: \(cause); move it within a day")
         }
-        sync(directory)
-    }
-
-    private func names(in path: String) -> [String] {
-        guard let directory = opendir(path) else { return [] }
-        defer { closedir(directory) }
-
-        var names: [String] = []
-        while let entry = readdir(directory), let name = entry.pointer(to: \.d_name) {
-            names.append(
-                String(cString: UnsafeRawPointer(name).assumingMemoryBound(to: CChar.self)))
-        }
-        return names.filter { $0 != "." && $0 != ".." }
-    }
-
-    private func sync(_ path: String) {
-        let directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard directory >= 0 else { return }
-        fsync(directory)
-        close(directory)
+        SystemFiles.sync(directory: directory)
     }
 }

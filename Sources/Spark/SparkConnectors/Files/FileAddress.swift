@@ -37,14 +37,7 @@ struct FileAddress: Hashable, Sendable, CustomStringConvertible {
         try self.init(PercentEncoding.decodedText(url.utf8))
     }
 
-    static var workingDirectory: String { resolved(".") ?? "/" }
-
-    /// A local path without symbolic links; nil if it does not exist.
-    static func resolved(_ path: String) -> String? {
-        guard let found = realpath(path, nil) else { return nil }
-        defer { free(found) }
-        return String(cString: found)
-    }
+    static var workingDirectory: String { SystemFiles.resolved(".") ?? "/" }
 
     var path: String { "/" + names.joined(separator: "/") }
     var description: String { (bucket ?? "file:") + path }

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceSchemas
 internal import MillraceStreams
@@ -76,7 +77,7 @@ struct FileSchema {
             case .csv, .text: try csvFields().map { SparkField($0.name, $0.type) }
             }
         // A file can be rewritten within one tick of the file system's clock.
-        let settled = wallMilliseconds() - 50
+        let settled = SystemClock.milliseconds() - 50
         if files.allSatisfy({ $0.entry.modified ?? 0 < settled }) {
             Self.recent.withLock { $0 = $0.suffix(15) + [(key, fields)] }
         }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceConnectors
 internal import QueryHost
 internal import SparkRuntime
@@ -55,7 +56,7 @@ final class FileStream: SparkFileSource {
     func open(at position: String?, _ context: SourceContext) throws -> String {
         seen = SeenFiles(context.entries, options: table.options)
         if table.options[Self.newFilesOption] != nil, context.entries.isEmpty {
-            let now = wallMilliseconds()
+            let now = SystemClock.milliseconds()
             seen.add(try seen.newFiles(of: table, now: now), at: 0, now: now)
             seen.changes[Self.startedKey] = Self.startedKey
             return Self.position(0)
@@ -78,13 +79,13 @@ final class FileStream: SparkFileSource {
             let known = try batch.map { file -> SeenFiles.File in
                 (try FileAddress(encodedURL: file.url).description, file.modified)
             }
-            seen.add(known, at: position, now: wallMilliseconds())
+            seen.add(known, at: position, now: SystemClock.milliseconds())
         }
         return seen.changes.compactMapValues { $0 }
     }
 
     func files(in entries: [String: String]) -> [SparkSourceFile] {
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         return SeenFiles(entries, options: table.options).files.map {
             SparkSourceFile(url: $0.url, modified: min($0.modified, now), position: 0)
         }
@@ -93,7 +94,7 @@ final class FileStream: SparkFileSource {
     func refresh() throws {
         if try hasCachedTrigger() { return }
         let start = ContinuousClock.now
-        let startTime = wallMilliseconds()
+        let startTime = SystemClock.milliseconds()
         let isRemote = table.listings.contains { $0.address.bucket != nil }
         // Looking for files takes at most a tenth of an idle query's time.
         var seconds: Double { (.now - start) / .seconds(1) }
@@ -107,7 +108,7 @@ final class FileStream: SparkFileSource {
         if !planned.urls.isEmpty {
             planned.files = Dictionary(try table.files(isStream: true).map { ($0.url, $0) }) { $1 }
         }
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         if new.contains(where: { abs(now - ($0.entry.modified ?? 0)) < Self.settleMilliseconds }) {
             usleep(UInt32(Self.settleMilliseconds) * 1000)
             let later = Set(try seen.newFiles(of: table, now: now).map(\.entry))
@@ -159,7 +160,7 @@ final class FileStream: SparkFileSource {
         planned = (files.map(\.url), Dictionary(files.map { ($0.url, $0) }) { $1 })
         guard !files.isEmpty else { return start }
         let offset = Self.offset(start) + 1
-        seen.add(files, at: offset, now: wallMilliseconds())
+        seen.add(files, at: offset, now: SystemClock.milliseconds())
         return Self.position(offset)
     }
 

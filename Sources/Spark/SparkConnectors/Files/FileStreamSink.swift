@@ -37,7 +37,7 @@ package final class FileStreamSink: BatchSink {
         var hiddenPrefix: String { ".millrace-staged-\(id)-" }
 
         /// Starts the visible names of a batch.
-        func stem(of batchID: Int64) -> String { "part-\(FileWrite.padded(batchID, 5))-\(id)" }
+        func stem(of batchID: Int64) -> String { "part-\(batchID.padded(5))-\(id)" }
     }
 
     private static let sweepInterval = Duration.seconds(60)
@@ -124,10 +124,10 @@ package final class FileStreamSink: BatchSink {
         let parts = rows.count > 0 ? try target.parts(of: rows, isCancelled: isCancelled) : []
         var batch = StagedBatch(
             directory: target.address.description,
-            prefix: "\(run.hiddenPrefix)\(batchID)-\(UInt64.random(in: 0 ... .max).paddedHexText)-",
+            prefix: "\(run.hiddenPrefix)\(batchID)-\(Uuid.random().low.padded(16, radix: 16))-",
             paths: parts.map { part in
                 let own =
-                    part.partition == 0 ? "" : "-" + FileWrite.padded(Int64(part.partition), 5)
+                    part.partition == 0 ? "" : "-" + part.partition.padded(5)
                 return FileWrite.path(of: part, stem: stem + own, contents)
             })
         if run.lastLoggedID != nil { batch.loggedID = batchID }

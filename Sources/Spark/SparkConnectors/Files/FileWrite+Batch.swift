@@ -68,7 +68,7 @@ extension FileWrite {
                         + "write().overwrite().save(path).")
             }
             try checkReplaceable()
-            let target = FileAddress.resolved(address.path) ?? address.path
+            let target = SystemFiles.resolved(address.path) ?? address.path
             let empty = address.bucket == nil ? StagingDirectory(replacing: target) : nil
             defer { empty?.remove() }
             guard empty?.publish() == true else {
@@ -89,7 +89,7 @@ extension FileWrite {
     }
 
     private func checkReplaceable() throws {
-        guard address.bucket == nil, let real = FileAddress.resolved(address.path),
+        guard address.bucket == nil, let real = SystemFiles.resolved(address.path),
             try FileAddress(real).contains(FileAddress("."))
         else { return }
         throw SparkError(
@@ -106,7 +106,7 @@ extension FileWrite {
         let contents = try contents()
         let id = Uuid.random().standardText
         let files = parts.map { part in
-            let stem = "part-\(Self.padded(Int64(part.partition), 5))-\(id)"
+            let stem = "part-\(part.partition.padded(5))-\(id)"
             return (path: Self.path(of: part, stem: stem, contents), part: part)
         }
         let written = Mutex<[String]>([])
@@ -126,7 +126,7 @@ extension FileWrite {
     private func replaceDirectory(
         with parts: [FilePart], known: Set<String>?, isNew: Bool, _ isCancelled: () -> Bool
     ) throws -> Bool {
-        let target = FileAddress.resolved(address.path) ?? address.path
+        let target = SystemFiles.resolved(address.path) ?? address.path
         guard let staging = StagingDirectory(replacing: target) else { return false }
         var holdsArrivals = false
         defer { if !holdsArrivals { staging.remove() } }

@@ -126,11 +126,7 @@ package struct FileWrite: Sendable {
     /// The path of a part's file.
     /// - Parameter stem: Differs for each partition and each write.
     static func path(of part: FilePart, stem: String, _ contents: FileContents) -> String {
-        let counter = (part.directory.isEmpty ? "-c" : ".c") + padded(Int64(part.number), 3)
+        let counter = (part.directory.isEmpty ? "-c" : ".c") + part.number.padded(3)
         return part.directory + stem + counter + contents.suffix
-    }
-
-    static func padded(_ number: Int64, _ width: Int) -> String {
-        String(repeating: "0", count: max(width - "\(number)".count, 0)) + "\(number)"
     }
 }

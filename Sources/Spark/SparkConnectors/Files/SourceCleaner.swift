@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceConnectors
 internal import SparkRuntime
 internal import SparkWire
@@ -62,9 +63,8 @@ struct SourceCleaner {
         let source = try FileAddress(file.url)
         let target = archive.replacing(names: archive.names + source.names)
         if archive.bucket == nil {
-            for depth in 1..<target.names.count {
-                mkdir(target.replacing(names: target.names.prefix(depth)).path, 0o777)
-            }
+            let parent = target.replacing(names: target.names.dropLast())
+            SystemFiles.createDirectories(parent.path, mode: 0o777)
             if rename(source.path, target.path) == 0 { return }
         }
         let path = source.names.joined(separator: "/")

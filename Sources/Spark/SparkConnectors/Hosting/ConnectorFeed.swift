@@ -241,7 +241,7 @@ final class ConnectorFeed: Sendable {
         _ batch: SourceBatch, _ format: any RecordRows, _ progress: inout Progress
     ) throws -> StoredRows {
         let rows = StoredRows.Builder(types: types, memoryBytes: .max)
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         let rejections = batch.rejections
         func add(_ parts: SourceBatch.Parts) throws {
             for (index, part) in parts.enumerated() {

@@ -64,7 +64,7 @@ struct SQLiteDialect: JDBCDialect {
     // MARK: Reading
 
     func hasTable(_ context: ConnectorContext) throws -> Bool {
-        guard FileAddress.resolved(path) != nil else { return false }
+        guard SystemFiles.resolved(path) != nil else { return false }
         return try !SQLiteReader(path, context: context).columns(of: table ?? "").isEmpty
     }
 

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceStreams
 internal import SQLValues
 
@@ -310,23 +311,10 @@ extension SparkFunctions {
             return shortEditDistance(left, right)
         }
 
-        let source = left.decoded.unicodeScalars
-        let target = Array(right.decoded.unicodeScalars)
         guard left.count * right.count <= 1 << 30 else {
             throw DataError("the strings of levenshtein are too long; shorten them with substring")
         }
-        var costs = Array(0...target.count)
-        for letter in source {
-            var diagonal = costs[0]
-            costs[0] += 1
-            for (index, other) in target.enumerated() {
-                let best = min(
-                    min(costs[index], costs[index + 1]) + 1, diagonal + (letter == other ? 0 : 1))
-                diagonal = costs[index + 1]
-                costs[index + 1] = best
-            }
-        }
-        return Int64(costs[target.count])
+        return Int64(MillraceBase.editDistance(left.decoded, right.decoded))
     }
 
     /// Myers's algorithm for ASCII, with one bit for each of the 1 to 64 characters of `left`.

@@ -46,10 +46,7 @@ struct RFormulaModel: Model {
 
     /// The directory of each step.
     private static func directories(uids: [String]) -> [String] {
-        uids.enumerated().map { index, uid in
-            let zeros = String(repeating: "0", count: "\(uids.count)".count - "\(index)".count)
-            return "pipelineModel/stages/\(zeros)\(index)_\(uid)"
-        }
+        uids.enumerated().map { "pipelineModel/stages/\($0.padded("\(uids.count)".count))_\($1)" }
     }
 
     init(reading saved: SavedModel) throws {

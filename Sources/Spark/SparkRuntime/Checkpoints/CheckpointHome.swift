@@ -23,7 +23,8 @@ struct CheckpointHome {
             ?? environmentVariable("HOME").map { "\($0)/.local/state" }
         guard let base else { return nil }
         directory = "\(base)/millrace/checkpoints/\(job)"
-        let bytes = smallFile(at: "\(directory)/\(CheckpointFile.fileName)")
+        let bytes = SystemFiles.read(
+            "\(directory)/\(CheckpointFile.fileName)", limit: 1 << 20, waits: false)
         servers = bytes.flatMap { try? Record.read($0) }?.servers
     }
 

@@ -53,7 +53,7 @@ struct CheckpointLocation {
         let digest = SHA256Digest.of(Array(url.utf8))
         let words = [digest.prefix(16), digest.suffix(16)].map { UInt64($0, radix: 16) ?? 0 }
         file = CheckpointFile(
-            name: prefix, query: words[0].paddedHexText,
+            name: prefix, query: words[0].padded(16, radix: 16),
             id: Uuid(high: words[0], low: words[1]).standardText)
     }
 
@@ -79,7 +79,8 @@ struct CheckpointLocation {
             return
         }
         let new = CheckpointFile(
-            name: prefix, query: Uuid.random().low.paddedHexText, id: Uuid.random().standardText)
+            name: prefix, query: Uuid.random().low.padded(16, radix: 16),
+            id: Uuid.random().standardText)
         try Self.write(new, in: path, replaces: false)
         // Another process may have created the file first.
         self = Self(name: path, file: try Self.read(in: path) ?? new)
@@ -136,7 +137,7 @@ struct CheckpointLocation {
 
     private static func read(in directory: String) throws(SparkError) -> CheckpointFile? {
         let path = "\(directory)/\(CheckpointFile.fileName)"
-        guard let bytes = smallFile(at: path) else {
+        guard let bytes = SystemFiles.read(path, limit: 1 << 20, waits: false) else {
             guard errno == ENOENT else { throw failure("read", path) }
             return nil
         }
@@ -162,7 +163,7 @@ struct CheckpointLocation {
         guard create(directory, mode: 0o700) else { throw failure("create", directory) }
 
         let path = "\(directory)/\(CheckpointFile.fileName)"
-        let draft = "\(path).\(Uuid.random().low.paddedHexText)"
+        let draft = "\(path).\(Uuid.random().low.padded(16, radix: 16))"
         let bytes = (try? file.json) ?? []
         let descriptor = open(draft, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw failure("write", path) }
@@ -173,7 +174,7 @@ struct CheckpointLocation {
         // Some file systems have no hard links.
         guard !replaces && (link(draft, path) == 0 || errno == EEXIST) || rename(draft, path) == 0
         else { throw failure("write", path) }
-        sync(directory)
+        SystemFiles.sync(directory: directory)
     }
 
     /// Closes an existing checkpoint to other users. A directory with other contents, such as a
@@ -182,31 +183,17 @@ struct CheckpointLocation {
         var status = stat()
         let file = "\(directory)/\(CheckpointFile.fileName)"
         guard lstat(file, &status) == 0, status.st_uid == geteuid(), status.st_mode & 0o077 != 0,
-            chmod(file, 0o600) == 0, let listing = opendir(directory)
+            chmod(file, 0o600) == 0, let names = SystemFiles.names(in: directory),
+            names.allSatisfy({ $0.contains("millrace-") })
         else { return }
-        defer { closedir(listing) }
-        while let entry = readdir(listing) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            guard name == "." || name == ".." || name.contains("millrace-") else { return }
-        }
         chmod(directory, 0o700)
     }
 
     /// Creates a directory that survives a power cut, unless it exists.
     private static func create(_ directory: String, mode: mode_t) -> Bool {
         guard mkdir(directory, mode) == 0 else { return errno == EEXIST }
-        sync("\(directory)/..")
+        SystemFiles.sync(directory: "\(directory)/..")
         return true
-    }
-
-    /// Some file systems cannot sync a directory.
-    private static func sync(_ directory: String) {
-        let descriptor = open(directory, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { return }
-        fsync(descriptor)
-        close(descriptor)
     }
 
     private static func failure(_ action: String, _ path: String) -> SparkError {
@@ -214,16 +201,5 @@ struct CheckpointLocation {
         return SparkError(
             .runtime,
             "cannot \(action) \(path): \(cause); set checkpointLocation to a writable directory")
-    }
-}
-
-/// The first megabyte of a file; nil with `errno` set if it cannot be read.
-func smallFile(at path: String) -> [UInt8]? {
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-    guard descriptor >= 0 else { return nil }
-    defer { close(descriptor) }
-    return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 1 << 20) { bytes in
-        let count = read(descriptor, bytes.baseAddress, bytes.count)
-        return count < 0 ? nil : Array(bytes[..<count])
     }
 }

@@ -94,7 +94,7 @@ final class EmbeddedLog: Sendable {
                 cause = line
             }
         }
-        while waitpid(process, nil, 0) < 0, errno == EINTR {}
+        ProcessStart.wait(for: process)
 
         let wasRunning = state.update { state in
             Glibc.close(channel)
@@ -124,20 +124,12 @@ final class EmbeddedLog: Sendable {
         else { throw systemError("cannot create a socket", errno) }
         defer { Glibc.close(ends[1]) }
 
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO)
-
         let program = Self.program
-        let command = [program, "checkpoint-log", "--dir=\(checkpoint)/\(Self.directoryName)"]
-        let words = command.map { strdup($0) }
-        defer { for word in words { free(word) } }
-
-        var process: pid_t = 0
-        let code = posix_spawn(&process, program, &actions, nil, words + [nil], environ)
-        guard code == 0 else {
+        let start = ProcessStart(
+            [program, "checkpoint-log", "--dir=\(checkpoint)/\(Self.directoryName)"],
+            descriptors: [(STDIN_FILENO, .copy(ends[1])), (STDOUT_FILENO, .copy(ends[1]))])
+        guard let process = start.spawn() else {
+            let code = errno
             Glibc.close(ends[0])
             throw systemError("cannot start \(program)", code)
         }
@@ -145,12 +137,7 @@ final class EmbeddedLog: Sendable {
     }
 
     /// The `millrace` beside this executable, which an upgrade may have replaced.
-    private static var program: String {
-        var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
-        let length = max(readlink("/proc/self/exe", &path, Int(PATH_MAX)), 0)
-        let end = path[..<length].lastIndex(of: UInt8(ascii: "/")) ?? 0
-        return String(decoding: path[..<end], as: UTF8.self) + "/millrace"
-    }
+    private static var program: String { SystemFiles.executableDirectory + "/millrace" }
 
     private func systemError(_ action: String, _ code: Int32) -> SparkError {
         error("\(action): \(String(cString: strerror(code)))")

@@ -49,7 +49,8 @@ package struct ProgramSavepoints {
     private func create(_ name: String) throws {
         let topic = ProgramSavepoint.topicPrefix(of: job) + name
         let existing = try topicNames()
-        var savepoint = ProgramSavepoint(name: name, createdAt: Timestamp(wallMilliseconds()))
+        var savepoint = ProgramSavepoint(
+            name: name, createdAt: Timestamp(SystemClock.milliseconds()))
         var parts: [(checkpoint: FencedCheckpoint, claim: QueryClaim, first: Int32)] = []
         var count: Int32 = 1
         for query in queries(in: existing) {

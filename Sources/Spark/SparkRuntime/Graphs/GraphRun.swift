@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceGraph
 internal import MillraceStreams
 internal import SQLEngine
@@ -59,7 +60,7 @@ package struct GraphRun {
             }
         let bytes = vertices * (vertexBytes + 8 * results) + edges * edgeBytes
         // Vertices and degrees are counted in 32 bits.
-        let limit = min(ProcessMemory.limit() / 2, 32 << 30)
+        let limit = min(MemoryLimit.process.bytes / 2, 32 << 30)
         guard bytes > limit else { return }
         throw SparkError(
             .runtime,

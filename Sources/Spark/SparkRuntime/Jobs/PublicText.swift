@@ -26,19 +26,12 @@ struct PublicText {
 
     /// The secrets that the worker has given this job.
     static func jobSecrets() -> [String] {
-        guard let path = environmentVariable("MILLRACE_SECRETS_DIR"), let listing = opendir(path)
-        else { return [] }
-        defer { closedir(listing) }
-        var values: [String] = []
-        while let entry = readdir(listing) {
-            let name = withUnsafeMutablePointer(to: &entry.pointee.d_name) {
-                String(cString: UnsafeRawPointer($0).assumingMemoryBound(to: CChar.self))
-            }
-            // A directory or a binary file is not text that a plan shows.
-            let value = try? SecretFiles(directory: path).value(of: Secret(name))
-            if let value { values.append(value) }
+        guard let path = environmentVariable("MILLRACE_SECRETS_DIR") else { return [] }
+
+        // A directory or a binary file is not text that a plan shows.
+        return (SystemFiles.names(in: path) ?? []).compactMap {
+            try? SecretFiles(directory: path).value(of: Secret($0))
         }
-        return values
     }
 
     /// The description of a source or a sink.

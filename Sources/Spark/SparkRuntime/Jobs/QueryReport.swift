@@ -22,7 +22,7 @@ final class QueryReport: Sendable {
         var failure: (message: String, time: Int64)?
         var batches = 0
         var lateRows = 0
-        var rates = RecentRates(at: wallMilliseconds())
+        var rates = RecentRates(at: SystemClock.milliseconds())
         var recentRows = RecentRows()
         /// The last batch's duration by phase. An idle query's reports do not replace it.
         var phases: [String: Int]?
@@ -36,7 +36,7 @@ final class QueryReport: Sendable {
     }
 
     func fail(_ message: String) {
-        state.update { ($0.hasEnded, $0.failure) = (true, (message, wallMilliseconds())) }
+        state.update { ($0.hasEnded, $0.failure) = (true, (message, SystemClock.milliseconds())) }
     }
 
     func note(_ event: StreamingQuery.Event) {
@@ -45,7 +45,7 @@ final class QueryReport: Sendable {
             guard let progress = Self.parse(json)?["progress"] else { return }
             let loads = state.read(\.query)?.laneLoads ?? []
             state.update { state in
-                let now = wallMilliseconds()
+                let now = SystemClock.milliseconds()
                 let clusters = state.sourceClusters.map(\.address)
                 let triggerMs = state.trigger?.period ?? 0
                 state.rates.note(progress, clusters: clusters, triggerMs: triggerMs, at: now)
@@ -75,7 +75,7 @@ final class QueryReport: Sendable {
         number: Int, submitted: Int64, shared: inout SharedInput,
         ends: ([NamedPartition], SparkCluster) -> Offsets
     ) -> LaneStatus {
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         let run = state.read { $0 }
         let progress = run.query?.lastProgress.flatMap(Self.parse)
         var status = LaneStatus(lane: Int32(clamping: number))

@@ -1,4 +1,5 @@
 @preconcurrency internal import Glibc
+internal import MillraceBase
 internal import QueryHost
 internal import SparkWire
 internal import Synchronization
@@ -36,8 +37,7 @@ final class ResubmissionCheck: Sendable {
 
         let log = directory + ".log"
         let process = try spawn(writingErrorsTo: log)
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
+        let status = ProcessStart.wait(for: process) ?? 0
         guard status != 0 else { return }
 
         if let refusal = Self.lastRefusal(in: log) { throw SparkError(.analysis, refusal) }
@@ -54,43 +54,21 @@ final class ResubmissionCheck: Sendable {
         let own = CommandLine.arguments
         var words = ["env", "-C", directory] + Self.ownVariables.flatMap { ["-u", $0] }
         words += own.prefix(3) + ["upgrade"] + own.dropFirst(4)
-        let arguments = words.map { strdup($0) }
-        defer { for argument in arguments { free(argument) } }
-
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0)
-        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, log, O_WRONLY | O_CREAT, 0o600)
-
+        var start = ProcessStart(
+            words,
+            descriptors: [
+                (STDOUT_FILENO, .nothing), (STDERR_FILENO, .file(log, flags: O_WRONLY | O_CREAT)),
+            ])
         // The server blocks the signals that end a program.
-        var attributes = posix_spawnattr_t()
-        posix_spawnattr_init(&attributes)
-        defer { posix_spawnattr_destroy(&attributes) }
-        var blocked = sigset_t()
-        sigemptyset(&blocked)
-        posix_spawnattr_setsigmask(&attributes, &blocked)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
-
-        var process: pid_t = 0
-        let error = posix_spawnp(&process, "env", &actions, &attributes, arguments + [nil], environ)
-        guard error == 0 else { throw Self.failure(String(cString: strerror(error))) }
+        start.blockedSignals = []
+        guard let process = start.spawn() else { throw Self.failure(errorText(errno)) }
         return process
     }
 
     private static func lastRefusal(in log: String) -> String? {
-        guard let file = fopen(log, "re") else { return nil }
-        defer { fclose(file) }
-
-        var line: UnsafeMutablePointer<CChar>?
-        var capacity = 0
-        defer { free(line) }
-
-        var refusal: Substring?
-        while getline(&line, &capacity, file) > 0, let text = line.map({ String(cString: $0) }) {
-            refusal = text.firstMatch(of: /\[AMBIGUOUS_CHECKPOINT\].*/)?.0 ?? refusal
-        }
-        return refusal.map(String.init)
+        SystemFiles.lines(of: log).reversed().lazy
+            .compactMap { $0.firstMatch(of: /\[AMBIGUOUS_CHECKPOINT\].*/).map { String($0.0) } }
+            .first
     }
 
     private static func failure(_ cause: String) -> SparkError {

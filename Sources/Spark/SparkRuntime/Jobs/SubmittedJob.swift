@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
 package import QueryHost
@@ -23,7 +24,7 @@ package final class SubmittedJob: Sendable {
         var reports: [QueryReport] = []
         /// Nil until the first query starts.
         var numbered: NumberedCheckpoints?
-        var checkEnd = wallMilliseconds() + checkTimes.withoutQuery
+        var checkEnd = SystemClock.milliseconds() + checkTimes.withoutQuery
         /// Whether the server has ended the program.
         var isCutShort = false
         var isWriting = false
@@ -167,7 +168,7 @@ package final class SubmittedJob: Sendable {
             {
                 state.reports.remove(at: oldest)
             }
-            state.checkEnd = wallMilliseconds() + Self.checkTimes.afterQuery
+            state.checkEnd = SystemClock.milliseconds() + Self.checkTimes.afterQuery
             defer { state.isWriting = !isCheck }
             return !isCheck && !state.isWriting
         }
@@ -200,7 +201,7 @@ package final class SubmittedJob: Sendable {
 
     /// Whether to end the program: it has left a query failed, or its check is complete.
     package func shouldEnd() -> Bool {
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         let isAbandoned = failures.contains { now - $0.time > Self.restartTime }
         return state.update {
             $0.isCutShort = isAbandoned || isCheck && now > $0.checkEnd

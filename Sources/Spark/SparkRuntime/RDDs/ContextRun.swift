@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 
@@ -42,13 +43,13 @@ final class ContextRun {
     /// The time of the next batch, with a warning if batches are skipped or fall behind.
     func nextTime(in log: TriggerLog, warn: (String) -> Void) -> Int64 {
         guard !log.isPlanned else { return log.timestamp }
-        let time = options.nextTime(after: log.timestamp, now: wallMilliseconds())
+        let time = options.nextTime(after: log.timestamp, now: SystemClock.milliseconds())
         if log.timestamp > 0, time - log.timestamp > options.interval {
             warn(
                 "the context is \((time - log.timestamp) / 1000) s behind, so it skips those batch "
                     + "times; the next batch has their records")
         }
-        let delay = max(wallMilliseconds() - time, 0)
+        let delay = max(SystemClock.milliseconds() - time, 0)
         leastDelay = min(leastDelay, delay)
         let isBehind = delay - leastDelay > max(Self.delayGrowthMax, 2 * options.interval)
         let advice =

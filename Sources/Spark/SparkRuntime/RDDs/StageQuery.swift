@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLEngine
@@ -75,7 +76,7 @@ package enum StageQuery {
                     broadcasts: stage.broadcasts.map(\.name), live: stage.liveBroadcasts)
                 let lanes =
                     try spread?.load(compiled, task, states: nil, loadOwn: load) ?? load(own: nil)
-                try lanes.begin(BeginCommand(wallTime: wallMilliseconds()))
+                try lanes.begin(BeginCommand(wallTime: SystemClock.milliseconds()))
                 try lanes.group?.send(broadcasts: stage.broadcasts)
                 let tasks = StageTasks(
                     python, resources: resources,

@@ -1,23 +1,22 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreams
 
 /// The time zone of this machine, which is the default zone of a JVM.
 package enum HostTimeZone {
     /// The zone of `TZ` or /etc/localtime. A zone without a name becomes its current offset.
     package static var name: String {
-        var target = [UInt8](repeating: 0, count: 1024)
-        let length = readlink("/etc/localtime", &target, target.count)
         let path =
             environmentVariable("TZ")?.trimmingPrefix(":")
-            ?? String(decoding: target.prefix(max(length, 0)), as: UTF8.self)[...]
+            ?? (SystemFiles.target(ofLink: "/etc/localtime") ?? "")[...]
         let name = String(path.firstRange(of: "zoneinfo/").map { path[$0.upperBound...] } ?? path)
         if (try? ZoneRules.named(name)) != nil { return name }
         var now = time(nil)
         var local = tm()
         localtime_r(&now, &local)
         let minutes = abs(local.tm_gmtoff) / 60
-        let digits = [minutes / 60, minutes % 60].map { ($0 < 10 ? "0" : "") + String($0) }
+        let digits = [minutes / 60, minutes % 60].map { $0.padded(2) }
         let sign = local.tm_gmtoff < 0 ? "-" : "+"
         return minutes == 0 ? "UTC" : sign + digits.joined(separator: ":")
     }

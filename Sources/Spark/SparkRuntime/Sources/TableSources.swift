@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 package import MillraceConnectors
 internal import SQLEngine
 package import SQLValues
@@ -17,7 +18,7 @@ package struct ScanContext {
     var opensTables = true
     /// The sources that have taken filters from the plan.
     var filteredSources: [TableDefinition: any BatchSource] = [:]
-    let creationTime = wallMilliseconds()
+    let creationTime = SystemClock.milliseconds()
     package let isCancelled: @Sendable () -> Bool
 
     /// The `current_timestamp` of a batch query, in Unix milliseconds.

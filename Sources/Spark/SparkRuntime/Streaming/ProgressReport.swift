@@ -1,4 +1,4 @@
-package import MillraceBase
+internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreams
 internal import SQLEngine
@@ -45,29 +45,6 @@ struct QueryIdentity: Sendable {
     func json(_ members: KeyValuePairs<String, String>) -> String {
         let ids = [(key: "id", value: JSONText.string(id)), ("runId", JSONText.string(runID))]
         return JSONText.object(ids + Array(members))
-    }
-}
-
-extension Uuid {
-    package static func random() -> Uuid {
-        Uuid(high: .random(in: 0 ... .max), low: .random(in: 0 ... .max))
-    }
-
-    /// The hexadecimal form of RFC 9562, marked as version 4.
-    package var standardText: String {
-        let words = [high & ~0xF000 | 0x4000, low & ~(3 << 62) | 2 << 62]
-        var text = words.map(\.paddedHexText).joined()
-        for position in [20, 16, 12, 8] {
-            text.insert("-", at: text.index(text.startIndex, offsetBy: position))
-        }
-        return text
-    }
-}
-
-extension UInt64 {
-    /// Sixteen hexadecimal digits.
-    package var paddedHexText: String {
-        String((String(repeating: "0", count: 15) + String(self, radix: 16)).suffix(16))
     }
 }
 

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLEngine
@@ -11,14 +12,16 @@ internal import Synchronization
 extension QueryRun {
     /// - Parameter work: Set for a trigger.
     func execute(_ command: CommitMachine.Command, _ work: TriggerWork? = nil) throws {
-        if work != nil { state.take { $0.batchClock.begin(at: wallMilliseconds()) } }
-        defer { if work != nil { state.take { $0.batchClock.end(at: wallMilliseconds()) } } }
+        if work != nil { state.take { $0.batchClock.begin(at: SystemClock.milliseconds()) } }
+        defer {
+            if work != nil { state.take { $0.batchClock.end(at: SystemClock.milliseconds()) } }
+        }
 
         var next = machine.start(command, isOutdated: loaded?.isOutdated == true)
         while let effect = next {
             let start = ContinuousClock.now
             let isCommit = [.commitPlan, .commit, .markState].contains(effect)
-            if isCommit { state.take { $0.commitStart = wallMilliseconds() } }
+            if isCommit { state.take { $0.commitStart = SystemClock.milliseconds() } }
             defer { if isCommit { state.take { $0.commitStart = nil } } }
 
             let event: CommitMachine.Event

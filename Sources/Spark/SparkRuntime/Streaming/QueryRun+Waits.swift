@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import QueryHost
 internal import SparkWire
 
@@ -24,7 +25,7 @@ extension QueryRun {
     func waitUntil(_ time: Int64, interval: Int64, hasRun: Bool) {
         setStatus("Waiting for next trigger", hasData: hasRun)
         // The wall clock can be set back, so no wait is longer than the interval.
-        let seconds = Double(min(time - wallMilliseconds() + 1, interval)) / 1000
+        let seconds = Double(min(time - SystemClock.milliseconds() + 1, interval)) / 1000
         _ = state.wait(seconds: seconds, until: \.stopRequestedAt)
     }
 
@@ -34,7 +35,9 @@ extension QueryRun {
         let snapshots = sources.snapshots
         for (watch, snapshot) in zip(watches, snapshots) { try watch.watch(snapshot.ends) }
         // New topics and partitions are found only by asking again.
-        let timeouts = log.nextTimeout.map { [max(Double($0 - wallMilliseconds()), 10) / 1000] }
+        let timeouts = log.nextTimeout.map {
+            [max(Double($0 - SystemClock.milliseconds()), 10) / 1000]
+        }
         let due: [Double] = log.needsTrigger ? [pace.pauseWithoutData / .seconds(1)] : []
         let seconds = (sources.others.map(\.source.pollInterval) + (timeouts ?? []) + due)
             .reduce(snapshots.contains(where: \.ends.isEmpty) ? 0.25 : 1, min)

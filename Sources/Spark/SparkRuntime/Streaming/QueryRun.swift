@@ -209,7 +209,7 @@ final class QueryRun {
     /// Runs a trigger if there is a reason for one, and waits until the next may start.
     private func runNextTrigger(interval: Int64) throws {
         let start = ContinuousClock.now
-        let startTime = wallMilliseconds()
+        let startTime = SystemClock.milliseconds()
         let requests = state.take { state in
             state.isAwoken = false
             return (drains: state.drainsRequested, flushes: state.flushesRequested)
@@ -251,7 +251,7 @@ final class QueryRun {
     private func runBatches(of context: ContextRun) throws {
         while !cancellation.isDue() {
             let time = context.nextTime(in: log, warn: client.cluster.warn)
-            if wallMilliseconds() < time {
+            if SystemClock.milliseconds() < time {
                 waitUntil(time, interval: context.options.interval, hasRun: true)
             }
             log.requireTrigger()
@@ -286,7 +286,7 @@ final class QueryRun {
 
         pace.begin()
         var progress = ProgressReport(
-            batchID: log.batchID, startTime: wallMilliseconds(), watermark: log.watermark,
+            batchID: log.batchID, startTime: SystemClock.milliseconds(), watermark: log.watermark,
             lanes: lanes, sink: output.description)
         progress.interval = lastStartTime.map { progress.startTime - $0 }
         lastStartTime = progress.startTime
@@ -341,7 +341,7 @@ final class QueryRun {
 
     /// As in Spark, an idle query reports at its start and then at long intervals.
     private func publish(_ progress: ProgressReport) {
-        let now = wallMilliseconds()
+        let now = SystemClock.milliseconds()
         let previous = lastProgressTime
         if progress.isIdle, let previous, now - previous < settings.idleReportInterval { return }
         lastProgressTime = now

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceConnectors
 internal import QueryHost
 internal import SQLEngine
@@ -102,7 +103,7 @@ final class StaticTables {
         }
         for attempt in 1... {
             do {
-                try compute(side, as: relation, time: time ?? wallMilliseconds())
+                try compute(side, as: relation, time: time ?? SystemClock.milliseconds())
                 break
             } catch {
                 // A file that was replaced after its listing cannot be read.

@@ -4,7 +4,7 @@ internal import MillraceStreamCore
 internal import SparkWire
 
 extension PositionLog {
-    static func newID() -> String { UInt64.random(in: 0 ... .max).paddedHexText + "/" }
+    static func newID() -> String { UInt64.random(in: 0 ... .max).padded(16, radix: 16) + "/" }
 }
 
 /// Finds out how far the sources of a streaming query can be read.

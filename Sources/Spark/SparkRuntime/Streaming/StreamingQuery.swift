@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 package import MillraceConnectors
 internal import MillraceStreamCore
 internal import QueryHost
@@ -223,7 +224,7 @@ package final class StreamingQuery: Sendable {
             .started(
                 json: query.identity.json([
                     "name": JSONText.string(options.name),
-                    "timestamp": JSONText.time(wallMilliseconds()), "jobTags": "[]",
+                    "timestamp": JSONText.time(SystemClock.milliseconds()), "jobTags": "[]",
                 ])))
         run = consume prepared
         let code = startThread("spark-query", stackBytes: SQLLimits.stackBytes) {

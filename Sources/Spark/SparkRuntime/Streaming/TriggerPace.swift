@@ -33,12 +33,12 @@ struct TriggerPace {
     }
 
     /// Call this before each attempt to plan a trigger, so that idle polling is not counted.
-    mutating func begin() { startCPU = threadCPU() }
+    mutating func begin() { startCPU = SystemClock.threadCPU() }
 
     /// Counts a trigger that has just ended.
     /// - Parameter sinkTime: Counts as CPU time, because the sink works in another process.
     mutating func charge(start: ContinuousClock.Instant, sinkTime: Duration, commitTime: Duration) {
-        let cost = threadCPU() - startCPU + sinkTime
+        let cost = SystemClock.threadCPU() - startCPU + sinkTime
         let end = now
         lastStart = .zero + (start - origin)
 

@@ -1,4 +1,5 @@
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLLanguage
@@ -15,7 +16,7 @@ final class BlockSets: Sendable {
     }
 
     /// Makes the names of broadcasts differ from those of other sessions and runs.
-    let prefix = randomUUID()
+    let prefix = Uuid.random().standardText
     private let state = Mutex(State())
 
     func add(_ set: BlockSet) -> Int {

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SparkPlans
 internal import SparkWire
 internal import Synchronization
@@ -67,7 +68,8 @@ struct ConnectService: Sendable {
         }
         let isReattachable = reattachOptions.contains { $0.bool(.reattachable) == true }
         let operation = Operation(
-            id: request.string(.operationID) ?? randomUUID(), tags: request.strings(.tags),
+            id: request.string(.operationID) ?? Uuid.random().standardText,
+            tags: request.strings(.tags),
             sessionID: request.sessionID, session: session, isReattachable: isReattachable)
         try session.operations.add(operation)
         defer { if !isReattachable { session.operations.release(operation.id, through: nil) } }
@@ -170,7 +172,7 @@ struct ConnectService: Sendable {
         _ request: ProtoMessage<Proto.CloneSessionRequest>, _: GRPCCall
     ) throws(SparkError) -> MessageWriter<Proto.CloneSessionResponse> {
         let source = try server.session(request.sessionID)
-        let id = request.string(.newSessionID) ?? randomUUID()
+        let id = request.string(.newSessionID) ?? Uuid.random().standardText
         guard server.existingSession(id) == nil else {
             throw SparkError(
                 .illegalArgument,

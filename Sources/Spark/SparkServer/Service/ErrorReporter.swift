@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SparkPlans
 internal import SparkWire
 internal import Synchronization
@@ -15,7 +16,7 @@ final class ErrorReporter: Sendable {
         metadata["errorClass"] = error.condition
         metadata["sqlState"] = error.sqlState
         if error.message.utf8.count > Self.inlineBytesMax {
-            let id = randomUUID()
+            let id = Uuid.random().standardText
             recent.withLock { $0 = $0.suffix(31) + [(id, error)] }
             metadata["errorId"] = id
         }

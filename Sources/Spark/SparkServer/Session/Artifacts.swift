@@ -1,6 +1,7 @@
 internal import CMillraceCodecs
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import QueryHost
 internal import SparkPlans
 internal import SparkWire
@@ -177,9 +178,7 @@ final class Artifacts: Sendable {
             state.directory = directory
             state.files.removeAll { $0.name == name }
             mkdir("\(directory)/\(name.prefix { $0 != "/" })", 0o700)
-            let file = open("\(directory)/\(name)", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-            defer { if file >= 0 { close(file) } }
-            guard file >= 0, writeAll(content[...], to: file) else {
+            guard SystemFiles.create("\(directory)/\(name)", with: content, replaces: true) else {
                 throw Self.failure("write \(directory)/\(name)")
             }
             state.files.append((name, content.count))
@@ -193,9 +192,9 @@ final class Artifacts: Sendable {
 
     private static func createDirectory() throws(SparkError) -> String {
         let parent = environmentVariable("TMPDIR") ?? "/tmp"
-        var template = Array("\(parent)/millrace-spark-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw failure("create a directory in \(parent)") }
-        return String(decoding: template.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
+        guard let path = SystemFiles.createTemporaryDirectory(prefix: "\(parent)/millrace-spark-")
+        else { throw failure("create a directory in \(parent)") }
+        return path
     }
 
     func cachedData(hash: String) throws(SparkError) -> [UInt8] { try content(of: "cache/\(hash)") }
@@ -207,10 +206,9 @@ final class Artifacts: Sendable {
                 "the session no longer has this DataFrame's data, because it keeps only the 4 GiB "
                     + "that were used last; call createDataFrame again")
         }
-        guard let file = fopen(path, "re") else { throw Self.failure("open \(path)") }
-        defer { fclose(file) }
-        var content = [UInt8](repeating: 0, count: size)
-        guard fread(&content, 1, size, file) == size else { throw Self.failure("read \(path)") }
+        guard let content = SystemFiles.read(path), content.count == size else {
+            throw Self.failure("read \(path)")
+        }
         return content
     }
 
@@ -222,21 +220,8 @@ final class Artifacts: Sendable {
 
     func removeAll() {
         state.withLock { state in
-            if let directory = state.directory { Self.removeTree(directory) }
+            if let directory = state.directory { SystemFiles.remove(directory) }
             state = State()
         }
-    }
-
-    /// Also removes the `__pycache__` directories that Python has added.
-    private static func removeTree(_ path: String) {
-        guard unlink(path) != 0, let listing = opendir(path) else { return }
-        while let entry = readdir(listing) {
-            let name = withUnsafeBytes(of: &entry.pointee.d_name) {
-                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if name != ".", name != ".." { removeTree("\(path)/\(name)") }
-        }
-        closedir(listing)
-        rmdir(path)
     }
 }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import MillraceStreams
 internal import SparkConnectors
 internal import SparkRuntime
@@ -97,7 +98,7 @@ enum KnownSettings {
         defer { free(directory) }
 
         var all = [
-            "spark.app.id": "local-\(wallMilliseconds())",
+            "spark.app.id": "local-\(SystemClock.milliseconds())",
             "spark.sql.warehouse.dir":
                 "file:\(directory.map { String(cString: $0) } ?? ".")/spark-warehouse",
         ]

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SQLLanguage
 internal import SparkPlans
 internal import SparkRuntime
@@ -19,7 +20,7 @@ final class RowLease: Sendable {
         digest: [UInt8]?, byteCount: Int?, deferred: DeferredRows? = nil, in registry: RowRegistry,
         rows: @escaping RowRegistry.Source
     ) {
-        id = randomUUID()
+        id = Uuid.random().standardText
         self.digest = digest
         self.byteCount = byteCount
         self.deferred = deferred

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SQLLanguage
 internal import SQLPython
 internal import SparkML
@@ -14,7 +15,7 @@ final class Session: Sendable {
             + "SparkSession.builder.getOrCreate()")
 
     let id: String
-    let serverID = randomUUID()
+    let serverID = Uuid.random().standardText
     let server: ServerContext
     let streams = SessionStreams()
     let operations = OperationTable()
@@ -67,7 +68,7 @@ final class Session: Sendable {
     /// Stores rows, and returns the id of a CachedRemoteRelation that reads them.
     /// - Parameter suffix: See `FramePlanner.storedForm`.
     func holdRemote(_ rows: StoredRows, schema: [SparkField], suffix: String = "") -> String {
-        let id = randomUUID() + suffix
+        let id = Uuid.random().standardText + suffix
         let lease = server.rows.add(rows)
         data.tables.withLock { $0.remote[id] = (lease, schema) }
         return id

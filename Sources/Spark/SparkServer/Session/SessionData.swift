@@ -1,4 +1,5 @@
 internal import MillraceAuth
+internal import MillraceBase
 internal import SQLLanguage
 internal import SQLPython
 internal import SparkConnectors
@@ -38,7 +39,7 @@ final class SessionData: FrameEnvironment, Sendable {
     let dataSources = Mutex<[String: [String: String]]>([:])
     let server: ServerContext
     /// Tells the session's graph results from those of other clients, whose plan ids can be equal.
-    private let graphToken = randomUUID()
+    private let graphToken = Uuid.random().standardText
 
     init(id: String, server: ServerContext, config: SessionConfig) {
         catalog = TableCatalog(sessionID: id, server: server)
@@ -164,7 +165,7 @@ final class SessionData: FrameEnvironment, Sendable {
         // each analysis of that DataFrame gives the same scan.
         var prints = Fingerprints()
         let key =
-            "\(graphToken) \(task.planID.map { "\($0)" } ?? randomUUID()) "
+            "\(graphToken) \(task.planID.map { "\($0)" } ?? Uuid.random().standardText) "
             + "\(task.method.hashValue) \(inputs.map { prints.value(of: $0) })"
         let lease = server.rows.deferred(digest: ScramHash.sha256.digest(Array(key.utf8))) {
             [weak self] () throws(SparkError) in

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import LaneHost
+internal import MillraceBase
 internal import QueryHost
 internal import SQLPython
 internal import SparkRuntime
@@ -41,14 +42,11 @@ enum Launcher {
 
     private static func becomePython(_ options: ServerOptions) throws(SparkError) -> Never {
         let (serverEnd, pythonEnd) = try PythonLink.pair()
-        var server: pid_t = 0
         setenv(variable, String(serverEnd.descriptor), 1)
-        let error = serverEnd.spawnServer(shielded: shielded, as: &server)
-        unsetenv(variable)
-        guard error == 0 else {
-            let cause = String(cString: strerror(error))
-            throw SparkError(.runtime, "cannot start the Spark Connect server: \(cause)")
+        guard let server = serverEnd.spawnServer(shielded: shielded) else {
+            throw SparkError(.runtime, "cannot start the Spark Connect server: \(errorText(errno))")
         }
+        unsetenv(variable)
         let role = options.job.map { $0.isCheck ? "check" : "job" } ?? "program"
         let arguments = ["\(pythonEnd.descriptor)", role, "\(server)"] + options.program
         let launcher = PythonLauncher(options.interpreter, role: .program, arguments: arguments)

@@ -1,4 +1,5 @@
 @preconcurrency internal import Glibc
+internal import MillraceBase
 internal import SQLPython
 internal import SparkWire
 
@@ -41,35 +42,18 @@ struct PythonLink: Sendable {
     /// Repeats this process's command line in a child that inherits this socket and has no standard
     /// input.
     /// - Parameter shielded: signals that the process never receives.
-    /// - Returns: an error number, or 0.
-    func spawnServer(shielded: [Int32], as process: inout pid_t) -> Int32 {
-        let words = CommandLine.arguments
-        var actions = posix_spawn_file_actions_t()
-        var attributes = posix_spawnattr_t()
-        var blocked = sigset_t()
-        sigemptyset(&blocked)
-        for number in shielded { sigaddset(&blocked, number) }
-        posix_spawnattr_init(&attributes)
-        posix_spawnattr_setsigmask(&attributes, &blocked)
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
-        posix_spawn_file_actions_init(&actions)
-        // Copying a descriptor onto itself keeps it open across exec.
-        posix_spawn_file_actions_adddup2(&actions, descriptor, descriptor)
-        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
-        let arguments = words.map { strdup($0) }
-        let error = posix_spawnp(
-            &process, words[0], &actions, &attributes, arguments + [nil], environ)
-        for argument in arguments { free(argument) }
-        posix_spawn_file_actions_destroy(&actions)
-        posix_spawnattr_destroy(&attributes)
-        return error
+    /// - Returns: its process id, or nil with the cause in `errno`.
+    func spawnServer(shielded: [Int32]) -> pid_t? {
+        var start = ProcessStart(
+            CommandLine.arguments,
+            descriptors: [(descriptor, .copy(descriptor)), (STDIN_FILENO, .nothing)])
+        start.blockedSignals = shielded
+        return start.spawn()
     }
 
     /// A failed write is not reported: the next read finds that the process has exited.
     func send(_ message: some Collection<UInt8>) {
-        let length = String(message.count)
-        let header = String(repeating: "0", count: 10 - length.count) + length
-        _ = writeAll(ArraySlice(header.utf8) + message, to: descriptor)
+        _ = SystemFiles.write(Array(message.count.padded(10).utf8) + message, to: descriptor)
     }
 
     func send(list: [String]) { send(list.joined(separator: "\0").utf8) }

@@ -75,7 +75,7 @@ final class TableCatalog: Sendable {
         call.add("WRITTEN", batch?.written?.descriptions ?? [])
         call["CHECK"] = server.options.job?.isCheck == true ? "" : nil
         let words = try call.words()
-        let id = randomUUID()
+        let id = Uuid.random().standardText
         observations.withLock { $0[id] = [] }
         defer { observations.withLock { $0[id] = nil } }
 

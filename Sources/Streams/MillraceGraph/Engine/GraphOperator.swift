@@ -38,7 +38,7 @@ package struct GraphOperator: Sendable {
     ) -> Int {
         var iteration = IterationSettings(
             job, kind: kind, state: state, every: every, parallelism: parallelism)
-        iteration.maxInputBytes = min(iteration.maxInputBytes, ProcessMemory.limit() / 4)
+        iteration.maxInputBytes = min(iteration.maxInputBytes, MemoryLimit.process.bytes / 4)
         let settings = GraphProgram.Settings(
             state: state, length: iteration.length, keeping: keeping, memoryLimit: memoryLimit,
             limitParameter: limitParameter)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Reads secrets from a directory that has one file for each.
 package struct SecretFiles: Sendable {
@@ -41,24 +42,11 @@ package struct SecretFiles: Sendable {
         func failure(_ cause: String) -> ConnectorError {
             ConnectorError("cannot read the secret \(path): \(cause)", needsAction: true)
         }
-        let file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-        guard file >= 0 else {
+        guard let bytes = SystemFiles.read(path, limit: Self.bytesMax + 1, waits: false) else {
             if errno == ENOENT { return nil }
-            throw failure(String(cString: strerror(errno)))
+            throw failure(errorText(errno))
         }
-        defer { close(file) }
-        var bytes = [UInt8](repeating: 0, count: Self.bytesMax + 1)
-        var count = 0
-        while count < bytes.count {
-            let added = bytes[count...].withUnsafeMutableBytes {
-                read(file, $0.baseAddress, $0.count)
-            }
-            if added == 0 { return Array(bytes[..<count]) }
-            guard added > 0 || errno == EINTR else {
-                throw failure(String(cString: strerror(errno)))
-            }
-            count += max(added, 0)
-        }
+        guard bytes.count > Self.bytesMax else { return bytes }
         throw failure("it is larger than \(Self.bytesMax) bytes")
     }
 }

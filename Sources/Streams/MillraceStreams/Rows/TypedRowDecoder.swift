@@ -147,7 +147,7 @@ final class TypedRowDecoder {
                 return out.writeTyped(integer: number)
             }
         case (.integer, .float), (.integer, .double), (.decimal, .float), (.decimal, .double):
-            let text = value.wideInteger.map { ByteWriter.text(of: $0, scale: old.scale) }
+            let text = value.wideInteger.map { $0.decimalText(scale: old.scale) }
             if let real = text.flatMap({ Double($0) }) { return out.writeTyped(real: real) }
         case (.float, .double), (.double, .float), (.string, .bytes), (.timestamp, .instant),
             (.instant, .timestamp), (new.kind, _):

@@ -53,7 +53,7 @@ extension ByteWriter {
             writeText(real.isFinite ? text : "\"\(text)\"")
         case .decimal, .integer:
             guard let number = value.wideInteger else { throw .damaged }
-            writeText(Self.text(of: number, scale: field.scale))
+            writeText(number.decimalText(scale: field.scale))
         case .bool, .interval, .date, .time, .timestamp, .instant:
             guard let number = value.integer else { throw .damaged }
             writeText(Self.json(of: number, field.kind))
@@ -124,58 +124,23 @@ extension ByteWriter {
         return isFloat ? "\(Float(real))" : "\(real)"
     }
 
-    static func text(of unscaled: Int128, scale: Int) -> String {
-        let digits = padded(unscaled.magnitude, scale + 1)
-        let fraction = scale == 0 ? "" : ".\(digits.suffix(scale))"
-        return "\(unscaled < 0 ? "-" : "")\(digits.dropLast(scale))\(fraction)"
-    }
-
     private static func json(of number: Int64, _ kind: TypedField.Kind) -> String {
         switch kind {
         case .bool: return number == 0 ? "false" : "true"
-        case .date: return "\"\(date(Int64(Int32(clamping: number))))\""
+        case .date: return "\"\(CivilDate(daysSince1970: Int64(Int32(clamping: number))).text)\""
         case .time: return "\"\(time(number))\""
         case .timestamp, .instant:
             let day: Int64 = 86_400_000_000
-            var (days, rest) = number.quotientAndRemainder(dividingBy: day)
-            if rest < 0 {
-                days = days - 1
-                rest = rest + day
-            }
-            return "\"\(date(days))T\(time(rest))\(kind == .instant ? "Z" : "")\""
+            let date = CivilDate(daysSince1970: floorDivide(number, day)).text
+            return "\"\(date)T\(time(floorModulo(number, day)))\(kind == .instant ? "Z" : "")\""
         default: return "\(number)"
         }
     }
 
-    /// Counts in cycles of 400 years that begin on 1 March, so that a leap day ends its year.
-    private static func date(_ days: Int64) -> String {
-        var (cycle, day) = (days + 719_468).quotientAndRemainder(dividingBy: 146_097)
-        if day < 0 {
-            cycle = cycle - 1
-            day = day + 146_097
-        }
-        let leapDays: Int64 = day / 1460 - day / 36524 + day / 146_096
-        var year: Int64 = (day - leapDays) / 365
-        day -= 365 * year + year / 4 - year / 100
-        let month: Int64 = (5 * day + 2) / 153
-        day -= (153 * month + 2) / 5
-        year += 400 * cycle + (month >= 10 ? 1 : 0)
-        let parts = [
-            padded(year.magnitude, 4), padded((month + 2) % 12 + 1, 2), padded(day + 1, 2),
-        ]
-        return (year < 0 ? "-" : "") + parts.joined(separator: "-")
-    }
-
     private static func time(_ micros: Int64) -> String {
         let (seconds, rest) = micros.quotientAndRemainder(dividingBy: 1_000_000)
-        let parts: [Int64] = [seconds / 3600, seconds / 60 % 60, seconds % 60]
-        let clock = parts.map { padded($0, 2) }.joined(separator: ":")
+        let clock = CivilDate.clockText(seconds: seconds)
         guard rest != 0 else { return clock }
-        return "\(clock).\(rest % 1000 == 0 ? padded(rest / 1000, 3) : padded(rest, 6))"
-    }
-
-    private static func padded(_ number: some BinaryInteger, _ width: Int) -> String {
-        let digits = String(number)
-        return String(repeating: "0", count: max(width - digits.utf8.count, 0)) + digits
+        return "\(clock).\(rest % 1000 == 0 ? (rest / 1000).padded(3) : rest.padded(6))"
     }
 }

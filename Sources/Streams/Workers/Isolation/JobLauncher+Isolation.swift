@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// Separates the jobs of a worker that cannot give them their own users.
@@ -14,9 +15,7 @@ extension JobLauncher {
         let link = "\(settings.directory)/submitter"
         let signer = Array((record.signer ?? "").utf8)
         _ = symlink(record.signer ?? "", link)
-        var served = [CChar](repeating: 0, count: Int(PATH_MAX))
-        let count = max(0, readlink(link, &served, served.count))
-        guard served.prefix(count).map(UInt8.init(bitPattern:)) != signer else { return }
+        guard Array((SystemFiles.target(ofLink: link) ?? "").utf8) != signer else { return }
         throw PoolError(
             "worker \(settings.name) cannot separate jobs, so it serves only the submitter that "
                 + "\(link) names; run the worker as root, or on Linux 6.12 or later with Landlock")

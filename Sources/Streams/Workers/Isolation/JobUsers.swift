@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Synchronization
 
@@ -16,7 +17,7 @@ final class JobUsers: Sendable {
     init(account: JobUser, directory: String) {
         let range = OwnerCheck.ofProcess?.jobUsers ?? JobUserIDs.range(for: directory)
         var known: [String: UInt32] = [:]
-        for job in JobFolder.names(in: "\(directory)/state") {
+        for job in SystemFiles.names(in: "\(directory)/state") ?? [] {
             var status = stat()
             guard lstat("\(directory)/state/\(job)", &status) == 0, range.contains(status.st_uid),
                 !known.values.contains(status.st_uid)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// Confines a job that runs as its worker's user, with the kernel's Landlock module.
@@ -53,7 +54,7 @@ package struct Landlock: Sendable {
             execv(path, words.map { strdup($0) } + [nil])
             step = "run \(path)"
         }
-        let message = "millrace: error: cannot \(step): \(NetError.text(of: errno))\n"
+        let message = "millrace: error: cannot \(step): \(errorText(errno))\n"
         _ = write(STDERR_FILENO, message, message.utf8.count)
         _exit(126)
     }
@@ -74,7 +75,7 @@ package struct Landlock: Sendable {
     /// Landlock can only allow a whole tree, so this lists the siblings of the hidden paths and of
     /// their ancestors.
     private func visiblePaths(below directory: String) -> [String] {
-        JobFolder.names(in: "\(directory)/").flatMap { name -> [String] in
+        (SystemFiles.names(in: "\(directory)/") ?? []).flatMap { name -> [String] in
             let path = "\(directory)/\(name)"
             if hidden.contains(path) { return [] }
             return hidden.contains { $0.hasPrefix("\(path)/") } ? visiblePaths(below: path) : [path]
@@ -98,13 +99,10 @@ package struct Landlock: Sendable {
 
     /// Resolves links. A directory of secrets may be created after the job has started.
     private static func resolved(_ path: String) -> String {
-        guard let text = realpath(path, nil) else {
-            guard path != ".", !path.isEmpty else { return "" }
-            guard let slash = path.lastIndex(of: "/") else { return "\(resolved("."))/\(path)" }
-            return resolved(String(path[..<slash])) + path[slash...]
-        }
-        defer { free(text) }
-        return String(cString: text)
+        if let real = SystemFiles.resolved(path) { return real }
+        guard path != ".", !path.isEmpty else { return "" }
+        guard let slash = path.lastIndex(of: "/") else { return "\(resolved("."))/\(path)" }
+        return resolved(String(path[..<slash])) + path[slash...]
     }
 
     /// Glibc has no wrappers for Landlock, and Swift does not import the variadic `syscall`.

@@ -42,7 +42,7 @@ final class LogTail: Sendable {
         state.withLock { $0.buffer = LogBuffer(member: member) }
     }
 
-    private static var now: Int64 { RunningWorker.now().timestamp.rawValue }
+    private static var now: Int64 { SystemClock.milliseconds() }
 
     var hasChunks: Bool { state.withLock { $0.buffer?.isEmpty == false } }
 

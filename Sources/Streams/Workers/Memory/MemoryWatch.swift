@@ -109,12 +109,13 @@ final class MemoryWatch: Sendable {
     }
 
     private func findDescendants(_ state: inout State) {
-        let newest = String(KernelFile.read("/proc/loadavg").split(separator: " ").last ?? "")
+        let newest = String(
+            SystemFiles.lines(of: "/proc/loadavg").joined().split(separator: " ").last ?? "")
         // Some sandboxes always report 0.
         guard newest != state.newest || atoi(newest) == 0 else { return }
         state.newest = newest
 
-        let all = JobFolder.names(in: "/proc").map { atoi($0) }.filter { $0 > 0 }
+        let all = (SystemFiles.names(in: "/proc") ?? []).map { atoi($0) }.filter { $0 > 0 }
         state.others.formIntersection(all)
         for process in all where state.watched[process] == nil && !state.others.contains(process) {
             // A job process leads a session, which an orphan keeps.

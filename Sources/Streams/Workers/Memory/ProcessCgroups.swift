@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Gives each process of a job a cgroup below the one that systemd has delegated to the worker.
 struct ProcessCgroups: Sendable {
@@ -10,12 +11,12 @@ struct ProcessCgroups: Sendable {
     /// Moves the worker into a cgroup of its own, because a cgroup with limited children cannot
     /// have processes. Returns nil without a delegated memory controller of cgroup v2.
     init?() {
-        let lines = KernelFile.read("/proc/self/cgroup").split(separator: "\n")
+        let lines = SystemFiles.lines(of: "/proc/self/cgroup")
         guard getenv(Self.variable) != nil, let own = lines.first(where: { $0.hasPrefix("0::") })
         else { return nil }
         root = "/sys/fs/cgroup" + own.dropFirst(3)
 
-        guard KernelFile.read("\(root)/cgroup.controllers").contains("memory"),
+        guard SystemFiles.lines(of: "\(root)/cgroup.controllers").joined().contains("memory"),
             mkdir("\(root)/worker", 0o755) == 0 || errno == EEXIST,
             KernelFile.write("\(getpid())", to: "\(root)/worker/cgroup.procs"),
             KernelFile.write("+memory", to: "\(root)/cgroup.subtree_control")
@@ -37,7 +38,7 @@ struct ProcessCgroups: Sendable {
 
     /// Whether an allocation has failed at the cgroup's own limit.
     func hasReachedLimit(_ process: Int32) -> Bool {
-        KernelFile.read("\(path(of: process))/memory.events").split(separator: "\n")
+        SystemFiles.lines(of: "\(path(of: process))/memory.events")
             .contains { $0.hasPrefix("oom ") && $0 != "oom 0" }
     }
 

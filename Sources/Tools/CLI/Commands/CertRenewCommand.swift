@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Operations
 
@@ -108,16 +109,8 @@ enum CertRenewCommand {
     private static func certificateFiles(in directory: String, depth: Int) throws(CLIError)
         -> [String]
     {
-        var entries: UnsafeMutablePointer<UnsafeMutablePointer<dirent>?>?
-        let count = scandir(directory, &entries, nil, nil)
-        guard count >= 0, let entries else {
-            throw CLIError("cannot read \(directory): \(String(cString: strerror(errno)))")
-        }
-        defer { free(entries) }
-        let names = (0..<Int(count)).compactMap { entries[$0] }.map { entry in
-            defer { free(entry) }
-            let start = UnsafeRawPointer(entry) + (MemoryLayout<dirent>.offset(of: \.d_name) ?? 0)
-            return String(cString: start.assumingMemoryBound(to: CChar.self))
+        guard let names = SystemFiles.names(in: directory) else {
+            throw CLIError("cannot read \(directory): \(errorText(errno))")
         }
         var found: [String] = []
         for name in names.sorted() where !name.hasPrefix(".") {

@@ -56,7 +56,7 @@ enum CheckpointLogCommand {
 
         // Paths through the working directory never lead into a new checkpoint of the same name.
         let directory = invocation.text("dir") ?? "."
-        let process = realpath("/proc/self", nil).map { String(cString: $0) } ?? "/proc/self"
+        let process = SystemFiles.resolved("/proc/self") ?? "/proc/self"
         let root = "\(process)/cwd"
 
         do {

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 
 /// Where the package that `millrace job new` creates finds Millrace.
 enum JobDependency {
@@ -79,13 +80,8 @@ enum JobDependency {
         func holdsSource(_ folder: String) -> Bool {
             access("\(folder)/Sources/Streams/Millrace/StreamJob.swift", R_OK) == 0
         }
-        func absolute(_ path: String) -> String? {
-            guard let found = realpath(path, nil) else { return nil }
-            defer { free(found) }
-            return String(cString: found)
-        }
         if let named {
-            guard let folder = absolute(named), holdsSource(folder) else {
+            guard let folder = SystemFiles.resolved(named), holdsSource(folder) else {
                 throw CLIError(
                     "\(named) does not contain the Millrace sources; specify the directory with "
                         + "Millrace's Package.swift, or a git URL")
@@ -93,7 +89,7 @@ enum JobDependency {
             return folder
         }
         // This program is in the build directory of the sources, or was installed with them.
-        var parts = (absolute("/proc/self/exe") ?? "").split(separator: "/")
+        var parts = (SystemFiles.resolved("/proc/self/exe") ?? "").split(separator: "/")
         while parts.popLast() != nil {
             let folder = "/" + parts.joined(separator: "/")
             let installed = "\(folder)/share/millrace"

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Workers
 
@@ -14,7 +15,7 @@ struct JobDownloads {
         self.pool = pool
         directory = "\(parent)/millrace-\(UInt32.random(in: 0 ... .max))"
         guard mkdir(directory, 0o700) == 0 else {
-            throw CLIError("cannot create \(directory): \(NetError.text(of: errno))")
+            throw CLIError("cannot create \(directory): \(errorText(errno))")
         }
     }
 
@@ -35,9 +36,8 @@ struct JobDownloads {
     /// Writes a file, and returns its path.
     func add(_ name: String, _ bytes: [UInt8]) throws(CLIError) -> String {
         let path = "\(directory)/\(name)"
-        let file = creat(path, 0o600)
-        guard file >= 0, write(file, bytes, bytes.count) == bytes.count, close(file) == 0 else {
-            throw CLIError("cannot write \(path): \(NetError.text(of: errno))")
+        guard SystemFiles.create(path, with: bytes, replaces: true) else {
+            throw CLIError("cannot write \(path): \(errorText(errno))")
         }
         return path
     }

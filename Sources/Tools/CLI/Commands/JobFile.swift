@@ -1,4 +1,5 @@
 internal import CommandIO
+internal import MillraceBase
 internal import MillraceSchemaClient
 internal import Workers
 
@@ -110,7 +111,7 @@ struct JobFile {
         var record = JobRecord(
             name: name, executable: executable.hash, size: executable.bytes.count,
             arguments: completed(arguments), processes: processes,
-            submitted: JobPoolCommand.milliseconds(),
+            submitted: SystemClock.milliseconds(),
             worker: worker)
         record.isBundle = executable.isBundle
         record.isProgram = executable.isProgram

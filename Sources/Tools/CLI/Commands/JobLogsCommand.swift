@@ -63,7 +63,7 @@ enum JobLogsCommand {
     /// - Returns: Milliseconds since 1970.
     private static func time(_ text: String) throws(CLIError) -> Int64 {
         if let age = Invocation.duration(text) {
-            return JobPoolCommand.milliseconds() - age.milliseconds
+            return SystemClock.milliseconds() - age.milliseconds
         }
         do throws(OperationError) { return try OffsetPosition.milliseconds(at: text) } catch {
             throw .usage("--since: \(error.message), or a duration such as 10m")

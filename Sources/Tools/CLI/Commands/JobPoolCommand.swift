@@ -170,13 +170,6 @@ enum JobPoolCommand {
         return (job.workerNames, job.startWarnings + warnings)
     }
 
-    /// Since 1970.
-    static func milliseconds() -> Int64 {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
-    }
-
     /// What is said behind the job's name.
     private static func told(
         _ verdict: JobPool.Verdict?, _ record: JobRecord, workers: [String]

@@ -169,7 +169,7 @@ enum JobStateCommands {
         _ record: JobRecord, lanes: Int, _ invocation: Invocation
     ) throws(CLIError) {
         let pool = try JobPoolCommand.pool(invocation)
-        let now = JobPoolCommand.milliseconds()
+        let now = SystemClock.milliseconds()
         let result = try blocking { () async throws(ClientError) in
             try await pool.rescale(record, lanes: lanes, at: now)
         }

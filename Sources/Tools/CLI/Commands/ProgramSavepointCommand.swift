@@ -109,7 +109,7 @@ struct ProgramSavepointCommand {
     }
 
     private func resume(_ processes: Int) throws(CLIError) -> JobRecord {
-        let now = JobPoolCommand.milliseconds()
+        let now = SystemClock.milliseconds()
         return try blocking { [pool, job] () async throws(ClientError) in
             try await pool.resume(job, processes: processes, at: now)
         }.mapError { CLIError($0.description) }.get()

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 
 /// `millrace sql`: replaces this process with `millrace-sql`, so that brokers do not link the
 /// libraries of the SQL engine.
@@ -58,19 +59,10 @@ enum SQLCommand {
     static func execute(
         _ arguments: [String], in name: String = "millrace-sql"
     ) throws(CLIError) -> Never {
-        let program = try programPath(name)
+        let program = SystemFiles.executableDirectory + "/" + name
         execv(program, ([program] + arguments).map { strdup($0) } + [nil])
         throw CLIError(
             "cannot start \(program): \(String(cString: strerror(errno))); install \(name) "
                 + "in the same directory as millrace, or run make build in a source checkout")
-    }
-
-    private static func programPath(_ name: String) throws(CLIError) -> String {
-        guard let own = realpath("/proc/self/exe", nil) else {
-            throw CLIError("cannot find this executable: \(String(cString: strerror(errno)))")
-        }
-        defer { free(own) }
-        let directory = String(cString: own).reversed().drop { $0 != "/" }.reversed()
-        return String(directory) + name
     }
 }

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Workers
 
@@ -13,32 +14,20 @@ extension SQLProgram {
         }
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else {
-            throw CLIError("cannot create a pipe: \(NetError.text(of: errno))")
+            throw CLIError("cannot create a pipe: \(errorText(errno))")
         }
         defer { close(ends[0]) }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO)
-        let words = ([program] + arguments).map { strdup($0) }
-        defer { for word in words { free(word) } }
-        var process: pid_t = 0
-        let error = posix_spawn(&process, program, &actions, nil, words + [nil], environ)
+        let start = ProcessStart(
+            [program] + arguments, descriptors: [(STDOUT_FILENO, .copy(ends[1]))])
+        let spawned = start.spawn()
         close(ends[1])
-        guard error == 0 else {
-            throw CLIError("cannot run \(program): \(NetError.text(of: error))")
+        guard let process = spawned else {
+            throw CLIError("cannot run \(program): \(errorText(errno))")
         }
-        var output = [UInt8]()
-        var block = [UInt8](repeating: 0, count: 1 << 16)
-        while true {
-            let count = read(ends[0], &block, block.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { break }
-            output += block[..<count]
-        }
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
+
+        let output = SystemFiles.read(from: ends[0]) ?? []
+        let status = ProcessStart.wait(for: process) ?? 0
         guard status & 0x7F == 0 else {
             throw CLIError("\(program) was killed by signal \(status & 0x7F)")
         }

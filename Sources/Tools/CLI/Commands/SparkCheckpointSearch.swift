@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// Finds the checkpoints of Apache Spark that a submitted program may name on this machine.
 /// Its worker may be unable to see them, and would then start their queries as new ones.
@@ -32,12 +33,8 @@ struct SparkCheckpointSearch {
 
     private static func text(of program: String) -> String {
         // Reading a pipe would consume the program.
-        guard type(of: program) == S_IFREG, let file = fopen(program, "r") else { return "" }
-        defer { fclose(file) }
-
-        var bytes = [UInt8](repeating: 0, count: programBytesMax)
-        let count = fread(&bytes, 1, programBytesMax, file)
-        return String(decoding: bytes[..<count], as: UTF8.self)
+        type(of: program) == S_IFREG
+            ? SystemFiles.text(of: program, limit: programBytesMax) ?? "" : ""
     }
 
     /// - Returns: nil for the root, which programs contain as a separator.
@@ -45,9 +42,7 @@ struct SparkCheckpointSearch {
         let own = path.split(separator: "/").filter { $0 != "." }.map { "/\($0)" }.joined()
         guard !path.hasPrefix("/") else { return own.isEmpty ? nil : own }
 
-        guard let directory = getcwd(nil, 0) else { return nil }
-        defer { free(directory) }
-        return "\(String(cString: directory))/.\(own)"
+        return SystemFiles.workingDirectory.map { "\($0)/.\(own)" }
     }
 
     private static func type(of path: String) -> mode_t? {
@@ -64,17 +59,12 @@ struct SparkCheckpointSearch {
             return
         }
 
-        guard depth < Self.depthMax, let listing = opendir(path) else { return }
-        defer { closedir(listing) }
+        guard depth < Self.depthMax else { return }
 
-        for _ in 0..<Self.entriesPerDirectory {
-            guard entriesLeft > 0, let entry = readdir(listing) else { return }
+        for name in SystemFiles.names(in: path, limit: Self.entriesPerDirectory) ?? []
+        where entriesLeft > 0 {
             entriesLeft -= 1
-
-            let name = withUnsafeBytes(of: entry.pointee.d_name) {
-                String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
-            }
-            if name != ".", name != ".." { visit("\(path)/\(name)", depth: depth + 1) }
+            visit("\(path)/\(name)", depth: depth + 1)
         }
     }
 }

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 internal import Workers
 
 /// `millrace spark`: replaces this process with the Spark Connect server in `millrace-sql`.
@@ -173,7 +174,7 @@ enum SparkCommand {
             words += ["--conf", "spark.millrace.interval=\(interval)"]
         }
         if invocation.has("reset-watermark") {
-            words += ["--conf", "spark.millrace.watermarkReset=\(JobPoolCommand.milliseconds())"]
+            words += ["--conf", "spark.millrace.watermarkReset=\(SystemClock.milliseconds())"]
         }
         for path in invocation.text("py-files")?.split(separator: ",") ?? [] {
             try checkReadable(String(path.trimmingPrefix("file://")))

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 
 /// `--state-dir` of the commands that run queries in `millrace-sql`, which reads the variable.
 enum StateDirectoryFlag {
@@ -14,24 +15,14 @@ enum StateDirectoryFlag {
     static func apply(_ invocation: Invocation) throws(CLIError) {
         let given = invocation.text("state-dir")
         guard given != "" else { throw .usage("--state-dir requires a directory") }
-        guard let path = given ?? getenv(variable).map({ String(cString: $0) }), !path.isEmpty
-        else { return }
-        func failure(_ code: Int32) -> CLIError {
-            .usage(
-                "cannot use \(path) as the state directory: \(String(cString: strerror(code))); "
+        guard let path = given ?? environmentVariable(variable) else { return }
+        guard SystemFiles.createDirectories(path), access(path + "/.", W_OK | X_OK) == 0,
+            let absolute = SystemFiles.resolved(path)
+        else {
+            throw .usage(
+                "cannot use \(path) as the state directory: \(errorText(errno)); "
                     + "choose another with \(given == nil ? variable : "--state-dir")")
         }
-        for end in path.indices.dropFirst().filter({ path[$0] == "/" }) + [path.endIndex] {
-            let part = String(path[..<end])
-            guard access(part, F_OK) != 0, mkdir(part, 0o700) != 0, errno != EEXIST else {
-                continue
-            }
-            throw failure(errno)
-        }
-        guard access(path + "/.", W_OK | X_OK) == 0, let absolute = realpath(path, nil) else {
-            throw failure(errno)
-        }
-        defer { free(absolute) }
         setenv(variable, absolute, 1)
     }
 }

@@ -99,10 +99,9 @@ enum TableCommand {
         guard !warehouse.isEmpty else { throw .usage("--warehouse must not be empty") }
         while warehouse.count > 1, warehouse.hasSuffix("/") { warehouse.removeLast() }
         if !invocation.has("catalog"), !warehouse.hasPrefix("/"), !warehouse.contains(":"),
-            let current = getcwd(nil, 0)
+            let current = SystemFiles.workingDirectory
         {
-            warehouse = "\(String(cString: current))/\(warehouse.trimmingPrefix("./"))"
-            free(current)
+            warehouse = "\(current)/\(warehouse.trimmingPrefix("./"))"
         }
         return options + ["warehouse=\(warehouse)"]
     }

@@ -13,7 +13,7 @@ extension VersionChange {
     func deploy(_ checked: JobRecord) throws(CLIError) {
         var next = checked
         if next.isProgram, !invocation.has("no-rollback") {
-            next.rollsBackUntil = JobPoolCommand.milliseconds() + JobRecord.rollbackWindowMs
+            next.rollsBackUntil = SystemClock.milliseconds() + JobRecord.rollbackWindowMs
         }
         try replace(current, with: next)
         guard next.processes > 0 else { return }
@@ -88,7 +88,7 @@ extension VersionChange {
     }
 
     private func undo(_ next: JobRecord) throws(CLIError) {
-        guard let restored = next.undone(at: JobPoolCommand.milliseconds()) else { return }
+        guard let restored = next.undone(at: SystemClock.milliseconds()) else { return }
         defer { removeCheck(of: restored) }
 
         // A SQL or Swift job takes its state back by an upgrade of its own.

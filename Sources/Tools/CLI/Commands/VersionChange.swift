@@ -71,7 +71,7 @@ struct VersionChange {
         var next: JobRecord
         do throws(PoolError) {
             next = try pool.successor(
-                of: current, running: version, signs: signs, at: JobPoolCommand.milliseconds())
+                of: current, running: version, signs: signs, at: SystemClock.milliseconds())
         } catch { throw CLIError(error.description) }
 
         let changes = try compareBundles(&next, executable) + differences(from: next)

@@ -100,23 +100,11 @@ package enum Terminal {
 
     /// Writes whole; a reader that went away ends the process as it does other programs.
     private static func write(_ bytes: [UInt8], to descriptor: Int32) {
-        var done = 0
-        while done < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Glibc.write(descriptor, $0.baseAddress.map { $0 + done }, bytes.count - done)
-            }
-            if count >= 0 {
-                done += count
-            } else if errno == EPIPE {
-                exitAfterFailure(descriptor == STDOUT_FILENO ? 141 : 1)
-            } else if errno == EAGAIN {
-                usleep(1000)
-            } else if errno != EINTR {
-                guard descriptor == STDOUT_FILENO else { return }
-                error("cannot write to standard output: \(NetError.text(of: errno))")
-                exitAfterFailure(1)
-            }
-        }
+        guard !SystemFiles.write(bytes, to: descriptor) else { return }
+        if errno == EPIPE { exitAfterFailure(descriptor == STDOUT_FILENO ? 141 : 1) }
+        guard descriptor == STDOUT_FILENO else { return }
+        error("cannot write to standard output: \(errorText(errno))")
+        exitAfterFailure(1)
     }
 }
 

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 
 /// One input of `millrace produce`: a file, or standard input for `-`.
@@ -17,7 +18,7 @@ package struct ProduceSource {
         for source in sources where !source.isStandardInput {
             guard let code = source.openError() else { continue }
             throw CLIError(
-                "cannot read \(source.name): \(NetError.text(of: code)); no records were sent")
+                "cannot read \(source.name): \(errorText(code)); no records were sent")
         }
         return sources
     }
@@ -43,7 +44,7 @@ package struct ProduceSource {
         guard !isStandardInput else { return try body(STDIN_FILENO) }
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
-            throw CLIError("cannot read \(name): \(NetError.text(of: errno))")
+            throw CLIError("cannot read \(name): \(errorText(errno))")
         }
         defer { close(descriptor) }
         try body(descriptor)

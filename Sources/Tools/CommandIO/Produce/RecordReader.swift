@@ -156,7 +156,7 @@ struct RecordReader {
         let length = read(descriptor, &chunk, capacity)
         guard length >= 0 else {
             if errno == EINTR { return }
-            throw failure("read failed: \(NetError.text(of: errno))")
+            throw failure("read failed: \(errorText(errno))")
         }
         isAtEnd = length == 0
         if checksStart { try check(start: Array(chunk[..<min(length, 16)])) }

@@ -66,7 +66,7 @@ struct SQLRoutes: Sendable {
                 message = "line \(line), column \(column): \(message)"
             }
             switch event {
-            case "bundle": bundle = value?.text.flatMap { HexText.bytes($0) } ?? []
+            case "bundle": bundle = value?.text.flatMap { [UInt8](hexText: $0) } ?? []
             case "error": throw OperationError(message, .invalid)
             default: warnings.append(.text(message))
             }

@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceNet
 
 /// The sessions of logged-in users and the recent login failures. Both tables are bounded.
@@ -71,7 +72,7 @@ package struct Logins: Sendable {
             sessions[oldest.key] = nil
         }
         // The default generator reads the kernel's cryptographic random source.
-        let token = HexText.of((0..<32).map { _ in UInt8.random(in: .min ... .max) })
+        let token = (0..<32).map { _ in UInt8.random(in: .min ... .max) }.hexText
         sessions[Self.key(token)] = Session(
             user: user, expiry: now + Self.lifetime, cluster: cluster)
         return token

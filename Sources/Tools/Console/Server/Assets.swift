@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import MillraceHTTP
 internal import MillraceNet
 
@@ -27,10 +28,7 @@ package struct Assets: Sendable {
 
     /// The site that a package has installed with this executable, or that `make site` has built.
     static var installedManual: String? {
-        guard let own = realpath("/proc/self/exe", nil) else { return nil }
-        defer { free(own) }
-        let directory = String(String(cString: own).reversed().drop { $0 != "/" }.reversed())
-        return ["../share/millrace/site", "../../site"].map { directory + $0 }
+        ["/../share/millrace/site", "/../../site"].map { SystemFiles.executableDirectory + $0 }
             .first { access("\($0)/search-index.js", R_OK) == 0 }
     }
 
@@ -71,7 +69,7 @@ package struct Assets: Sendable {
         }
         let relative = path.trimmingPrefix("/docs/") + (path.hasSuffix("/") ? "index.html" : "")
         guard let name = Self.plainName(relative),
-            let body = try? readFile("\(manual)/\(name)", bytesMax: 8 << 20)
+            let body = SystemFiles.read("\(manual)/\(name)", limit: 8 << 20)
         else { throw APIError(404, "page not found; start at /docs/") }
         return (name, body)
     }
@@ -92,7 +90,7 @@ package struct Assets: Sendable {
 
     private func contents(of name: String) -> [UInt8]? {
         if let directory, !name.hasPrefix("chart."), !name.hasPrefix("codemirror.") {
-            return try? readFile("\(directory)/\(name)", bytesMax: 4 << 20)
+            return SystemFiles.read("\(directory)/\(name)", limit: 4 << 20)
         }
         return embeddedAssets.first { $0.path == name }?.text.withUTF8Buffer { Array($0) }
     }

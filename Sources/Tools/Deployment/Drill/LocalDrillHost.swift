@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import Server
 
 /// A node or a worker of a local cluster. A detached watchdog process restores it.
@@ -80,6 +81,6 @@ package final class LocalDrillHost: DrillHost {
         }
         guard let watchdog = watchdog.take() else { return }
         kill(-watchdog, SIGKILL)
-        while waitpid(watchdog, nil, 0) < 0, errno == EINTR {}
+        ProcessStart.wait(for: watchdog)
     }
 }

@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 
@@ -38,7 +39,7 @@ package struct ChildCommand {
             for stream in 0..<3 {
                 var ends: [Int32] = [-1, -1]
                 guard pipe(&ends) == 0 else {
-                    throw CommandError("cannot create a pipe: \(NetError.text(of: errno))")
+                    throw CommandError("cannot create a pipe: \(errorText(errno))")
                 }
                 ours.append(ends[stream == 0 ? 1 : 0])
                 theirs.append(ends[stream == 0 ? 0 : 1])
@@ -48,26 +49,16 @@ package struct ChildCommand {
         }
         var outcome = exchange(through: &ours)
         if outcome.hasTimedOut { kill(process, SIGKILL) }
-        var status: Int32 = 0
-        while waitpid(process, &status, 0) < 0, errno == EINTR {}
+        let status = ProcessStart.wait(for: process) ?? 0
         outcome.status = status & 0x7F == 0 ? status >> 8 & 0xFF : 128 + status & 0x7F
         return outcome
     }
 
     private func spawn(streams: [Int32]) throws(CommandError) -> pid_t {
-        var actions = posix_spawn_file_actions_t()
-        posix_spawn_file_actions_init(&actions)
-        defer { posix_spawn_file_actions_destroy(&actions) }
-        for (number, end) in streams.enumerated() {
-            posix_spawn_file_actions_adddup2(&actions, end, Int32(number))
-        }
-        millrace_spawn_close_from(&actions, 3)
-        let arguments = words.map { strdup($0) }
-        defer { for word in arguments { free(word) } }
-        var process: pid_t = 0
-        let error = posix_spawnp(&process, words[0], &actions, nil, arguments + [nil], environ)
-        guard error == 0 else {
-            throw CommandError("cannot run \(words[0]): \(NetError.text(of: error))")
+        var start = ProcessStart(words, descriptors: zip(0..., streams).map { ($0, .copy($1)) })
+        start.closesOthers = true
+        guard let process = start.spawn() else {
+            throw CommandError("cannot run \(words[0]): \(errorText(errno))")
         }
         return process
     }

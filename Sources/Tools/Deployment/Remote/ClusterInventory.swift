@@ -93,7 +93,7 @@ package struct ClusterInventory: Sendable {
     package var caFile: String {
         let own = "\(directory)/ca/ca.crt"
         let trusted = "\(nodes[0].directory)/ca.crt"
-        return LocalFiles.text(of: own) == LocalFiles.text(of: trusted) ? own : trusted
+        return SystemFiles.text(of: own) == SystemFiles.text(of: trusted) ? own : trusted
     }
 
     /// The certificate and key of the super user, which a secure cluster has.
@@ -134,7 +134,7 @@ package struct ClusterInventory: Sendable {
     /// Releases before 0.4.0 recorded a worker's address only in these files.
     private static func listedAddress(of worker: String, in directory: String) -> String? {
         for file in ["gcp-hosts.txt", "README.txt"] {
-            let text = LocalFiles.text(of: "\(directory)/\(file)") ?? ""
+            let text = SystemFiles.text(of: "\(directory)/\(file)") ?? ""
             for line in text.split(whereSeparator: \.isNewline) {
                 let words = line.split(separator: " ").map(String.init)
                 guard words.count == 4 else { continue }

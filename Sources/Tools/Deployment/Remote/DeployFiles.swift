@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 
@@ -89,17 +90,8 @@ struct HostFiles: Sendable {
 }
 
 private func readFile(_ path: String) throws(CommandError) -> [UInt8] {
-    guard let file = fopen(path, "re") else {
-        throw CommandError("cannot read \(path): \(NetError.text(of: errno))")
-    }
-    defer { fclose(file) }
-    var bytes = [UInt8]()
-    var block = [UInt8](repeating: 0, count: 1 << 20)
-    while case let count = fread(&block, 1, block.count, file), count > 0 {
-        bytes += block[..<count]
-    }
-    guard ferror(file) == 0 else {
-        throw CommandError("cannot read \(path): \(NetError.text(of: errno))")
+    guard let bytes = SystemFiles.read(path) else {
+        throw CommandError("cannot read \(path): \(errorText(errno))")
     }
     return bytes
 }

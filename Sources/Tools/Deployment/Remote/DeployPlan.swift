@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import Server
 internal import Settings
 
@@ -131,6 +132,6 @@ extension ClusterInventory {
 
 extension ClusterInventory.Host {
     fileprivate var isFounder: Bool {
-        LocalFiles.text(of: "\(directory)/install.sh")?.contains("--new-cluster") == true
+        SystemFiles.text(of: "\(directory)/install.sh")?.contains("--new-cluster") == true
     }
 }

@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Settings
@@ -83,11 +84,7 @@ package struct HostSurvey {
         return facts
     }
 
-    private static func now() -> Double {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
-    }
+    private static func now() -> Double { Double(SystemClock.milliseconds()) / 1000 }
 }
 
 /// Runs `body` for all items at once, each on its own thread, and waits for all of them.

@@ -49,7 +49,7 @@ struct JobResources: Sendable {
             let path = "\(directory)/\(name)"
             var status = stat()
             guard stat(path, &status) == 0 else {
-                throw CommandError("cannot read \(path): \(NetError.text(of: errno))")
+                throw CommandError("cannot read \(path): \(errorText(errno))")
             }
             guard status.st_mode & S_IFMT == type else {
                 throw CommandError("\(path) is misplaced: store each secret as secrets/JOB/NAME")

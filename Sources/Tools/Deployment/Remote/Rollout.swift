@@ -153,7 +153,7 @@ package struct Rollout: Sendable {
         of worker: ClusterInventory.Host, from node: ClusterInventory.Host
     ) throws(CommandError) {
         let path = "\(worker.directory)/\(ClusterAddition.pendingGrantsFile)"
-        guard let text = LocalFiles.text(of: path) else { return }
+        guard let text = SystemFiles.text(of: path) else { return }
         report(worker.name, "creating the worker's ACLs")
         let flags = text.split(whereSeparator: \.isWhitespace).map(String.init)
         try client(["acl", "grant"] + flags, node)
@@ -163,7 +163,7 @@ package struct Rollout: Sendable {
     /// Gives the super user a password for the console and the registry, unless it has one.
     private func createAdministrator(from node: ClusterInventory.Host) throws(CommandError) {
         let name = ClusterSecurity.adminName
-        guard let password = cluster.adminPasswordFile.flatMap({ LocalFiles.text(of: $0) }),
+        guard let password = cluster.adminPasswordFile.flatMap({ SystemFiles.text(of: $0) }),
             !(try client(["user", "list"], node)).contains(where: { $0.hasPrefix("\(name) ") })
         else { return }
         try client(

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Server
 
@@ -11,7 +12,7 @@ struct SharedConnections: Sendable {
         // The path of a socket is limited to 107 bytes, which TMPDIR may exceed.
         let path = "/tmp/millrace-ssh-\(SecurityDefaults.secret(digits: 16))"
         guard mkdir(path, 0o700) == 0 else {
-            throw CommandError("cannot create \(path): \(NetError.text(of: errno))")
+            throw CommandError("cannot create \(path): \(errorText(errno))")
         }
         directory = path
 
@@ -24,7 +25,7 @@ struct SharedConnections: Sendable {
             rm -r \(path)
             """
         guard popen(logout, "we") != nil else {
-            throw CommandError("cannot run sh: \(NetError.text(of: errno))")
+            throw CommandError("cannot run sh: \(errorText(errno))")
         }
     }
 
@@ -38,7 +39,7 @@ struct SharedConnections: Sendable {
         let lock = open("\(path).lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         defer { if lock >= 0 { close(lock) } }
         guard lock >= 0, flock(lock, LOCK_EX) == 0 else {
-            throw CommandError("cannot lock \(path).lock: \(NetError.text(of: errno))")
+            throw CommandError("cannot lock \(path).lock: \(errorText(errno))")
         }
 
         let arguments = [

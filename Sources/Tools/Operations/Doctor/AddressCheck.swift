@@ -95,7 +95,7 @@ struct AddressCheck {
     }
 
     private mutating func warnAboutExpiry(of chain: [CertificateDescription], owner: String) {
-        let limit = TimeBudget.wallClock() / 1000 + Self.expiryWarningSeconds
+        let limit = SystemClock.milliseconds() / 1000 + Self.expiryWarningSeconds
         for certificate in chain where certificate.notAfter < limit {
             guard warnedSerialNumbers.insert(certificate.serialNumber).inserted else { continue }
             log.add(

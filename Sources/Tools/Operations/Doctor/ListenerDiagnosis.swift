@@ -142,7 +142,7 @@ struct ListenerDiagnosis {
     private func untrusted(
         _ error: String, chain: [CertificateDescription], _ tls: TLSSettings
     ) -> DoctorFailure {
-        let now = TimeBudget.wallClock() / 1000
+        let now = SystemClock.milliseconds() / 1000
         let subject = "the certificate of \(address)"
         let clock = "this host's clock (\(Timestamp(now * 1000).rfc3339))"
         if error.contains("expired") {

@@ -134,7 +134,7 @@ struct RoundTrip {
     private func produce(
         _ value: [UInt8], to partition: NamedPartition, on broker: Int32
     ) async throws(DoctorFailure) -> (offset: Int64, skew: Int64?) {
-        let sent = TimeBudget.wallClock()
+        let sent = SystemClock.milliseconds()
         var batch = BatchBuilder()
         // A compacted topic requires a key.
         batch.append(timestamp: Timestamp(sent), key: Array("millrace-doctor".utf8), value: value)
@@ -153,7 +153,7 @@ struct RoundTrip {
             [records, request] () async throws(ClientError) in
             try await records.ask(request, .produce, of: .node(NodeID(broker)))
         }
-        let received = TimeBudget.wallClock()
+        let received = SystemClock.milliseconds()
         guard let result = response.responses.first?.partitionResponses.first else {
             throw failure(.produce, what, .malformed("the response has no partition"))
         }

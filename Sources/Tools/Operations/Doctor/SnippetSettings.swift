@@ -74,10 +74,7 @@ struct SnippetSettings {
 
     /// Keeps symbolic links, which are how mounted certificates are rotated.
     private static func absolute(_ path: String) -> String {
-        guard path.utf8.first != UInt8(ascii: "/"), let directory = getcwd(nil, 0) else {
-            return path
-        }
-        defer { free(directory) }
-        return "\(String(cString: directory))/\(path)"
+        guard path.utf8.first != UInt8(ascii: "/") else { return path }
+        return SystemFiles.workingDirectory.map { "\($0)/\(path)" } ?? path
     }
 }

@@ -1,14 +1,16 @@
+internal import MillraceBase
+
 /// String literals for generated code. They are ASCII, so the source file's encoding is irrelevant.
 enum SourceLiteral {
     static func python(_ text: String) -> String {
         quoted(text.unicodeScalars.map(\.value)) {
-            $0 > 0xFFFF ? "\\U" + hex($0, digits: 8) : "\\u" + hex($0, digits: 4)
+            $0 > 0xFFFF ? "\\U" + $0.padded(8, radix: 16) : "\\u" + $0.padded(4, radix: 16)
         }
     }
 
     /// Java translates Unicode escapes before it parses, so line ends must not use them.
     static func java(_ text: String) -> String {
-        quoted(text.utf16.map { UInt32($0) }) { "\\u" + hex($0, digits: 4) }
+        quoted(text.utf16.map { UInt32($0) }) { "\\u" + $0.padded(4, radix: 16) }
     }
 
     /// A value in `sasl.jaas.config`.
@@ -28,10 +30,5 @@ enum SourceLiteral {
             }
         }
         return "\"\(parts.joined())\""
-    }
-
-    private static func hex(_ value: UInt32, digits: Int) -> String {
-        let text = String(value, radix: 16)
-        return String(repeating: "0", count: digits - text.count) + text
     }
 }

@@ -48,11 +48,4 @@ struct TimeBudget: Sendable {
         try? await Task.sleep(for: .milliseconds(50))
         return !isOver
     }
-
-    /// Milliseconds since 1970 on this host.
-    static func wallClock() -> Int64 {
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        return Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
-    }
 }

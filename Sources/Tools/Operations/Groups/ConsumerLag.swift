@@ -51,9 +51,7 @@ extension ClusterOperations {
         undecided = undecided.filter { oldest[$0.key] == .noRecord }
         let later = await firstTimestamps(in: undecided, .readUncommitted, reader, deadline)
         for partition in undecided.keys { oldest[partition] = later[partition] }
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        let milliseconds = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec) / 1_000_000
+        let milliseconds = SystemClock.milliseconds()
         for (index, partition) in partitions.enumerated() {
             positions[index].lagSeconds = oldest[partition]?.seconds(before: milliseconds)
         }

@@ -28,7 +28,7 @@ package struct JobDescription: Sendable {
     package init(
         _ job: JobPool.Job, lanes: [LaneStatus], lanesError: String? = nil, nowMs: Int64? = nil
     ) {
-        concerns = JobConcerns(job: job, lanes: lanes, nowMs: nowMs ?? TimeBudget.wallClock())
+        concerns = JobConcerns(job: job, lanes: lanes, nowMs: nowMs ?? SystemClock.milliseconds())
         self.job = job
         self.lanes = lanes
         self.lanesError = lanesError

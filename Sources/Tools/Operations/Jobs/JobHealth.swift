@@ -21,7 +21,7 @@ package struct JobHealth: Sendable {
             level = .inactive
             return
         }
-        let now = nowMs ?? TimeBudget.wallClock()
+        let now = nowMs ?? SystemClock.milliseconds()
         concerns = workerWarnings + LaneStatus.warnings(of: lanes)
         let recent = lanes.filter { $0.droppedAt?.rawValue ?? now > now - LaneHealth.dropMemoryMs }
         let counts: [(String, (LaneStatus) -> Int)] = [

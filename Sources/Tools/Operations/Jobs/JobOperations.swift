@@ -131,7 +131,7 @@ extension ClusterOperations {
         if !dryRun {
             // The entry is hidden while the job exists. Its failure must not keep the job running.
             if let job = try? await Self.job(name, in: pool) {
-                try? await pool.noteCancelled(job, at: TimeBudget.wallClock())
+                try? await pool.noteCancelled(job, at: SystemClock.milliseconds())
             }
             try await Self.changeJob { () async throws(ClientError) in try await pool.cancel(name) }
         }

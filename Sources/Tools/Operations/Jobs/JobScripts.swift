@@ -67,7 +67,7 @@ extension ClusterOperations {
         let executable = Executable(bundle: bundle)
         var record = JobRecord(
             name: name, executable: executable.hash, size: bundle.count, arguments: [],
-            processes: processes, submitted: TimeBudget.wallClock())
+            processes: processes, submitted: SystemClock.milliseconds())
         record.isBundle = true
         if let problem = record.problem { throw OperationError(problem, .invalid) }
         let pool = try await jobPool()

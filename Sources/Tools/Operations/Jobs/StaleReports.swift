@@ -9,7 +9,7 @@ package struct StaleReports {
     private let newestAgeSeconds: Int128
 
     /// Judges the reports by this host's clock.
-    package init(_ reports: [LaneStatus]) { self.init(reports, nowMs: TimeBudget.wallClock()) }
+    package init(_ reports: [LaneStatus]) { self.init(reports, nowMs: SystemClock.milliseconds()) }
 
     /// The last report of a lane that has finished stays valid.
     package init(_ reports: [LaneStatus], nowMs: Int64) {

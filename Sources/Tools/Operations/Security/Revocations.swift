@@ -68,7 +68,7 @@ extension ClusterOperations {
 
     /// - Returns: false if the cluster has no authorizer.
     func revoke(_ holder: Revocation.Holder, _ name: String) async throws(OperationError) -> Bool {
-        let acl = Revocation(holder, name, at: TimeBudget.wallClock() / 1000).acl
+        let acl = Revocation(holder, name, at: SystemClock.milliseconds() / 1000).acl
         return try await withAuthorizer { () async throws(ClientError) in
             try await admin.createAcls([acl])
         } != nil

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 
 extension LocalFileStore: StreamingFileStore {
@@ -35,7 +36,9 @@ extension LocalFileStore: StreamingFileStore {
             // The lock marks the file as in use. Not every file system supports it.
             flock(file, LOCK_EX | LOCK_NB)
             removeAbandonedFiles(beside: file)
-            try produce { try writeAll($0, to: file, path) }
+            try produce {
+                if !SystemFiles.write($0, to: file) { throw failure(.write, path, errno) }
+            }
             try check(fsync(file), path)
             try descend(&directories, along: names.dropLast(), path)
             let parent = directories[directories.count - 1]
@@ -90,15 +93,6 @@ extension LocalFileStore: StreamingFileStore {
             try sync(parent, "")
         }
         return try check(open(root, Self.directoryFlags), "")
-    }
-
-    private func writeAll(_ bytes: UnsafeRawBufferPointer, to file: Int32, _ path: String) throws {
-        var done = 0
-        while done < bytes.count, let start = bytes.baseAddress {
-            let written = Glibc.write(file, start + done, bytes.count - done)
-            if written < 0, errno != EINTR { throw failure(.write, path, errno) }
-            done += max(written, 0)
-        }
     }
 
     /// Some network file systems cannot sync a directory and return EINVAL.

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 package import MillraceStreams
 internal import Synchronization
 
@@ -67,8 +68,6 @@ package enum OutputPlace {
     }
 
     private static func existing(_ path: String) -> [String]? {
-        guard let found = realpath(path, nil) else { return nil }
-        defer { free(found) }
-        return String(cString: found).pathNames
+        SystemFiles.resolved(path)?.pathNames
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 
 /// A hidden local directory that is filled, and then replaces its neighbor in one step.
 package struct StagingDirectory {
@@ -17,12 +18,12 @@ package struct StagingDirectory {
         let prefix = ".\(name).millrace-"
         path = parent.fullPath(prefix + String(UInt64.random(in: 0 ... .max), radix: 16))
         guard (try? LocalFileStore(root: path).create()) != nil else { return nil }
-        for other in self.names(in: parent.root) where other.hasPrefix(prefix) {
+        for other in SystemFiles.names(in: parent.root) ?? [] where other.hasPrefix(prefix) {
             let other = parent.fullPath(other)
             var status = stat()
             if other != path, lstat(other, &status) == 0, time(nil) - status.st_mtim.tv_sec > 86_400
             {
-                removeTree(other)
+                SystemFiles.remove(other)
             }
         }
     }
@@ -33,15 +34,11 @@ package struct StagingDirectory {
         var status = stat()
         let isMoved =
             stat(target, &status) != 0 ? rename(path, target) == 0 : Self.exchange(path, target)
-        let directory = open(parent.root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        if directory >= 0 {
-            fsync(directory)
-            close(directory)
-        }
+        SystemFiles.sync(directory: parent.root)
         return isMoved
     }
 
-    package func remove() { removeTree(path) }
+    package func remove() { SystemFiles.remove(path) }
 
     /// `renameat2` with `RENAME_EXCHANGE`, which the Glibc module does not declare.
     private static func exchange(_ first: String, _ second: String) -> Bool {
@@ -51,23 +48,5 @@ package struct StagingDirectory {
             ) -> Int32
         guard let symbol = dlsym(nil, "renameat2") else { return false }
         return unsafeBitCast(symbol, to: Rename.self)(AT_FDCWD, first, AT_FDCWD, second, 2) == 0
-    }
-
-    /// The names that can be read.
-    private func names(in path: String) -> [String] {
-        guard let directory = opendir(path) else { return [] }
-        defer { closedir(directory) }
-        var names: [String] = []
-        try? parent.forEachName(in: directory, "") { names.append(String(cString: $0)) }
-        return names.filter { $0 != "." && $0 != ".." }
-    }
-
-    /// Removes what it can, and does not follow symbolic links.
-    private func removeTree(_ path: String) {
-        var status = stat()
-        guard lstat(path, &status) == 0 else { return }
-        guard status.type == S_IFDIR else { return _ = unlink(path) }
-        for name in names(in: path) { removeTree("\(path)/\(name)") }
-        rmdir(path)
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 public import MillraceStreams
 internal import Synchronization
 
@@ -101,9 +102,7 @@ package final class FileReader: SourceReader {
     /// The deadline for further writes to a file, or nil if the file is considered complete.
     private func endOfGrowth(_ file: FileEntry) -> ContinuousClock.Instant? {
         guard context.runner.isContinuous, let modified = file.modified else { return nil }
-        var now = timespec()
-        clock_gettime(CLOCK_REALTIME, &now)
-        let age = Int64(now.tv_sec) * 1000 + Int64(now.tv_nsec / 1_000_000) &- modified
+        let age = SystemClock.milliseconds() &- modified
         let left = max(source.lastLineDelay - .milliseconds(max(age, 0)), .zero)
         let end = held[file] ?? .now + left
         return end > .now ? end : nil

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// A condition that a database, a file or table format, or a Python data source can evaluate.
 package enum StoreFilter: Hashable, Sendable {
     case test(ColumnTest)
@@ -85,7 +87,7 @@ package struct ColumnTest: Hashable, Sendable {
             let scale = field.type.scale
             return ValueText.string { ValueText.write(decimal: digits, scale: scale, to: $0) }
         case .bytes(let bytes) where field.type == .bytes:
-            return bytes.map { String(Int($0) + 256, radix: 16).dropFirst() }.joined()
+            return bytes.hexText
         default: return value.stringValue ?? ""
         }
     }

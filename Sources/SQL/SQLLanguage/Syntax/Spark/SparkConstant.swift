@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Computes the expressions that the parser needs, such as the argument of `IDENTIFIER`.
 package protocol SparkEvaluator {
     /// The value of an expression without columns.
@@ -23,9 +25,7 @@ package struct SparkConstant {
         case (.real(let number), _): return typed("'\(number)'")
         case (.decimal(let digits), .decimal(_, let scale)): return "\(digits)E-\(scale)BD"
         case (.bytes(let bytes), .string): return Self.quoted(bytes)
-        case (.bytes(let bytes), _):
-            let digits = bytes.map { String(Int($0) + 256, radix: 16).dropFirst() }
-            return "X'\(digits.joined())'"
+        case (.bytes(let bytes), _): return "X'\(bytes.hexText)'"
         case (.list(let items), .array(let element)): return try call("array", items, [element])
         case (.list(let items), .map(let key, let element)):
             return try call("map", items, [key, element])

@@ -119,5 +119,5 @@ func printable(_ key: Bytes) -> String {
     guard start.contains(where: { $0 < 32 }) else {
         return String(decoding: start, as: UTF8.self).escapedForDisplay()
     }
-    return "0x" + start.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    return "0x" + start.hexText
 }

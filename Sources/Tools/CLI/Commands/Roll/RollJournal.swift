@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 internal import MillraceNet
 internal import Server
 
@@ -30,15 +31,11 @@ struct RollJournal {
     /// Records a restart. A failure to save it is only a warning: restarting again is safe.
     mutating func add(_ node: Int32) {
         finished.append(node)
-        for slash in path.indices.dropFirst() where path[slash] == "/" {
-            mkdir(String(path[..<slash]), 0o700)
-        }
-        if let file = fopen(path, "we") {
-            let isWritten = fputs(finished.map { "\($0)\n" }.joined(), file) >= 0
-            if fclose(file) == 0, isWritten { return }
-        }
+        SystemFiles.createDirectories(String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)]))
+        let text = finished.map { "\($0)\n" }.joined()
+        if SystemFiles.create(path, with: text.utf8, replaces: true) { return }
         Terminal.warning(
-            "cannot write \(path): \(NetError.text(of: errno)); an interrupted roll will start "
+            "cannot write \(path): \(errorText(errno)); an interrupted roll will start "
                 + "over unless XDG_STATE_HOME names a writable directory")
     }
 
