@@ -12,7 +12,7 @@ final class JavaRegex {
     private let limits: JavaRegexParser.Limits
     private let groupCount: Int
     let groupNames: [String: Int]
-    private var linear: RegexMatcher?
+    private let linear: RegexMatcher?
     /// Compiled when it is first needed.
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
@@ -96,9 +96,9 @@ final class JavaRegex {
         let isLinear = !limits.contains(.bounds) && isLinear(for: text)
         var start = 0
         var skipsEmpty = false
+        let count = spanCount(lastGroup)
         while try search(
-            text, from: start, count: spanCount(lastGroup), isLinear: isLinear,
-            skipsEmpty: skipsEmpty)
+            text, from: start, count: count, isLinear: isLinear, skipsEmpty: skipsEmpty)
         {
             let match = self[0]
             guard try body(match), !match.isEmpty || match.upperBound < text.count else { return }
