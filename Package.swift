@@ -38,7 +38,7 @@ let targets: [Target] = [
     library("Base/MillraceNet", "CMillrace CMillraceTLS"),
     library("Base/MillraceHTTP", "CMillraceTLS CMillraceHTTP MillraceNet"),
     library("Base/MillraceCurl", "CMillraceCurl CMillraceTLS MillraceNet"),
-    library("Base/AWSWire", "CMillraceCurl CMillraceTLS MillraceCurl"),
+    library("Base/AWSWire", "CMillraceCurl CMillraceTLS MillraceCurl MillraceFormats"),
     library("Protocol/MillraceCoreProtocol", "", .schemas),
     library("Protocol/MillraceProtocol", "MillraceCoreProtocol", .schemas, .unoptimized),
     library("Protocol/BrokerProtocol", "MillraceProtocol", .schemas),

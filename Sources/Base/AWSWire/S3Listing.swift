@@ -1,4 +1,5 @@
 internal import MillraceBase
+internal import MillraceFormats
 
 /// One page of a ListObjectsV2 response.
 package struct S3Listing {
@@ -44,11 +45,6 @@ package struct S3Listing {
 
     /// Parses a time such as `2026-03-02T07:00:00.000Z`, to the second.
     private static func milliseconds(_ text: String) -> Int64? {
-        let parts = text.split { !$0.isNumber }.prefix(6).compactMap { Int16($0).map(Int64.init) }
-        guard parts.count == 6 else { return nil }
-        let date = CivilDate(year: parts[0], month: parts[1], day: parts[2])
-        guard date.isValid else { return nil }
-        let minutes: Int64 = (date.daysSince1970 * 24 + parts[3]) * 60 + parts[4]
-        return (minutes * 60 + parts[5]) * 1000
+        Timestamp(rfc3339: text).map { floorDivide($0.rawValue, 1000) * 1000 }
     }
 }

@@ -67,7 +67,9 @@ def check_outage(browser):
     cluster.local("kill", "registry")
     expect(browser.open("/topic?name=orders").get_by_text("not decoded")).to_have_count(3)
     for path in ("/topic?name=orders&field=id>5", "/schemas", "/schema?name=orders-value"):
-        expect(browser.open(path).locator("main")).to_contain_text("cannot reach the schema registry")
+        main = browser.open(path).locator("main")
+        expect(main).to_contain_text("cannot reach the schema registry")
+        expect(main).to_contain_text("check its address, and that it is running")
     browser.check(allow_failed_requests=True)
 
 

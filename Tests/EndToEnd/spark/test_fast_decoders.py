@@ -257,6 +257,13 @@ def test_a_malformed_record_has_its_cause(spark, tmp_path):
     fails(Exception, parse(F.from_csv, "1,2"), "the number of its values is 2, not 1")
 
 
+def test_the_year_of_a_week_is_refused_with_its_remedy(spark):
+    def run():
+        return spark.range(1).select(F.date_format(F.current_date(), "YYYY-MM-dd")).collect()
+
+    fails(Exception, run, "write the year as yyyy")
+
+
 def test_sql_json_matches_the_general_decoder(millrace, tmp_path):
     lines = [json.dumps(value, default=spelled) for value in events(10, 60)]
     # SQL refuses a whole file that is not text.
