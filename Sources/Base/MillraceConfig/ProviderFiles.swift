@@ -24,7 +24,7 @@ struct ProviderFiles: Sendable {
     }
 
     private static func failure(reading path: String) -> Failure {
-        Failure("cannot read \(path): \(String(cString: strerror(errno)))")
+        Failure("cannot read \(path): \(errorText(errno))")
     }
 
     /// The value of a key in a properties file.

@@ -1,16 +1,7 @@
 internal import MillraceAuth
 package import MillraceBase
 package import MillraceProtocol
-internal import Metadata
-
-/// The kinds of resources that have settings, with Kafka's numbers.
-package enum ConfigResourceType: Int8, Sendable {
-    case topic = 2
-    case broker = 4
-    case brokerLogger = 8
-    case clientMetrics = 16
-    case group = 32
-}
+package import Metadata
 
 /// Answers DescribeConfigs from what is in force at one moment.
 package struct ConfigDescriber {
@@ -20,7 +11,7 @@ package struct ConfigDescriber {
     private let view: BrokerConfigView
     private let nodeID: NodeID
     /// The dynamic settings of a resource; nil for a topic that does not exist.
-    private let stored: (ConfigResourceType, String) -> [String: String]?
+    private let stored: (ConfigResource.Kind, String) -> [String: String]?
     private let loggers: () -> [(module: String, level: LogLevel)]
 
     /// - Parameters:
@@ -29,7 +20,7 @@ package struct ConfigDescriber {
     ///   - loggers: this node's loggers with their levels.
     package init(
         view: BrokerConfigView, nodeID: NodeID,
-        stored: @escaping (ConfigResourceType, String) -> [String: String]?,
+        stored: @escaping (ConfigResource.Kind, String) -> [String: String]?,
         loggers: @escaping () -> [(module: String, level: LogLevel)]
     ) {
         (self.view, self.nodeID, self.stored, self.loggers) = (view, nodeID, stored, loggers)
@@ -74,7 +65,7 @@ package struct ConfigDescriber {
         _ resource: DescribeConfigsRequest.Resource, _ detail: Detail
     ) throws(Refusal) -> [Entry] {
         let name = resource.resourceName
-        switch ConfigResourceType(rawValue: resource.resourceType) {
+        switch ConfigResource.Kind(rawValue: resource.resourceType) {
         case .topic: return try topic(name, detail)
         case .broker: return try broker(name, detail)
         case .brokerLogger: return try brokerLogger(name, detail)
@@ -119,16 +110,7 @@ package struct ConfigDescriber {
                     key, value: value, synonyms, readOnly: key.mutability == .readOnly, detail)
             }
         }
-        guard let id = Int32(name) else {
-            throw Refusal(
-                code: .invalidRequest, text: "Broker id must be an integer, but it is: \(name)")
-        }
-        guard id == nodeID.rawValue else {
-            throw Refusal(
-                code: .invalidRequest,
-                text: "Unexpected broker id, expected \(nodeID.rawValue) or empty string, "
-                    + "but received \(name)")
-        }
+        try checkOwnID(name, otherwise: " or empty string,")
         let dynamic = ConfigTable.throttles.keys.filter { view.ofBroker[$0.name] != nil }
         // `millrace acl test` reads the authorizer's settings, which are internal in Kafka.
         let shown = ConfigTable.broker.keys.filter {
@@ -143,10 +125,8 @@ package struct ConfigDescriber {
         }
     }
 
-    private func brokerLogger(_ name: String, _ detail: Detail) throws(Refusal) -> [Entry] {
-        if name.isEmpty {
-            throw Refusal(code: .invalidRequest, text: "Broker id must not be empty")
-        }
+    /// - Parameter alternative: What else the error message names as expected.
+    private func checkOwnID(_ name: String, otherwise alternative: String = "") throws(Refusal) {
         guard let id = Int32(name) else {
             throw Refusal(
                 code: .invalidRequest, text: "Broker id must be an integer, but it is: \(name)")
@@ -154,8 +134,16 @@ package struct ConfigDescriber {
         guard id == nodeID.rawValue else {
             throw Refusal(
                 code: .invalidRequest,
-                text: "Unexpected broker id, expected \(nodeID.rawValue) but received \(name)")
+                text: "Unexpected broker id, expected \(nodeID.rawValue)\(alternative) "
+                    + "but received \(name)")
         }
+    }
+
+    private func brokerLogger(_ name: String, _ detail: Detail) throws(Refusal) -> [Entry] {
+        if name.isEmpty {
+            throw Refusal(code: .invalidRequest, text: "Broker id must not be empty")
+        }
+        try checkOwnID(name)
         return loggers().map { module, level in
             var entry = Entry()
             entry.name = module

@@ -126,9 +126,7 @@ extension ControlLoop {
         }
         let faults = failures.filter(\.isClusterFault)
         guard !faults.isEmpty else { return }
-        for shard in 0..<identity.shardCount {
-            effects.append(.post(shard: shard, .creationFailed(faults)))
-        }
+        postToShards(.creationFailed(faults))
     }
 
     /// Sends a request that this node has built.
@@ -321,9 +319,7 @@ extension ControlLoop {
             guard replay.image.isKafkaController(quorum.leader) else { return }
             let declined = DeclinedISR.all(in: answer, to: call.request.message)
             guard !declined.isEmpty else { return }
-            for shard in 0..<identity.shardCount {
-                effects.append(.post(shard: shard, .isrDeclined(declined)))
-            }
+            postToShards(.isrDeclined(declined))
         case .missingTopics:
             if let response = answer as? CreateTopicsResponse { reportFailures(in: response) }
         case .voterEntry:

@@ -128,14 +128,8 @@ extension ControlLoop {
     }
 
     private func apiVersions(_ version: Int16) -> ApiVersionsResponse {
-        var response = ApiVersionsResponse()
-        response.apiKeys = PeerConnections.served.map { api, all in
-            let versions = identity.settings.offered(all, of: api)
-            var key = ApiVersionsResponse.ApiKey()
-            key.apiKey = api.rawValue
-            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
-            return key
-        }.sorted { $0.apiKey < $1.apiKey }
+        let response = ApiVersionsResponse(
+            offering: PeerConnections.served.map { ($0, $1) }, identity.settings)
         let finalized = MetadataView.features(of: replay.image, quorumLevel: quorum.kraftVersion)
         return ApiVersionsHandler.addingFeatures(
             finalized, of: replay.image, to: response, version: version)

@@ -174,6 +174,10 @@ package final class ControlLoop {
         return lastNumber
     }
 
+    func postToShards(_ message: ShardMessage) {
+        effects += (0..<identity.shardCount).map { .post(shard: $0, message) }
+    }
+
     /// What follows from what the machines have said, until nothing does.
     private func settle() {
         if security.awaitsAcls, quorum.knownUntil(at: now.instant) != nil {
@@ -247,9 +251,7 @@ package final class ControlLoop {
         }
         guard let update = replay.publish(quorumLevel: quorum.kraftVersion) else { return }
         closeRevoked(among: peers.connections)
-        for shard in 0..<identity.shardCount {
-            effects.append(.post(shard: shard, .metadata(update)))
-        }
+        postToShards(.metadata(update))
         if unfencedAt == nil, let life, life.isRegistered,
             let broker = replay.image.brokers[identity.settings.nodeID],
             broker.epoch == life.epoch, !broker.isFenced
@@ -270,9 +272,7 @@ package final class ControlLoop {
         // A leader that was frozen finds requests of before, and takes them for new ones: what it
         // knew the last time is sure by now.
         if let lastKnown {
-            for shard in 0..<identity.shardCount {
-                effects.append(.post(shard: shard, .metadataKnown(until: lastKnown)))
-            }
+            postToShards(.metadataKnown(until: lastKnown))
         }
         lastKnown = known
     }

@@ -1,6 +1,7 @@
 internal import Metadata
 internal import MillraceBase
 internal import MillraceProtocol
+internal import Settings
 
 extension ApiVersionsRequest {
     /// KIP-511: name and version of the client's software, letters and digits, inside also `-` and
@@ -28,10 +29,21 @@ extension ApiVersionsRequest {
 }
 
 extension ApiVersionsResponse {
+    init(
+        offering served: [(MillraceProtocol.ApiKey, ClosedRange<Int16>)], _ settings: NodeSettings
+    ) {
+        self.init()
+        apiKeys = served.map { api, all in
+            let versions = settings.offered(all, of: api)
+            var key = ApiKey()
+            key.apiKey = api.rawValue
+            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
+            return key
+        }.sorted { $0.apiKey < $1.apiKey }
+    }
+
     static func refused(_ code: ErrorCode) -> ApiVersionsResponse {
-        var response = ApiVersionsResponse()
-        response.errorCode = code.rawValue
-        return response
+        ApiVersionsResponse.with { $0.errorCode = code.rawValue }
     }
 
     /// KIP-511: a version that is not served is answered in version 0, with the one API that
@@ -54,17 +66,10 @@ enum ApiVersionsHandler {
     ) -> ApiVersionsResponse {
         let version = context.version
         guard version < 3 || request.namesSoftware else { return .refused(.invalidRequest) }
-        var response = ApiVersionsResponse()
         let served =
             HandlerTable.all.map { ($0.api, $0.advertised) }
             + SessionGate.apis.map { ($0, $0.requestSchema.versions) }
-        response.apiKeys = served.map { api, all in
-            let versions = shard.identity.settings.offered(all, of: api)
-            var key = ApiVersionsResponse.ApiKey()
-            key.apiKey = api.rawValue
-            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
-            return key
-        }.sorted { $0.apiKey < $1.apiKey }
+        let response = ApiVersionsResponse(offering: served, shard.identity.settings)
         guard let view = shard.view else { return response }
         return addingFeatures(view.features, of: view.image, to: response, version: version)
     }
@@ -100,12 +105,7 @@ enum ApiVersionsHandler {
 
 /// The features of a cluster and the levels that this node supports (KIP-584).
 package enum SupportedFeatures {
-    package static let all: [(name: String, range: ClosedRange<Int16>)] = [
-        ("eligible.leader.replicas.version", 0...1),
-        ("group.version", 0...1),
-        ("kraft.version", 0...1),
-        ("metadata.version", 7...30),
-        ("share.version", 0...1),
-        ("transaction.version", 0...2),
-    ]
+    package static let all: [(name: String, range: ClosedRange<Int16>)] =
+        Bootstrap.supportedFeatures.filter { !Bootstrap.unimplementedFeatures.contains($0.name) }
+        .map { ($0.name, $0.levels) }
 }

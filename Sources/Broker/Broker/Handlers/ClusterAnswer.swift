@@ -1,3 +1,4 @@
+internal import Metadata
 internal import MillraceBase
 internal import MillraceProtocol
 
@@ -48,15 +49,6 @@ struct ClusterAnswer {
             shown.isFenced = $0.isFenced
             return shown
         }
-        return response
-    }
-}
-
-extension DescribeClusterResponse {
-    static func refused(_ code: ErrorCode, _ message: String) -> Self {
-        var response = Self()
-        response.errorCode = code.rawValue
-        response.errorMessage = message
         return response
     }
 }

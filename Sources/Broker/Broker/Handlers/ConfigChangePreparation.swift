@@ -67,22 +67,15 @@ package struct ConfigChangePreparation {
     /// - Returns: for each resource what is answered here, nil for those that the controller
     ///   decides.
     package func outcomes(of request: IncrementalAlterConfigsRequest) -> [Outcome?] {
-        var counts: [Key: Int] = [:]
-        for resource in request.resources {
-            counts[Key(type: resource.resourceType, name: resource.resourceName), default: 0] += 1
-        }
-        return request.resources.map { resource in
-            let key = Key(type: resource.resourceType, name: resource.resourceName)
-            let names = resource.configs.map(\.name)
-            let isRepeated = (counts[key] ?? 0) > 1
-            if let refusal = malformed(key, isRepeated: isRepeated, names) { return refusal }
+        outcomes(of: request.resources, names: { $0.configs.map(\.name) }) { resource, key in
             let missing = resource.configs.filter {
                 $0.configOperation != Operation.delete.rawValue && $0.value == nil
             }
             if !missing.isEmpty { return Self.nullValues(missing.map(\.name)) }
-            if key.type == ConfigResourceType.brokerLogger.rawValue {
+            if key.type == ConfigResource.Kind.brokerLogger.rawValue {
                 return changeLoggers(resource, validateOnly: request.validateOnly)
             }
+            let names = resource.configs.map(\.name)
             // Any broker forwards these, so that a node that is down can be drained and removed.
             if names == [ClusterImage.cordonSetting] || names == ["millrace.decommissioned"] {
                 return nil
@@ -101,18 +94,10 @@ package struct ConfigChangePreparation {
 
     /// Looks at a request that replaces all settings of its resources.
     package func outcomes(of request: AlterConfigsRequest) -> [Outcome?] {
-        var counts: [Key: Int] = [:]
-        for resource in request.resources {
-            counts[Key(type: resource.resourceType, name: resource.resourceName), default: 0] += 1
-        }
-        return request.resources.map { resource in
-            let key = Key(type: resource.resourceType, name: resource.resourceName)
-            let names = resource.configs.map(\.name)
-            let isRepeated = (counts[key] ?? 0) > 1
-            if let refusal = malformed(key, isRepeated: isRepeated, names) { return refusal }
+        outcomes(of: request.resources, names: { $0.configs.map(\.name) }) { resource, key in
             let missing = resource.configs.filter { $0.value == nil }
             if !missing.isEmpty { return Self.nullValues(missing.map(\.name)) }
-            if key.type == ConfigResourceType.brokerLogger.rawValue {
+            if key.type == ConfigResource.Kind.brokerLogger.rawValue {
                 return Outcome(
                     .invalidRequest,
                     "AlterConfigs is deprecated and does not support the "
@@ -125,11 +110,22 @@ package struct ConfigChangePreparation {
         }
     }
 
+    /// Refuses the malformed resources, and passes the others to `outcome`.
+    private func outcomes<Item: ConfigItem>(
+        of items: [Item], names: (Item) -> [String], _ outcome: (Item, Key) -> Outcome?
+    ) -> [Outcome?] {
+        let keys = items.map { Key(type: $0.resourceType, name: $0.resourceName) }
+        let counts = Dictionary(keys.map { ($0, 1) }, uniquingKeysWith: +)
+        return zip(items, keys).map { item, key in
+            malformed(key, isRepeated: counts[key] != 1, names(item)) ?? outcome(item, key)
+        }
+    }
+
     private func malformed(_ key: Key, isRepeated: Bool, _ names: [String]) -> Outcome? {
         if isRepeated {
             return Outcome(.invalidRequest, "Each resource must appear at most once.")
         }
-        if ConfigResourceType(rawValue: key.type) == nil {
+        if ConfigResource.Kind(rawValue: key.type) == nil {
             return Outcome(.invalidRequest, "Unknown resource type \(key.type)")
         }
         if Set(names).count < names.count {
@@ -152,10 +148,10 @@ package struct ConfigChangePreparation {
     /// Refuses settings of other brokers, and of TLS those that this one cannot use, so that they
     /// are never stored.
     private func unusable(_ key: Key, _ change: (inout [String: String]) -> Void) -> Outcome? {
-        if key.type == ConfigResourceType.topic.rawValue {
+        if key.type == ConfigResource.Kind.topic.rawValue {
             return takeoverRefusal(ofTopic: key.name, change)
         }
-        guard key.type == ConfigResourceType.broker.rawValue, !key.name.isEmpty else { return nil }
+        guard key.type == ConfigResource.Kind.broker.rawValue, !key.name.isEmpty else { return nil }
         if let refusal = isOfAnother(key.name) { return refusal }
         return certificates?.refusal(after: change).map { Outcome(.invalidRequest, $0) }
     }

@@ -6,18 +6,12 @@ internal import MillraceProtocol
 // The APIs of the consumer protocol (KIP-848).
 extension Handler {
     static let consumerGroupHeartbeat = Handler.deferring(
-        .consumerGroupHeartbeat, 0...1, access: .consumerGroupHeartbeat
-    ) {
-        (shard, context, request: ConsumerGroupHeartbeatRequest) in
-        ConsumerGroupHandlers.heartbeat(request, context, shard)
-    }
+        .consumerGroupHeartbeat, 0...1, access: .consumerGroupHeartbeat,
+        ConsumerGroupHandlers.heartbeat)
 
     static let consumerGroupDescribe = Handler.deferring(
-        .consumerGroupDescribe, 0...1, access: .consumerGroupDescribe
-    ) {
-        (shard, context, request: ConsumerGroupDescribeRequest) in
-        ConsumerGroupHandlers.describe(request, context, shard)
-    }
+        .consumerGroupDescribe, 0...1, access: .consumerGroupDescribe,
+        ConsumerGroupHandlers.describe)
 }
 
 /// Routes ConsumerGroupHeartbeat and ConsumerGroupDescribe to the groups' coordinators.
@@ -68,7 +62,7 @@ enum ConsumerGroupHandlers {
         _ request: ConsumerGroupDescribeRequest, _ context: RequestContext, _ shard: Shard
     ) {
         func respond(_ groups: [ConsumerGroupDescribeResponse.Group], _ shard: Shard) {
-            let code = groups.first { $0.errorCode != 0 }?.errorCode ?? 0
+            let code = groups.firstError(\.errorCode)
             shard.answer(ConsumerGroupDescribeResponse.with { $0.groups = groups }, code, context)
         }
         if let reason = shard.groupEnvironment?.reasonDisabled {

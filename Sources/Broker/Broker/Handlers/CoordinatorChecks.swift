@@ -31,8 +31,7 @@ final class CoordinatorChecks {
         _ claim: TransactionClaim, _ partition: TopicPartition, _ shard: Shard,
         completion: @escaping (Shard, ErrorCode) -> Void
     ) {
-        let topics = shard.topics
-        guard let name = topics.index(id: partition.topic).flatMap({ topics[$0]?.name }) else {
+        guard let name = shard.topics.name(of: partition.topic) else {
             return completion(shard, .unknownTopicOrPartition)
         }
         let check = Check(partition: NamedPartition(name, partition.index), completion: completion)
@@ -52,7 +51,9 @@ final class CoordinatorChecks {
                 check.completion(shard, Self.producerError(for: codes(check.partition)))
             }
         }
-        guard let coordinator = coordinator(of: claim.id, in: shard.topics) else {
+        let entry = shard.topics.coordinatorPartition(
+            of: claim.id, in: InternalTopic.transactionState)
+        guard let coordinator = entry?.leader, coordinator != .none else {
             return finish(shard, nil)
         }
         let request = Self.request(claim, checks)
@@ -82,21 +83,7 @@ final class CoordinatorChecks {
             let last = transaction.topics.count - 1
             transaction.topics[last].partitions.append(check.partition.index)
         }
-        var request = AddPartitionsToTxnRequest()
-        request.transactions = [transaction]
-        return request
-    }
-
-    /// The node that leads the partition of `__transaction_state` for a transactional id.
-    private func coordinator(of id: String, in topics: TopicTable) -> NodeID? {
-        guard let index = topics.index(name: InternalTopic.transactionState),
-            let entry = topics[index]
-        else { return nil }
-        let partition = Hashes.coordinatorPartition(id, count: Int32(entry.partitions.count))
-        guard let leader = topics.partition(index, partition)?.leader, leader != .none else {
-            return nil
-        }
-        return leader
+        return AddPartitionsToTxnRequest.with { $0.transactions = [transaction] }
     }
 
     /// Returns a lookup of each partition's error code, which gives nil if there is no answer.

@@ -24,7 +24,8 @@ final class CoordinatorRequests<Machine: ShardCoordinator> {
         for (part, (key, request)) in requests.enumerated() {
             let asker = CoordinatorAsker(
                 shard: shard.identity.index, operation: operation, part: part)
-            guard let (owner, partition) = coordinator(of: key, in: shard.topics) else {
+            let entry = shard.topics.coordinatorPartition(of: key, in: Machine.topic)
+            guard let partition = entry?.id.index, let owner = entry?.shard else {
                 answered(
                     CoordinatorAnswer(asker: asker, response: .failed(.notCoordinator)), shard)
                 continue
@@ -57,17 +58,6 @@ final class CoordinatorRequests<Machine: ShardCoordinator> {
         waiting[operation] = Waiting(
             remaining: count, answers: Array(repeating: nil, count: count), finish: finish)
         return operation
-    }
-
-    /// The shard and the partition that coordinate what a key names, if this node has it.
-    private func coordinator(
-        of key: String, in topics: TopicTable
-    ) -> (shard: Int, partition: Int32)? {
-        guard let index = topics.index(name: Machine.topic), let entry = topics[index]
-        else { return nil }
-        let partition = Hashes.coordinatorPartition(key, count: Int32(entry.partitions.count))
-        guard let shard = topics.partition(index, partition)?.shard else { return nil }
-        return (shard, partition)
     }
 
     /// A coordinator has answered.

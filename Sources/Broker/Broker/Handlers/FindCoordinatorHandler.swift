@@ -75,13 +75,12 @@ enum FindCoordinatorHandler {
             topic = InternalTopic.shareGroupState
         default: return .failure(.invalidRequest)
         }
-        let topics = shard.topics
-        guard let index = topics.index(name: topic), let entry = topics[index] else {
+        guard shard.topics.entry(named: topic) != nil else {
             shard.control(.createTopics(names: [topic], caller: .node))
             return .failure(.coordinatorNotAvailable)
         }
-        let partition = Hashes.coordinatorPartition(key, count: Int32(entry.partitions.count))
-        guard let leader = topics.partition(index, partition)?.leader, leader != .none else {
+        let entry = shard.topics.coordinatorPartition(of: key, in: topic)
+        guard let leader = entry?.leader, leader != .none else {
             return .failure(.coordinatorNotAvailable)
         }
         return .success(leader)

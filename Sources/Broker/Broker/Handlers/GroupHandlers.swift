@@ -8,7 +8,7 @@ internal import MillraceProtocol
 // that answers.
 extension Handler {
     static let joinGroup = Handler.deferring(.joinGroup, 0...9, access: .joinGroup) {
-        (shard, context, request: JoinGroupRequest) in
+        (request: JoinGroupRequest, context, shard) in
         let asked = GroupRequest.join(request, version: context.version)
         if request.protocolType == jobProtocolType, !request.memberId.isEmpty {
             let member = JobMember(group: request.groupId, member: request.memberId)
@@ -31,7 +31,7 @@ extension Handler {
     }
 
     static let syncGroup = Handler.deferring(.syncGroup, 0...5, access: .syncGroup) {
-        (shard, context, request: SyncGroupRequest) in
+        (request: SyncGroupRequest, context, shard) in
         shard.groups.ask([(request.groupId, .sync(request))], context, shard) { shard, answers in
             var response = SyncGroupResponse()
             switch answers.first {
@@ -44,7 +44,7 @@ extension Handler {
     }
 
     static let heartbeat = Handler.deferring(.heartbeat, 0...4, access: .heartbeat) {
-        (shard, context, request: HeartbeatRequest) in
+        (request: HeartbeatRequest, context, shard) in
         // A member goes on so with another coordinator, which it has not joined on this connection.
         let member = JobMember(group: request.groupId, member: request.memberId)
         shard.joined(member, on: context.token.connection)
@@ -60,7 +60,7 @@ extension Handler {
     }
 
     static let leaveGroup = Handler.deferring(.leaveGroup, 0...5, access: .leaveGroup) {
-        (shard, context, request: LeaveGroupRequest) in
+        (request: LeaveGroupRequest, context, shard) in
         let asked = GroupRequest.leave(request, version: context.version)
         shard.groups.ask([(request.groupId, asked)], context, shard) { shard, answers in
             var response = LeaveGroupResponse()
@@ -78,7 +78,7 @@ extension Handler {
 // What administrators ask of groups.
 extension Handler {
     static let listGroups = Handler.deferring(.listGroups, 0...5, access: .listGroups) {
-        (shard, context, request: ListGroupsRequest) in
+        (request: ListGroupsRequest, context, shard) in
         if !request.readersOf.isEmpty { return ReaderCensus.handle(request, context, shard) }
         shard.groups.askAll(.list(request), context, shard) { shard, answers in
             var response = ListGroupsResponse()
@@ -95,7 +95,7 @@ extension Handler {
     }
 
     static let describeGroups = Handler.deferring(.describeGroups, 0...6, access: .describeGroups) {
-        (shard, context, request: DescribeGroupsRequest) in
+        (request: DescribeGroupsRequest, context, shard) in
         let asked = request.groups.map { group in
             (group: group, GroupRequest.describe(group: group, version: context.version))
         }
@@ -115,13 +115,12 @@ extension Handler {
                 }
                 return group
             }
-            let code = response.groups.first { $0.errorCode != 0 }?.errorCode ?? 0
-            shard.answer(response, code, context)
+            shard.answer(response, response.groups.firstError(\.errorCode), context)
         }
     }
 
     static let deleteGroups = Handler.deferring(.deleteGroups, 0...2, access: .deleteGroups) {
-        (shard, context, request: DeleteGroupsRequest) in
+        (request: DeleteGroupsRequest, context, shard) in
         var seen: Set<ExactName> = []
         let groups = request.groupsNames.filter { seen.insert(ExactName($0)).inserted }
         let asked = groups.map { (group: $0, GroupRequest.delete(group: $0)) }
@@ -136,33 +135,22 @@ extension Handler {
                 }
                 return result
             }
-            let code = response.results.first { $0.errorCode != 0 }?.errorCode ?? 0
-            shard.answer(response, code, context)
+            shard.answer(response, response.results.firstError(\.errorCode), context)
         }
     }
 }
 
 // Committed offsets of groups.
 extension Handler {
-    static let offsetCommit = Handler.deferring(.offsetCommit, 2...10, access: .offsetCommit) {
-        (shard, context, request: OffsetCommitRequest) in
-        OffsetHandlers.commit(request, context, shard)
-    }
+    static let offsetCommit = Handler.deferring(
+        .offsetCommit, 2...10, access: .offsetCommit, OffsetHandlers.commit)
 
     static let txnOffsetCommit = Handler.deferring(
-        .txnOffsetCommit, 0...5, access: .txnOffsetCommit
-    ) {
-        (shard, context, request: TxnOffsetCommitRequest) in
-        TransactionOffsets.handle(request, context, shard)
-    }
+        .txnOffsetCommit, 0...5, access: .txnOffsetCommit, TransactionOffsets.handle)
 
-    static let offsetFetch = Handler.deferring(.offsetFetch, 1...10, access: .offsetFetch) {
-        (shard, context, request: OffsetFetchRequest) in
-        OffsetHandlers.fetch(request, context, shard)
-    }
+    static let offsetFetch = Handler.deferring(
+        .offsetFetch, 1...10, access: .offsetFetch, OffsetHandlers.fetch)
 
-    static let offsetDelete = Handler.deferring(.offsetDelete, 0...0, access: .offsetDelete) {
-        (shard, context, request: OffsetDeleteRequest) in
-        OffsetHandlers.delete(request, context, shard)
-    }
+    static let offsetDelete = Handler.deferring(
+        .offsetDelete, 0...0, access: .offsetDelete, OffsetHandlers.delete)
 }

@@ -31,10 +31,10 @@ package struct Handler: Sendable {
     static func answering<Q: Message, R: Message>(
         _ api: ApiKey, _ versions: ClosedRange<Int16>, access: AccessRule<Q>,
         validate: (@Sendable (Q) throws(CodecError) -> Void)? = nil,
-        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> R
+        _ body: @escaping @Sendable (Q, RequestContext, Shard) -> R
     ) -> Handler {
-        deferring(api, versions, access: access, validate: validate) { shard, context, request in
-            shard.reply(context.token, body(shard, context, request))
+        deferring(api, versions, access: access, validate: validate) { request, context, shard in
+            shard.reply(context.token, body(request, context, shard))
         }
     }
 
@@ -42,14 +42,14 @@ package struct Handler: Sendable {
     static func deferring<Q: Message>(
         _ api: ApiKey, _ versions: ClosedRange<Int16>, advertised: ClosedRange<Int16>? = nil,
         access: AccessRule<Q>, validate: (@Sendable (Q) throws(CodecError) -> Void)? = nil,
-        _ body: @escaping @Sendable (Shard, RequestContext, Q) -> Void
+        _ body: @escaping @Sendable (Q, RequestContext, Shard) -> Void
     ) -> Handler {
         Handler(api, versions, advertised: advertised) {
             shard, context, reader throws(CodecError) in
             var request = try Q(from: &reader, version: context.version)
             try validate?(request)
             guard access.admit(&request, context, shard) else { return }
-            body(shard, context, request)
+            body(request, context, shard)
         }
     }
 

@@ -43,12 +43,12 @@ extension Handler {
     static let produce = Handler.deferring(
         .produce, 3...13, advertised: 0...13, access: .checkedByHandler
     ) {
-        (shard, context, request: ProduceRequest) in
+        (request: ProduceRequest, context, shard) in
         shard.produces.handle(request, context, shard)
     }
 
     static let fetch = Handler.deferring(.fetch, 4...18, access: .fetch) {
-        (shard, context, request: FetchRequest) in
+        (request: FetchRequest, context, shard) in
         let key = context.token.connection
         // A write may be waiting for this follower.
         guard shard.hasUnansweredWrites(on: key),
@@ -58,7 +58,7 @@ extension Handler {
     }
 
     static let listOffsets = Handler.deferring(.listOffsets, 1...11, access: .listOffsets) {
-        (shard, context, request: ListOffsetsRequest) in
+        (request: ListOffsetsRequest, context, shard) in
         let key = context.token.connection
         guard shard.hasUnansweredWrites(on: key) else {
             return ListOffsetsHandler.handle(request, context, shard)
@@ -67,60 +67,40 @@ extension Handler {
     }
 
     static let offsetForLeaderEpoch = Handler.deferring(
-        .offsetForLeaderEpoch, 2...4, access: .offsetForLeaderEpoch
-    ) {
-        (shard, context, request: OffsetForLeaderEpochRequest) in
-        OffsetForLeaderEpochHandler.handle(request, context, shard)
-    }
+        .offsetForLeaderEpoch, 2...4, access: .offsetForLeaderEpoch,
+        OffsetForLeaderEpochHandler.handle)
 
-    static let deleteRecords = Handler.deferring(.deleteRecords, 0...2, access: .deleteRecords) {
-        (shard, context, request: DeleteRecordsRequest) in
-        DeleteRecordsHandler.handle(request, context, shard)
-    }
+    static let deleteRecords = Handler.deferring(
+        .deleteRecords, 0...2, access: .deleteRecords, DeleteRecordsHandler.handle)
 
     static let initProducerID = Handler.deferring(.initProducerId, 0...5, access: .initProducerID) {
-        (shard, context, request: InitProducerIdRequest) in
+        (request: InitProducerIdRequest, context, shard) in
         shard.producerIDs.handle(request, context, shard)
     }
 
-    static let apiVersions = Handler.answering(.apiVersions, 0...4, access: .open) {
-        (shard, context, request: ApiVersionsRequest) in
-        ApiVersionsHandler.answer(request, context, shard)
-    }
+    static let apiVersions = Handler.answering(
+        .apiVersions, 0...4, access: .open, ApiVersionsHandler.answer)
 
     /// Of other brokers' transaction coordinators, and of who ends a hanging transaction (KIP-664).
     static let writeTxnMarkers = Handler.deferring(
         .writeTxnMarkers, 1...2, access: .writeTxnMarkers
     ) {
-        (shard, context, request: WriteTxnMarkersRequest) in
+        (request: WriteTxnMarkersRequest, context, shard) in
         shard.markers.write(request, shard) { shard, response in
             let partitions = response.markers.lazy.flatMap(\.topics).flatMap(\.partitions)
-            let code = partitions.first { $0.errorCode != 0 }?.errorCode ?? 0
-            shard.answer(response, code, context)
+            shard.answer(response, partitions.firstError(\.errorCode), context)
         }
     }
 
     static let describeProducers = Handler.deferring(
-        .describeProducers, 0...0, access: .describeProducers
-    ) {
-        (shard, context, request: DescribeProducersRequest) in
-        DescribeProducersHandler.handle(request, context, shard)
-    }
+        .describeProducers, 0...0, access: .describeProducers, DescribeProducersHandler.handle)
 
     static let describeLogDirs = Handler.deferring(
-        .describeLogDirs, 1...5, access: .describeLogDirs
-    ) {
-        (shard, context, request: DescribeLogDirsRequest) in
-        DescribeLogDirsHandler.handle(request, context, shard)
-    }
+        .describeLogDirs, 1...5, access: .describeLogDirs, DescribeLogDirsHandler.handle)
 
     /// Of groups, transactional ids, and share partitions.
     static let findCoordinator = Handler.answering(
-        .findCoordinator, 0...6, access: .findCoordinator
-    ) {
-        (shard, context, request: FindCoordinatorRequest) in
-        FindCoordinatorHandler.answer(request, context, shard)
-    }
+        .findCoordinator, 0...6, access: .findCoordinator, FindCoordinatorHandler.answer)
 }
 
 // What producers and administrators ask of transactions.
@@ -128,33 +108,33 @@ extension Handler {
     static let addPartitionsToTxn = Handler.deferring(
         .addPartitionsToTxn, 0...5, access: .addPartitionsToTxn
     ) {
-        (shard, context, request: AddPartitionsToTxnRequest) in
+        (request: AddPartitionsToTxnRequest, context, shard) in
         shard.transactions.addPartitions(request, context, shard)
     }
 
     static let addOffsetsToTxn = Handler.deferring(
         .addOffsetsToTxn, 0...4, access: .addOffsetsToTxn
     ) {
-        (shard, context, request: AddOffsetsToTxnRequest) in
+        (request: AddOffsetsToTxnRequest, context, shard) in
         shard.transactions.addOffsets(request, context, shard)
     }
 
     static let endTxn = Handler.deferring(.endTxn, 0...5, access: .endTxn) {
-        (shard, context, request: EndTxnRequest) in
+        (request: EndTxnRequest, context, shard) in
         shard.transactions.end(request, context, shard)
     }
 
     static let describeTransactions = Handler.deferring(
         .describeTransactions, 0...0, access: .describeTransactions
     ) {
-        (shard, context, request: DescribeTransactionsRequest) in
+        (request: DescribeTransactionsRequest, context, shard) in
         shard.transactions.describe(request, context, shard)
     }
 
     static let listTransactions = Handler.deferring(
         .listTransactions, 0...2, access: .listTransactions
     ) {
-        (shard, context, request: ListTransactionsRequest) in
+        (request: ListTransactionsRequest, context, shard) in
         shard.transactions.list(request, context, shard)
     }
 }
@@ -163,7 +143,7 @@ extension Handler {
 extension Handler {
     /// Metadata: the cluster and its topics, from the published image.
     static let metadata = Handler.deferring(.metadata, 0...13, access: .checkedByHandler) {
-        shard, context, request in
+        request, context, shard in
         shard.metadataRequests.ask(request, context, shard)
     }
 
@@ -171,7 +151,7 @@ extension Handler {
     static let describeCluster = Handler.answering(
         .describeCluster, 0...2, access: .checkedByHandler
     ) {
-        shard, context, request -> DescribeClusterResponse in
+        request, context, shard -> DescribeClusterResponse in
         guard let view = shard.view else { return DescribeClusterResponse() }
         let cluster = view.seen(through: context.connection.listener)
         return ClusterAnswer(
@@ -184,7 +164,7 @@ extension Handler {
     static let describeTopicPartitions = Handler.answering(
         .describeTopicPartitions, 0...0, access: .checkedByHandler
     ) {
-        shard, context, request -> DescribeTopicPartitionsResponse in
+        request, context, shard -> DescribeTopicPartitionsResponse in
         guard let view = shard.view else { return DescribeTopicPartitionsResponse() }
         return TopicPartitionsAnswer(
             request, cluster: view.seen(through: context.connection.listener),
@@ -196,7 +176,7 @@ extension Handler {
     static let listConfigResources = Handler.answering(
         .listConfigResources, 0...1, access: .listConfigResources
     ) {
-        shard, context, request -> ListConfigResourcesResponse in
+        request, context, shard -> ListConfigResourcesResponse in
         guard let view = shard.view else { return ListConfigResourcesResponse() }
         let response = ListConfigResourcesHandler.answer(request, context, view)
         shard.note(context.token, [response.errorCode])
@@ -207,7 +187,7 @@ extension Handler {
     static let describeConfigs = Handler.answering(
         .describeConfigs, 1...4, access: .describeConfigs
     ) {
-        shard, context, request -> DescribeConfigsResponse in
+        request, context, shard -> DescribeConfigsResponse in
         guard let view = shard.view else { return DescribeConfigsResponse() }
         var response = view.describer(loggers: shard.log.sink.levels).answer(request)
         NodeStatusAnswer.add(to: &response, for: request, view.image, shard)

@@ -120,9 +120,7 @@ final class LeadershipProofs {
         question.next = []
         question.followers = []
         question.round += 1
-        let topics = shard.topics
-        guard let name = topics.index(id: id.topic).flatMap({ topics[$0]?.name }),
-            let partition = partition(id, shard)
+        guard let name = shard.topics.name(of: id.topic), let partition = partition(id, shard)
         else { return settle(question, .replaced, id, shard) }
         guard !isProved(partition, by: []) else {
             return settle(question, .leads, id, shard)
@@ -160,7 +158,7 @@ final class LeadershipProofs {
 
     /// The partition, while it is led here as far as this shard knows.
     private func partition(_ id: TopicPartition, _ shard: Shard) -> Partition? {
-        let partition = shard.topics.slot(of: id).flatMap { shard.replicas[$0] }
+        let partition = shard.replica(id)
         return partition?.isLeader == true ? partition : nil
     }
 

@@ -139,7 +139,7 @@ enum OffsetHandlers {
             let groups = zip(request.groups, answers).map { group, answer in
                 fetched(group, answer, context, shard.topics)
             }
-            let code = groups.first { $0.errorCode != 0 }?.errorCode ?? 0
+            let code = groups.firstError(\.errorCode)
             var response = OffsetFetchResponse()
             if context.version >= 8 {
                 response.groups = groups
@@ -153,8 +153,7 @@ enum OffsetHandlers {
     private static func name(
         of topic: OffsetFetchRequest.Group.Topic, _ context: RequestContext, _ topics: TopicTable
     ) -> String? {
-        guard context.version >= 10 else { return topic.name }
-        return topics.index(id: TopicID(topic.topicId)).flatMap { topics[$0]?.name }
+        context.version >= 10 ? topics.name(of: TopicID(topic.topicId)) : topic.name
     }
 
     /// The answer for one group; topics that were asked for by an unknown id say so.
@@ -169,7 +168,7 @@ enum OffsetHandlers {
         case .failed(let code): group.errorCode = code.rawValue
         case .offsets(let found):
             group.topics = found.compactMap { topic in
-                let id = topics.index(name: topic.name).flatMap { topics[$0]?.id }
+                let id = topics.entry(named: topic.name)?.id
                 // What is not a topic any more has no id to be named by.
                 guard !usesIDs || id != nil else { return nil }
                 var told = OffsetFetchResponse.Group.Topic()
@@ -194,17 +193,8 @@ enum OffsetHandlers {
     private static func unknownTopics(
         _ asked: OffsetFetchRequest.Group, _ context: RequestContext, _ topics: TopicTable
     ) -> [OffsetFetchResponse.Group.Topic] {
-        (asked.topics ?? []).filter { name(of: $0, context, topics) == nil }.map { topic in
-            var told = OffsetFetchResponse.Group.Topic()
-            told.topicId = topic.topicId
-            told.partitions = topic.partitionIndexes.map { index in
-                var place = OffsetFetchResponse.Group.Topic.Partition()
-                (place.partitionIndex, place.committedOffset) = (index, -1)
-                place.metadata = ""
-                place.errorCode = ErrorCode.unknownTopicId.rawValue
-                return place
-            }
-            return told
+        (asked.topics ?? []).filter { name(of: $0, context, topics) == nil }.map {
+            .init(refusing: $0, .unknownTopicId)
         }
     }
 
@@ -233,17 +223,36 @@ enum OffsetHandlers {
         // Version 1 has no place for an error but the partitions, and with 2 and 3 some look only
         // there: Kafka names none then, and aiokafka takes that for a group without offsets, and
         // begins anew.
-        response.topics = (request.topics ?? []).map { topic in
-            var told = OffsetFetchResponse.Topic()
-            told.name = topic.name
-            told.partitions = topic.partitionIndexes.map { index in
-                var place = OffsetFetchResponse.Topic.Partition()
-                (place.partitionIndex, place.committedOffset) = (index, -1)
-                (place.metadata, place.errorCode) = ("", group.errorCode)
-                return place
-            }
-            return told
-        }
+        response.topics = (request.topics ?? []).map { .init(refusing: $0, group.errorCode) }
         return response
+    }
+}
+
+extension OffsetFetchResponse.Group.Topic {
+    /// The topic with the same error for each requested partition.
+    init(refusing topic: OffsetFetchRequest.Group.Topic, _ code: ErrorCode) {
+        self.init()
+        name = topic.name
+        topicId = topic.topicId
+        partitions = topic.partitionIndexes.map { index in
+            .with {
+                ($0.partitionIndex, $0.committedOffset) = (index, -1)
+                ($0.metadata, $0.errorCode) = ("", code.rawValue)
+            }
+        }
+    }
+}
+
+extension OffsetFetchResponse.Topic {
+    /// The topic with the same error for each requested partition.
+    init(refusing topic: OffsetFetchRequest.Topic, _ code: Int16) {
+        self.init()
+        name = topic.name
+        partitions = topic.partitionIndexes.map { index in
+            .with {
+                ($0.partitionIndex, $0.committedOffset) = (index, -1)
+                ($0.metadata, $0.errorCode) = ("", code)
+            }
+        }
     }
 }

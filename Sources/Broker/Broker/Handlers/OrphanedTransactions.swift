@@ -85,8 +85,7 @@ final class OrphanedTransactions {
     }
 
     private func abort(_ suspect: Suspect, _ shard: Shard) {
-        guard let slot = shard.topics.slot(of: suspect.partition),
-            let partition = shard.replicas[slot], partition.isLeader,
+        guard let partition = shard.replica(suspect.partition), partition.isLeader,
             partition.leaderEpoch == suspect.leaderEpoch, partition.hasEnoughInSync,
             let producer = partition.producers.first(where: { $0.id == suspect.producerID }),
             producer.transactionStart == suspect.start

@@ -141,7 +141,7 @@ final class PartitionQueries {
         case .logEnds(let questions):
             answer = .logEnds(
                 questions.compactMap { question in
-                    shard.topics.slot(of: question.partition).flatMap { shard.replicas[$0] }.map {
+                    shard.replica(question.partition).map {
                         let found = $0.wholeEnd
                         return (question, found.epoch, found.end)
                     }
@@ -168,8 +168,7 @@ final class PartitionQueries {
     private func partition(
         _ topic: TopicID, _ index: Int32, epoch: Int32, _ shard: Shard
     ) -> Result<Partition, ErrorCode> {
-        let topics = shard.topics
-        guard let entry = topics.index(id: topic).flatMap({ topics.partition($0, index) }) else {
+        guard let entry = shard.topics.entry(of: TopicPartition(topic: topic, index: index)) else {
             return .failure(.unknownTopicOrPartition)
         }
         if let code = entry.refusal(ofEpoch: epoch) { return .failure(code) }
@@ -184,9 +183,7 @@ final class PartitionQueries {
         _ question: ProducersQuestion, _ shard: Shard
     ) -> Result<[ProducerDescription], ErrorCode> {
         let id = TopicPartition(topic: question.topic, index: question.partition)
-        guard let replica = shard.topics.slot(of: id).flatMap({ shard.replicas[$0] }) else {
-            return .failure(.notLeaderOrFollower)
-        }
+        guard let replica = shard.replica(id) else { return .failure(.notLeaderOrFollower) }
         return .success(replica.producers)
     }
 

@@ -99,9 +99,7 @@ final class RecordDeletions {
 
     private func look(at deletion: inout Deletion, isExpired: Bool, _ shard: Shard) {
         guard let target = deletion.target else { return }
-        guard let slot = shard.topics.slot(of: deletion.partition),
-            let partition = shard.replicas[slot], partition.isLeader
-        else {
+        guard let partition = shard.replica(deletion.partition), partition.isLeader else {
             (deletion.target, deletion.lowWatermark) = (nil, .none)
             return deletion.errorCode = .notLeaderOrFollower
         }

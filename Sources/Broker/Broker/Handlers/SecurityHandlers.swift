@@ -15,7 +15,7 @@ extension Handler {
         validate: { request throws(CodecError) in
             if request.hasUnknownValue { throw .unknownEnumValue }
         },
-        { (shard, context, request: DescribeAclsRequest) in
+        { (request: DescribeAclsRequest, context, shard) in
             let response = request.response(from: shard.access.authorizer)
             shard.note(context.token, [response.errorCode])
             return response
@@ -26,7 +26,7 @@ extension Handler {
         access: .whole(.describe, on: { _ in .cluster }) { request, code, _ in
             request.refused(with: code)
         }
-    ) { (shard, context, request: DescribeUserScramCredentialsRequest) in
+    ) { (request: DescribeUserScramCredentialsRequest, context, shard) in
         let response = request.response(from: shard.view?.image ?? ClusterImage())
         shard.note(context.token, response.results.lazy.map(\.errorCode))
         return response
@@ -37,7 +37,7 @@ extension Handler {
         access: .whole(.describeConfigs, on: { _ in .cluster }) { request, code, _ in
             request.refused(with: code)
         }
-    ) { (shard, context, request: DescribeClientQuotasRequest) in
+    ) { (request: DescribeClientQuotasRequest, context, shard) in
         let response = request.response(from: shard.view?.image ?? ClusterImage())
         shard.note(context.token, [response.errorCode])
         return response
@@ -47,7 +47,7 @@ extension Handler {
     /// its owner.
     static let describeDelegationToken = Handler.answering(
         .describeDelegationToken, 1...3, access: .checkedByHandler
-    ) { (shard, context, request: DescribeDelegationTokenRequest) in
+    ) { (request: DescribeDelegationTokenRequest, context, shard) in
         let response = request.response(
             from: shard.view?.image ?? ClusterImage(), for: context.caller,
             authorizer: shard.access.authorizer,

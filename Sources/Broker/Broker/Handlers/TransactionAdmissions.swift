@@ -215,11 +215,8 @@ final class TransactionAdmissions {
     private func isOpen(
         _ claim: TransactionClaim, _ id: TopicPartition, _ shard: Shard
     ) -> Bool {
-        guard let partition = shard.topics.slot(of: id).flatMap({ shard.replicas[$0] }) else {
-            return false
-        }
-        return partition.hasOpenTransaction(
-            producer: claim.producerID, epoch: claim.producerEpoch)
+        shard.replica(id)?.hasOpenTransaction(
+            producer: claim.producerID, epoch: claim.producerEpoch) ?? false
     }
 
     private func finish(_ gate: Gate, _ code: ErrorCode, _ shard: Shard) {

@@ -38,9 +38,9 @@ final class TransactionCensus {
 
     /// Returns one transactional id for each partition of `__transaction_state`, by its leader.
     private static func probes(_ shard: Shard) -> [NodeID: [String]]? {
-        guard let index = shard.topics.index(name: InternalTopic.transactionState),
-            let partitions = shard.topics[index]?.partitions, !partitions.isEmpty,
-            partitions.allSatisfy({ $0.leader != .none })
+        guard
+            let partitions = shard.topics.entry(named: InternalTopic.transactionState)?.partitions,
+            !partitions.isEmpty, partitions.allSatisfy({ $0.leader != .none })
         else { return nil }
         var probes: [NodeID: [String]] = [:]
         var missing = Set(partitions.indices)

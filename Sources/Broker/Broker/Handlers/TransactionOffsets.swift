@@ -79,8 +79,7 @@ extension CoordinatorRequests<GroupCoordinator> {
     func coordinate(_ call: CoordinatorCall<GroupCoordinator>, _ shard: Shard) {
         guard case .commitInTransaction(let request, let commit) = call.request.request,
             let partition = call.partition,
-            let topic = shard.topics.index(name: InternalTopic.consumerOffsets),
-            let id = shard.topics[topic]?.id
+            let id = shard.topics.entry(named: InternalTopic.consumerOffsets)?.id
         else { return shard.groupCoordinators.coordinate(call, shard) }
         let claim = TransactionClaim(
             id: commit.id, producerID: commit.producer.id, producerEpoch: commit.producer.epoch,

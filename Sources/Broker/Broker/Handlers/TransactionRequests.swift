@@ -77,9 +77,8 @@ final class TransactionRequests {
         }
         func error(_ partition: NamedPartition) -> ErrorCode? {
             if !byBroker, TopicName.isInternal(partition.topic) { return .topicAuthorizationFailed }
-            let entry = topics.index(name: partition.topic)
-                .flatMap { topics.partition($0, partition.index) }
-            return entry == nil ? .unknownTopicOrPartition : nil
+            let id = topics.id(of: partition.topic, partition.index)
+            return id == nil ? .unknownTopicOrPartition : nil
         }
         let isWhole = transaction.topics.allSatisfy { topic in
             topic.partitions.allSatisfy { error(NamedPartition(topic.name, $0)) == nil }
@@ -133,9 +132,7 @@ final class TransactionRequests {
         }
         let id = request.transactionalId
         guard !id.isEmpty else { return answer(shard, .invalidRequest) }
-        guard let index = shard.topics.index(name: InternalTopic.consumerOffsets),
-            let entry = shard.topics[index]
-        else {
+        guard let entry = shard.topics.entry(named: InternalTopic.consumerOffsets) else {
             shard.control(.createTopics(names: [InternalTopic.consumerOffsets], caller: .node))
             return answer(shard, .coordinatorNotAvailable)
         }
@@ -216,8 +213,7 @@ final class TransactionRequests {
                     shard.topics.index(name: $0.topic) == nil
                 }
             }
-            let code = response.transactionStates.first { $0.errorCode != 0 }?.errorCode ?? 0
-            shard.answer(response, code, context)
+            shard.answer(response, response.transactionStates.firstError(\.errorCode), context)
         }
     }
 
@@ -316,14 +312,8 @@ extension AddPartitionsToTxnResponse.ResultsByTransaction {
 extension AddPartitionsToTxnResponse {
     /// The first error in it.
     fileprivate var firstError: Int16 {
-        for transaction in resultsByTransaction {
-            for topic in transaction.topicResults {
-                for place in topic.resultsByPartition where place.partitionErrorCode != 0 {
-                    return place.partitionErrorCode
-                }
-            }
-        }
-        return 0
+        resultsByTransaction.flatMap(\.topicResults).flatMap(\.resultsByPartition)
+            .firstError(\.partitionErrorCode)
     }
 
     /// Says it in the words of an older version.

@@ -38,7 +38,7 @@ struct MutationContext {
     }
 }
 
-private let throttledCode = ErrorCode.throttlingQuotaExceeded.rawValue
+private let throttledCode = ErrorCode.throttlingQuotaExceeded
 /// Kafka's text.
 private let throttledMessage = "The throttling quota has been exceeded."
 
@@ -69,11 +69,7 @@ extension CreateTopicsRequest: PartitionMutation {
     }
 
     static func addThrottled(_ item: Topic, to response: inout CreateTopicsResponse) {
-        var result = CreateTopicsResponse.Topic()
-        result.name = item.name
-        result.errorCode = throttledCode
-        result.errorMessage = throttledMessage
-        response.topics.append(result)
+        response.topics.append(.refused(throttledCode, throttledMessage) { $0.name = item.name })
     }
 }
 
@@ -98,11 +94,7 @@ extension CreatePartitionsRequest: PartitionMutation {
     }
 
     static func addThrottled(_ item: Topic, to response: inout CreatePartitionsResponse) {
-        var result = CreatePartitionsResponse.Result()
-        result.name = item.name
-        result.errorCode = throttledCode
-        result.errorMessage = throttledMessage
-        response.results.append(result)
+        response.results.append(.refused(throttledCode, throttledMessage) { $0.name = item.name })
     }
 }
 
@@ -111,14 +103,7 @@ extension DeleteTopicsRequest: PartitionMutation {
 
     /// Versions before 6 have only `topicNames`.
     var items: [Topic] {
-        get {
-            topics
-                + topicNames.map { name in
-                    var topic = Topic()
-                    topic.name = name
-                    return topic
-                }
-        }
+        get { topics + topicNames.map { name in .with { $0.name = name } } }
         set {
             if topicNames.isEmpty {
                 topics = newValue
@@ -144,11 +129,9 @@ extension DeleteTopicsRequest: PartitionMutation {
     }
 
     static func addThrottled(_ item: Topic, to response: inout DeleteTopicsResponse) {
-        var result = DeleteTopicsResponse.Response()
+        var result = DeleteTopicsResponse.Response.refused(throttledCode, throttledMessage)
         result.name = item.name
         result.topicId = item.topicId
-        result.errorCode = throttledCode
-        result.errorMessage = throttledMessage
         response.responses.append(result)
     }
 }

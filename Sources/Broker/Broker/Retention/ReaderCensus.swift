@@ -49,7 +49,7 @@ final class ReaderCensus {
     }
 
     private static func partitions(of topic: String, _ shard: Shard) -> [PartitionEntry] {
-        shard.topics.index(name: topic).flatMap { shard.topics[$0]?.partitions } ?? []
+        shard.topics.entry(named: topic)?.partitions ?? []
     }
 
     private func received(_ response: ListGroupsResponse?, _ shard: Shard) {

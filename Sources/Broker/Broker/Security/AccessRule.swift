@@ -1,3 +1,4 @@
+internal import Metadata
 internal import MillraceAuth
 internal import MillraceProtocol
 
@@ -172,6 +173,18 @@ extension ErrorCode {
         case .transactionalIdAuthorizationFailed: "Transactional Id authorization failed."
         case .clusterAuthorizationFailed: "Cluster authorization failed."
         default: "Authorization failed."
+        }
+    }
+}
+
+extension Resource {
+    /// The resource whose ACLs govern a configuration resource; nil if the type is unknown.
+    init?(configType: Int8, name: String) {
+        switch ConfigResource.Kind(rawValue: configType) {
+        case .topic: self = .topic(name)
+        case .group: self = .group(name)
+        case .broker, .brokerLogger, .clientMetrics: self = .cluster
+        case nil: return nil
         }
     }
 }

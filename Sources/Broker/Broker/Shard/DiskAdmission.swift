@@ -44,7 +44,7 @@ struct DiskAdmission {
     private func admitsReserved(_ bytes: Int, to partition: Partition, in topics: TopicTable)
         -> Bool
     {
-        let name = topics.index(id: partition.id.topic).flatMap { topics[$0]?.name }
+        let name = topics.name(of: partition.id.topic)
         return Self.poolTopics.contains(name ?? "") && reserve.admitsReserved(bytes)
     }
 

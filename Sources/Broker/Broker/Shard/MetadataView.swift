@@ -74,7 +74,7 @@ package struct MetadataView: Sendable {
             view: config, nodeID: nodeID,
             stored: { type, name in
                 if type == .topic, image.topicIDs[name] == nil { return nil }
-                return image.configs(of: ConfigResource(type: type.rawValue, name: name))
+                return image.configs(of: ConfigResource(type, name))
             }, loggers: loggers)
     }
 }

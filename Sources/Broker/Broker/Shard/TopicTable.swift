@@ -57,6 +57,21 @@ final class TopicTable {
 
     func index(id: TopicID) -> Int? { byID[id] }
 
+    func entry(named name: String) -> TopicEntry? { index(name: name).flatMap { entries[$0] } }
+
+    func name(of id: TopicID) -> String? { byID[id].flatMap { entries[$0]?.name } }
+
+    func entry(of id: TopicPartition) -> PartitionEntry? {
+        byID[id.topic].flatMap { partition($0, id.index) }
+    }
+
+    /// The partition of an internal topic whose leader coordinates `key`.
+    func coordinatorPartition(of key: String, in topic: String) -> PartitionEntry? {
+        guard let index = index(name: topic), let entry = entries[index] else { return nil }
+        let count = Int32(entry.partitions.count)
+        return partition(index, Hashes.coordinatorPartition(key, count: count))
+    }
+
     subscript(index: Int) -> TopicEntry? {
         get { entries[index] }
         set { entries[index] = newValue }

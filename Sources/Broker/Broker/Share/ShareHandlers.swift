@@ -30,20 +30,20 @@ enum ShareHandlers {
     private static let shareFetch = Handler.deferring(
         .shareFetch, 1...2, access: ShareRules.shareFetch
     ) {
-        (shard, context, request: ShareFetchRequest) in
+        (request: ShareFetchRequest, context, shard) in
         shard.shares.route(ShareRequest(request, context, shard), shard)
     }
 
     private static let shareAcknowledge = Handler.deferring(
         .shareAcknowledge, 1...2, access: ShareRules.shareAcknowledge
     ) {
-        (shard, context, request: ShareAcknowledgeRequest) in
+        (request: ShareAcknowledgeRequest, context, shard) in
         shard.shares.route(ShareRequest(request, context), shard)
     }
 
     private static func shareState<Request: ShareStateRequest>(_: Request.Type) -> Handler {
         .deferring(Request.api, Request.schema.versions, access: ShareRules.shareState()) {
-            (shard, context, request: Request) in
+            (request: Request, context, shard) in
             let calls = request.calls
             shard.shares.requests.ask(calls.map { ($0.key.coordinatorKey, $0) }, shard) {
                 shard, results in
@@ -54,7 +54,7 @@ enum ShareHandlers {
     }
 
     private static func shareHeartbeat(
-        _ shard: Shard, _ context: RequestContext, _ request: ShareGroupHeartbeatRequest
+        _ request: ShareGroupHeartbeatRequest, _ context: RequestContext, _ shard: Shard
     ) {
         func respond(_ shard: Shard, _ answer: ShareGroupResponse) {
             var response = ShareGroupHeartbeatResponse()
@@ -69,7 +69,7 @@ enum ShareHandlers {
     }
 
     private static func describeShareGroups(
-        _ shard: Shard, _ context: RequestContext, _ request: ShareGroupDescribeRequest
+        _ request: ShareGroupDescribeRequest, _ context: RequestContext, _ shard: Shard
     ) {
         let asked = request.groupIds.map { (group: $0, GroupRequest.share(group: $0, .describe)) }
         shard.groups.ask(asked, context, shard) { shard, answers in

@@ -6,7 +6,7 @@ internal import MillraceProtocol
 /// Serves AlterShareGroupOffsets and DeleteShareGroupOffsets.
 enum ShareOffsetChanges {
     static func alter(
-        _ shard: Shard, _ context: RequestContext, _ request: AlterShareGroupOffsetsRequest
+        _ request: AlterShareGroupOffsetsRequest, _ context: RequestContext, _ shard: Shard
     ) {
         let ids = request.topics.map { shard.topics.id(of: $0.topicName, 0) ?? TopicID(.zero) }
         var offsets: [TopicPartition: Int64] = [:]
@@ -32,7 +32,7 @@ enum ShareOffsetChanges {
     }
 
     static func delete(
-        _ shard: Shard, _ context: RequestContext, _ request: DeleteShareGroupOffsetsRequest
+        _ request: DeleteShareGroupOffsetsRequest, _ context: RequestContext, _ shard: Shard
     ) {
         let ids = request.topics.map { shard.topics.id(of: $0.topicName, 0) }
         ShareHandlers.ask(request.groupId, .deleteOffsets(ids.compactMap { $0 }), context, shard) {

@@ -18,7 +18,7 @@ final class ShareOffsetsListing {
     private init(completion: @escaping (Shard, Group) -> Void) { self.completion = completion }
 
     static func handle(
-        _ shard: Shard, _ context: RequestContext, _ request: DescribeShareGroupOffsetsRequest
+        _ request: DescribeShareGroupOffsetsRequest, _ context: RequestContext, _ shard: Shard
     ) {
         var response = DescribeShareGroupOffsetsResponse()
         guard !request.groups.isEmpty else { return shard.reply(context.token, response) }

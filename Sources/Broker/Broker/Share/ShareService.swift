@@ -124,14 +124,6 @@ final class ShareService {
     }
 }
 
-extension TopicTable {
-    func name(of topic: TopicID) -> String? { index(id: topic).flatMap { self[$0]?.name } }
-
-    func entry(of id: TopicPartition) -> PartitionEntry? {
-        index(id: id.topic).flatMap { partition($0, id.index) }
-    }
-}
-
 extension Sequence {
     /// The elements by topic, in the order of the topic ids.
     func byTopic(_ topic: (Element) -> TopicID) -> [(topic: TopicID, items: [Element])] {

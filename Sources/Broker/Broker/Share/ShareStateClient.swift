@@ -86,7 +86,7 @@ final class ShareStateClient {
 
     private func coordinator(of key: String, _ shard: Shard) -> NodeID? {
         let topic = InternalTopic.shareGroupState
-        guard let index = shard.topics.index(name: topic), let entry = shard.topics[index] else {
+        guard let entry = shard.topics.entry(named: topic) else {
             if nextCreation <= shard.now.instant {
                 nextCreation = shard.now.instant + .seconds(1)
                 shard.control(.createTopics(names: [topic], caller: .node))

@@ -61,7 +61,13 @@ extension ControlRequest {
     package func refused(with code: ErrorCode) -> ControlReply {
         switch self {
         case .createTopics(let request):
-            return Self.refused(request.topics.map(\.name), with: code)
+            var response = CreateTopicsResponse()
+            response.topics = request.topics.map { asked in
+                var topic = CreateTopicsResponse.Topic()
+                (topic.name, topic.errorCode) = (asked.name, code.rawValue)
+                return topic
+            }
+            return .createTopics(response)
         case .deleteTopics(let request, _):
             var response = DeleteTopicsResponse()
             response.responses = request.topics.map { asked in
@@ -86,21 +92,11 @@ extension ControlRequest {
             return .createPartitions(response)
         case .alterConfigs(let request):
             var response = AlterConfigsResponse()
-            response.responses = request.resources.map { asked in
-                var result = AlterConfigsResponse.Response()
-                result.resourceType = asked.resourceType
-                (result.resourceName, result.errorCode) = (asked.resourceName, code.rawValue)
-                return result
-            }
+            response.responses = request.resources.map { .init(for: $0, code) }
             return .alterConfigs(response)
         case .incrementalAlterConfigs(let request):
             var response = IncrementalAlterConfigsResponse()
-            response.responses = request.resources.map { asked in
-                var result = IncrementalAlterConfigsResponse.Response()
-                result.resourceType = asked.resourceType
-                (result.resourceName, result.errorCode) = (asked.resourceName, code.rawValue)
-                return result
-            }
+            response.responses = request.resources.map { .init(for: $0, code) }
             return .incrementalAlterConfigs(response)
         case .reassign(let request):
             return .admin(AdminReply(response: request.refused(with: code)))
@@ -109,33 +105,21 @@ extension ControlRequest {
         }
     }
 
-    private static func refused(_ names: [String], with code: ErrorCode) -> ControlReply {
-        var response = CreateTopicsResponse()
-        response.topics = names.map { name in
-            var topic = CreateTopicsResponse.Topic()
-            (topic.name, topic.errorCode) = (name, code.rawValue)
-            return topic
-        }
-        return .createTopics(response)
-    }
-
     /// Of those whose answer has one code for all.
     private func refusedWhole(with code: ErrorCode) -> ControlReply {
         /// An answer with the code in it.
-        func answer<T: Message>(_ response: T, _ path: WritableKeyPath<T, Int16>) -> T {
-            var response = response
-            response[keyPath: path] = code.rawValue
-            return response
+        func answer<T: Message>(_ path: WritableKeyPath<T, Int16>) -> T {
+            .with { $0[keyPath: path] = code.rawValue }
         }
         switch self {
-        case .electLeaders: return .electLeaders(answer(.init(), \.errorCode))
-        case .updateFeatures: return .updateFeatures(answer(.init(), \.errorCode))
-        case .unregisterBroker: return .unregisterBroker(answer(.init(), \.errorCode))
-        case .allocateProducerIDs: return .allocateProducerIDs(answer(.init(), \.errorCode))
-        case .registerBroker: return .registerBroker(answer(.init(), \.errorCode))
-        case .heartbeat: return .heartbeat(answer(.init(), \.errorCode))
-        case .alterPartition: return .alterPartition(answer(.init(), \.errorCode))
-        case .registerController: return .registerController(answer(.init(), \.errorCode))
+        case .electLeaders: return .electLeaders(answer(\.errorCode))
+        case .updateFeatures: return .updateFeatures(answer(\.errorCode))
+        case .unregisterBroker: return .unregisterBroker(answer(\.errorCode))
+        case .allocateProducerIDs: return .allocateProducerIDs(answer(\.errorCode))
+        case .registerBroker: return .registerBroker(answer(\.errorCode))
+        case .heartbeat: return .heartbeat(answer(\.errorCode))
+        case .alterPartition: return .alterPartition(answer(\.errorCode))
+        case .registerController: return .registerController(answer(\.errorCode))
         case .createTopics, .deleteTopics, .createPartitions, .alterConfigs,
             .incrementalAlterConfigs, .reassign, .admin:
             return .none

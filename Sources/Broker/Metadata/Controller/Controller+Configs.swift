@@ -21,9 +21,6 @@ extension Controller {
         var response = AlterConfigsResponse()
         var records: [MetadataRecord] = []
         for asked in request.resources {
-            var answer = AlterConfigsResponse.Response()
-            answer.resourceType = asked.resourceType
-            (answer.resourceName, answer.errorMessage) = (asked.resourceName, nil)
             do throws(Refusal) {
                 var values: [String: String] = [:]
                 for config in asked.configs {
@@ -37,10 +34,10 @@ extension Controller {
                 }
                 noteChosenMinimum(asked.configs.map(\.name), of: resource, in: &values)
                 records += try change(resource, to: values, context)
+                response.responses.append(.init(for: asked, .none, nil))
             } catch {
-                (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.text)
+                response.responses.append(.init(for: asked, error.code, error.text))
             }
-            response.responses.append(answer)
         }
         return Decision(
             records: request.validateOnly ? [] : records, reply: .alterConfigs(response))
@@ -52,9 +49,6 @@ extension Controller {
         var response = IncrementalAlterConfigsResponse()
         var records: [MetadataRecord] = []
         for asked in request.resources {
-            var answer = IncrementalAlterConfigsResponse.Response()
-            answer.resourceType = asked.resourceType
-            (answer.resourceName, answer.errorMessage) = (asked.resourceName, nil)
             do throws(Refusal) {
                 let resource = ConfigResource(type: asked.resourceType, name: asked.resourceName)
                 let kind = try check(resource, context)
@@ -65,10 +59,10 @@ extension Controller {
                 try checkMinInSyncStays(asked, kind, context)
                 noteChosenMinimum(asked.configs.map(\.name), of: resource, in: &values)
                 records += try change(resource, to: values, context)
+                response.responses.append(.init(for: asked, .none, nil))
             } catch {
-                (answer.errorCode, answer.errorMessage) = (error.code.rawValue, error.text)
+                response.responses.append(.init(for: asked, error.code, error.text))
             }
-            response.responses.append(answer)
         }
         return Decision(
             records: request.validateOnly ? [] : records,

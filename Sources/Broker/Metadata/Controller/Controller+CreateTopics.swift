@@ -34,19 +34,11 @@ extension Controller {
                 response.topics.append(answer)
                 records += changes
             } catch {
-                response.topics.append(Self.refused(topic.name, error))
+                response.topics.append(.refused(error.code, error.text) { $0.name = topic.name })
             }
         }
         return Decision(
             records: request.validateOnly ? [] : records, reply: .createTopics(response))
-    }
-
-    private static func refused(_ name: String, _ refusal: Refusal) -> CreatedTopic {
-        var topic = CreatedTopic()
-        topic.name = name
-        topic.errorCode = refusal.code.rawValue
-        topic.errorMessage = refusal.text
-        return topic
     }
 
     private func isExcessive(_ topics: [CreateTopicsRequest.Topic]) -> Bool {

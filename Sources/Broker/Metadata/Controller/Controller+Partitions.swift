@@ -1,6 +1,6 @@
 internal import BrokerProtocol
 internal import MillraceBase
-internal import MillraceProtocol
+package import MillraceProtocol
 
 // AlterPartition, by which leaders change their ISR, and ElectLeaders.
 extension Controller {
@@ -140,7 +140,8 @@ extension Controller {
     func electLeaders(_ request: ElectLeadersRequest, _ context: DecisionContext) -> Decision {
         var response = ElectLeadersResponse()
         guard request.electionType == 0 || request.electionType == 1 else {
-            return Decision(reply: .electLeaders(Self.refused(request)))
+            let text = "Unknown election type \(request.electionType)"
+            return Decision(reply: .electLeaders(request.refused(with: .invalidRequest, text)))
         }
         let isUnclean = request.electionType == 1
         var election = LeaderElection(
@@ -174,24 +175,6 @@ extension Controller {
         return Decision(election, reply: .electLeaders(response))
     }
 
-    /// Each partition bears the error too.
-    private static func refused(_ request: ElectLeadersRequest) -> ElectLeadersResponse {
-        var response = ElectLeadersResponse()
-        response.errorCode = ErrorCode.invalidRequest.rawValue
-        response.replicaElectionResults = (request.topicPartitions ?? []).map { topic in
-            var result = ElectLeadersResponse.ReplicaElectionResult()
-            result.topic = topic.topic
-            result.partitionResult = topic.partitions.map { index in
-                var outcome = ElectLeadersResponse.ReplicaElectionResult.PartitionResult()
-                (outcome.partitionId, outcome.errorCode) = (index, response.errorCode)
-                outcome.errorMessage = "Unknown election type \(request.electionType)"
-                return outcome
-            }
-            return result
-        }
-        return response
-    }
-
     private func electLeader(
         _ name: String, _ index: Int32, isUnclean: Bool, _ seen: inout Set<TopicPartition>,
         _ election: inout LeaderElection, _ context: DecisionContext
@@ -220,5 +203,22 @@ extension Controller {
                 .eligibleLeadersNotAvailable,
                 "Eligible topic partition leaders are not available.")
             : Refusal(.preferredLeaderNotAvailable, "The preferred leader was not available.")
+    }
+}
+
+extension ElectLeadersRequest {
+    /// A response with the same error for the request and for each partition.
+    package func refused(with code: ErrorCode, _ text: String?) -> ElectLeadersResponse {
+        var response = ElectLeadersResponse()
+        response.errorCode = code.rawValue
+        response.replicaElectionResults = (topicPartitions ?? []).map { topic in
+            var result = ElectLeadersResponse.ReplicaElectionResult()
+            result.topic = topic.topic
+            result.partitionResult = topic.partitions.map { index in
+                .refused(code, text) { $0.partitionId = index }
+            }
+            return result
+        }
+        return response
     }
 }

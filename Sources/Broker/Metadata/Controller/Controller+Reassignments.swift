@@ -116,11 +116,7 @@ extension AlterPartitionReassignmentsRequest {
             var results = AlterPartitionReassignmentsResponse.Response()
             results.name = topic.name
             results.partitions = topic.partitions.map { entry in
-                var result = AlterPartitionReassignmentsResponse.Response.Partition()
-                result.partitionIndex = entry.partitionIndex
-                result.errorCode = code.rawValue
-                result.errorMessage = text
-                return result
+                .refused(code, text) { $0.partitionIndex = entry.partitionIndex }
             }
             return results
         }
@@ -130,10 +126,7 @@ extension AlterPartitionReassignmentsRequest {
 
 extension ListPartitionReassignmentsRequest: AdminRequest {
     package func refused(with code: ErrorCode) -> ListPartitionReassignmentsResponse {
-        var response = ListPartitionReassignmentsResponse()
-        response.errorCode = code.rawValue
-        response.errorMessage = Refusal(code).text
-        return response
+        .refused(Refusal(code))
     }
 
     /// Omits unknown partitions and partitions that are not being reassigned.

@@ -94,9 +94,7 @@ extension Controller {
             version >= 6
             ? request.topics
             : request.topicNames.map { name in
-                var topic = DeleteTopicsRequest.Topic()
-                topic.name = name
-                return topic
+                DeleteTopicsRequest.Topic.with { $0.name = name }
             }
         var response = DeleteTopicsResponse()
         let repeated = Self.repeated(asked)

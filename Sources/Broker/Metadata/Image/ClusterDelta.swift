@@ -52,19 +52,7 @@ package struct ClusterDelta: Equatable, Sendable {
     }
 
     /// What `image` is from nothing: after a snapshot was loaded.
-    package init(whole image: ClusterImage) {
-        for (id, topic) in image.topics {
-            var change = TopicChange(name: topic.name, isCreated: true)
-            change.partitions = topic.partitions.indices.map(Int32.init)
-            topics[id] = change
-        }
-        for (resource, _) in image.configs { changedConfigs[resource] = true }
-        for (broker, _) in image.brokers { changedBrokers[broker] = true }
-        hasFeatureChange = !image.features.isEmpty
-        (hasAclChange, hasCredentialChange) = (!image.acls.isEmpty, !image.credentials.isEmpty)
-        (hasQuotaChange, hasTokenChange) = (!image.quotas.isEmpty, !image.tokens.isEmpty)
-        hasOpaqueChange = !image.opaque.isEmpty
-    }
+    package init(whole image: ClusterImage) { self.init(from: ClusterImage(), to: image) }
 
     mutating func note(_ partition: Int32, of topic: TopicImage) {
         topics.modify(topic.id, default: TopicChange(name: topic.name)) { $0.note(partition) }

@@ -42,9 +42,7 @@ package enum SecurityRecord: Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .acl(let id, let acl?): return AccessControlEntryRecord(id, acl)
         case .acl(let id, nil):
-            var record = RemoveAccessControlEntryRecord()
-            record.id = id
-            return record
+            return RemoveAccessControlEntryRecord.with { $0.id = id }
         case .credential(let user, let hash, let credential?):
             return UserScramCredentialRecord(user, hash, credential)
         case .credential(let user, let hash, nil):
@@ -55,9 +53,7 @@ package enum SecurityRecord: Equatable, Sendable, CustomStringConvertible {
         case .quota(let entity, let key, let value): return ClientQuotaRecord(entity, key, value)
         case .token(let token): return DelegationTokenRecord(token)
         case .removeToken(let id):
-            var record = RemoveDelegationTokenRecord()
-            record.tokenId = id
-            return record
+            return RemoveDelegationTokenRecord.with { $0.tokenId = id }
         }
     }
 

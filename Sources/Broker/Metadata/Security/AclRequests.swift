@@ -6,16 +6,9 @@ extension CreateAclsRequest: AdminRequest {
     package func refused(with code: ErrorCode) -> CreateAclsResponse { refused(Refusal(code)) }
 
     private func refused(_ refusal: Refusal) -> CreateAclsResponse {
-        var response = CreateAclsResponse()
-        response.results = Array(repeating: Self.result(refusal), count: creations.count)
-        return response
-    }
-
-    private static func result(_ refusal: Refusal) -> CreateAclsResponse.Result {
-        var result = CreateAclsResponse.Result()
-        result.errorCode = refusal.code.rawValue
-        result.errorMessage = refusal.text
-        return result
+        CreateAclsResponse.with {
+            $0.results = Array(repeating: .refused(refusal), count: creations.count)
+        }
     }
 
     package func decide(
@@ -39,7 +32,7 @@ extension CreateAclsRequest: AdminRequest {
                 }
                 return CreateAclsResponse.Result()
             } catch {
-                return Self.result(error)
+                return .refused(error)
             }
         }
         return (records, response)
@@ -114,16 +107,9 @@ extension DeleteAclsRequest: AdminRequest {
     package func refused(with code: ErrorCode) -> DeleteAclsResponse { refused(Refusal(code)) }
 
     private func refused(_ refusal: Refusal) -> DeleteAclsResponse {
-        var response = DeleteAclsResponse()
-        response.filterResults = Array(repeating: Self.result(refusal), count: filters.count)
-        return response
-    }
-
-    private static func result(_ refusal: Refusal) -> DeleteAclsResponse.FilterResult {
-        var result = DeleteAclsResponse.FilterResult()
-        result.errorCode = refusal.code.rawValue
-        result.errorMessage = refusal.text
-        return result
+        DeleteAclsResponse.with {
+            $0.filterResults = Array(repeating: .refused(refusal), count: filters.count)
+        }
     }
 
     package func decide(
@@ -139,7 +125,7 @@ extension DeleteAclsRequest: AdminRequest {
         var response = DeleteAclsResponse()
         for filter in filters.map(\.filter) {
             guard let filter else {
-                response.filterResults.append(Self.result(.unknownFilterValue))
+                response.filterResults.append(.refused(.unknownFilterValue))
                 continue
             }
             let matches = acls.matching(filter)
@@ -149,7 +135,7 @@ extension DeleteAclsRequest: AdminRequest {
                 return ([], refused(refusal))
             }
             removed.formUnion(matches.map(\.id))
-            var result = Self.result(Refusal(.none))
+            var result = DeleteAclsResponse.FilterResult.refused(.none, nil)
             result.matchingAcls = matches.map { .init($0.acl) }
             response.filterResults.append(result)
         }
@@ -203,21 +189,14 @@ extension DeleteAclsResponse.FilterResult.MatchingAcl {
 }
 
 extension DescribeAclsRequest {
-    package func refused(with code: ErrorCode) -> DescribeAclsResponse { refused(Refusal(code)) }
-
-    private func refused(_ refusal: Refusal) -> DescribeAclsResponse {
-        var response = DescribeAclsResponse()
-        response.errorCode = refusal.code.rawValue
-        response.errorMessage = refusal.text
-        return response
-    }
+    package func refused(with code: ErrorCode) -> DescribeAclsResponse { .refused(Refusal(code)) }
 
     package func response(from authorizer: Authorizer) -> DescribeAclsResponse {
-        guard authorizer.policy.isEnabled else { return refused(.noAuthorizer) }
+        guard authorizer.policy.isEnabled else { return .refused(.noAuthorizer) }
         let filter = AclFilter(
             codes: (resourceTypeFilter, patternTypeFilter, operation, permissionType),
             name: resourceNameFilter, principal: principalFilter, host: hostFilter)
-        guard let filter else { return refused(.unknownFilterValue) }
+        guard let filter else { return .refused(.unknownFilterValue) }
         var resources: [DescribeAclsResponse.Resource] = []
         for (_, acl) in authorizer.acls.matching(filter) {
             var resource = DescribeAclsResponse.Resource()
@@ -232,9 +211,7 @@ extension DescribeAclsRequest {
             entry.permissionType = acl.permission.rawValue
             resources[resources.count - 1].acls.append(entry)
         }
-        var response = DescribeAclsResponse()
-        response.resources = resources
-        return response
+        return DescribeAclsResponse.with { $0.resources = resources }
     }
 
     /// Whether an enum has the value 0 (UNKNOWN), for which Kafka closes the connection.

@@ -129,18 +129,12 @@ extension QuotaKey {
 extension DescribeClientQuotasRequest {
     package typealias Response = DescribeClientQuotasResponse
 
-    package func refused(with code: ErrorCode) -> Response { refused(Refusal(code, nil)) }
-
-    private func refused(_ refusal: Refusal) -> Response {
-        var response = Response()
-        response.errorCode = refusal.code.rawValue
-        response.errorMessage = refusal.text
-        response.entries = nil
-        return response
+    package func refused(with code: ErrorCode) -> Response {
+        .refused(code, nil) { $0.entries = nil }
     }
 
     package func response(from image: ClusterImage) -> Response {
-        do throws(Refusal) { try validate() } catch { return refused(error) }
+        do throws(Refusal) { try validate() } catch { return .refused(error) { $0.entries = nil } }
         let wanted = components.map { component in
             let exact = QuotaEntity(components: [(component.entityType, component.match)])
             return (component, name: exact?.components.first?.name.map { ExactName($0) })

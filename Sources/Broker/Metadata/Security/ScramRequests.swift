@@ -13,12 +13,7 @@ extension AlterUserScramCredentialsRequest: AdminRequest {
         var seen: Set<ExactName> = []
         for name in deletions.map(\.name) + upsertions.map(\.name)
         where seen.insert(ExactName(name)).inserted {
-            var result = AlterUserScramCredentialsResponse.Result()
-            let outcome = outcome(ExactName(name))
-            result.user = name
-            result.errorCode = outcome.code.rawValue
-            result.errorMessage = outcome.text
-            response.results.append(result)
+            response.results.append(.refused(outcome(ExactName(name))) { $0.user = name })
         }
         return response
     }
@@ -106,11 +101,7 @@ extension DescribeUserScramCredentialsRequest {
     }
 
     private static func result(_ user: String, _ refusal: Refusal) -> Response.Result {
-        var result = Response.Result()
-        result.user = user
-        result.errorCode = refusal.code.rawValue
-        result.errorMessage = refusal.text
-        return result
+        .refused(refusal) { $0.user = user }
     }
 
     /// A null or empty list of users selects all.

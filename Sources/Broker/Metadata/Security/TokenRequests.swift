@@ -196,9 +196,7 @@ extension DescribeDelegationTokenRequest {
     package typealias Response = DescribeDelegationTokenResponse
 
     package func refused(with code: ErrorCode) -> Response {
-        var response = Response()
-        response.errorCode = code.rawValue
-        return response
+        Response.with { $0.errorCode = code.rawValue }
     }
 
     /// Lists the tokens that the caller manages or may describe, with their HMACs.

@@ -7,3 +7,19 @@ package struct CommandError: Error, Equatable, CustomStringConvertible {
         (self.description, self.exitCode) = (description, exitCode)
     }
 }
+
+extension CommandError {
+    /// An error in the command line.
+    static func usage(_ description: String) -> CommandError {
+        CommandError(description, exitCode: 64)
+    }
+
+    /// Runs `body`, and reports its error with the same text.
+    static func wrapping<T>(_ body: () throws -> T) throws(CommandError) -> T {
+        do {
+            return try body()
+        } catch {
+            throw CommandError("\(error)")
+        }
+    }
+}

@@ -32,9 +32,8 @@ package struct InitialVoter: Sendable, Hashable {
         for entry in text.split(separator: ",", omittingEmptySubsequences: false) {
             let voter = try InitialVoter(String(entry), listener: listener)
             guard !voters.contains(where: { $0.id == voter.id }) else {
-                throw CommandError(
-                    "--initial-controllers: node \(voter.id.rawValue) is listed more than once",
-                    exitCode: 64)
+                throw .usage(
+                    "--initial-controllers: node \(voter.id.rawValue) is listed more than once")
             }
             voters.append(voter)
         }
@@ -48,8 +47,7 @@ package struct InitialVoter: Sendable, Hashable {
             let directory = Uuid(String(parts[1][parts[1].index(after: colon)...])),
             directory != .zero
         else {
-            throw CommandError(
-                "--initial-controllers: \(text) is not ID@HOST:PORT:DIRECTORY-ID", exitCode: 64)
+            throw .usage("--initial-controllers: \(text) is not ID@HOST:PORT:DIRECTORY-ID")
         }
         do throws(ConfigError) {
             let address = try NodeSettings.Address(
@@ -58,7 +56,7 @@ package struct InitialVoter: Sendable, Hashable {
                 id: NodeID(id), directoryID: directory,
                 endpoints: [Endpoint(listener: listener, address: address)])
         } catch {
-            throw CommandError(error.description, exitCode: 64)
+            throw .usage(error.description)
         }
     }
 

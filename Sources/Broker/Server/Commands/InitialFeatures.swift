@@ -29,12 +29,12 @@ package struct InitialFeatures: Sendable {
         for (name, text) in features {
             let level = try Self.level(text, of: name)
             guard levels.updateValue(level, forKey: name) == nil else {
-                throw Self.usage("--feature \(name) was given more than once")
+                throw .usage("--feature \(name) was given more than once")
             }
         }
         if let release {
             guard levels[Self.metadata] == nil else {
-                throw Self.usage("--release-version cannot be used with --feature \(Self.metadata)")
+                throw .usage("--release-version cannot be used with --feature \(Self.metadata)")
             }
             levels[Self.metadata] = try Self.metadataVersion(of: release)
         }
@@ -43,28 +43,25 @@ package struct InitialFeatures: Sendable {
             levels[name] = 0
         }
         if levels[Self.eligibleLeaders] == 1, version < 23 {
-            throw Self.usage("\(Self.eligibleLeaders)=1 requires release version 4.0-IV1 or later")
+            throw .usage("\(Self.eligibleLeaders)=1 requires release version 4.0-IV1 or later")
         }
-    }
-
-    private static func usage(_ message: String) -> CommandError {
-        CommandError(message, exitCode: 64)
     }
 
     private static func level(_ text: String, of name: String) throws(CommandError) -> Int16 {
         if unsupported.contains(name) {
             guard Int16(text) == 0 else {
-                throw usage("--feature \(name)=\(text) is not supported: use 0, or remove the flag")
+                throw .usage(
+                    "--feature \(name)=\(text) is not supported: use 0, or remove the flag")
             }
             return 0
         }
         let known = Bootstrap.supportedFeatures.filter { !unsupported.contains($0.name) }
         guard let range = known.first(where: { $0.name == name })?.levels else {
             let names = known.map(\.name).joined(separator: ", ")
-            throw usage("--feature \(name) is not a feature: use one of \(names)")
+            throw .usage("--feature \(name) is not a feature: use one of \(names)")
         }
         guard let level = Int16(text), range.contains(level) else {
-            throw usage(
+            throw .usage(
                 "--feature \(name)=\(text) is not supported: use a level from "
                     + "\(range.lowerBound) to \(range.upperBound)")
         }
@@ -80,7 +77,7 @@ package struct InitialFeatures: Sendable {
             let level = levels.first { name == "\(release.name)-IV\($0 - release.first)" }
             if let level { return level }
         }
-        throw usage(
+        throw .usage(
             "--release-version \(text) is not supported: use a Kafka release from "
                 + "\(releases[0].name) to \(releases[releases.count - 1].name), or remove the flag")
     }
@@ -103,7 +100,7 @@ package struct InitialFeatures: Sendable {
         }
         let isDynamic = controllers != nil && settings.quorum.voters.isEmpty
         guard isDynamic != (level == 1) else { return }
-        throw Self.usage(
+        throw .usage(
             isDynamic
                 ? "--feature kraft.version=0 selects a static quorum: set controller.quorum.voters "
                     + "instead of --standalone, --initial-controllers or --no-initial-controllers"

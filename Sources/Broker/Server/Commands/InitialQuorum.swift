@@ -23,15 +23,15 @@ struct InitialQuorum {
         case nil where settings.isSole || !isController: break
         case nil where isStatic: fixed = settings.quorum.voters.map(\.id)
         case nil:
-            throw CommandError(
+            throw .usage(
                 "Because controller.quorum.voters is not set on this controller, you must specify "
                     + "one of the following: --standalone, --initial-controllers, or "
-                    + "--no-initial-controllers.", exitCode: 64)
+                    + "--no-initial-controllers.")
         case .standalone?, .voters?:
             if isStatic {
-                throw CommandError(
+                throw .usage(
                     "controller.quorum.voters cannot be combined with --standalone or "
-                        + "--initial-controllers: remove the setting or the flag", exitCode: 64)
+                        + "--initial-controllers: remove the setting or the flag")
             }
             guard isController else { break }
             if case .voters(let voters)? = format.controllers {
@@ -52,14 +52,14 @@ struct InitialQuorum {
         of node: NodeID, _ voters: [InitialVoter], _ wanted: Uuid?
     ) throws(CommandError) -> Uuid {
         guard let own = voters.first(where: { $0.id == node }) else {
-            throw CommandError(
+            throw .usage(
                 "node \(node.rawValue) is not in --initial-controllers: add it, or use "
-                    + "--no-initial-controllers to join an existing cluster", exitCode: 64)
+                    + "--no-initial-controllers to join an existing cluster")
         }
         if let wanted, wanted != own.directoryID {
-            throw CommandError(
+            throw .usage(
                 "--directory-id \(wanted) differs from the id that --initial-controllers gives "
-                    + "node \(node.rawValue): \(own.directoryID)", exitCode: 64)
+                    + "node \(node.rawValue): \(own.directoryID)")
         }
         return own.directoryID
     }
@@ -75,9 +75,8 @@ struct InitialQuorum {
                     port: listener.advertisedPort ?? listener.port))
         }
         if endpoints.isEmpty {
-            throw CommandError(
-                "--standalone requires listeners to include one of controller.listener.names",
-                exitCode: 64)
+            throw .usage(
+                "--standalone requires listeners to include one of controller.listener.names")
         }
         return InitialVoter(id: settings.nodeID, directoryID: directory, endpoints: endpoints)
     }

@@ -15,12 +15,10 @@ package enum SettingsLoader {
     ) throws(CommandError) -> NodeSettings {
         var file: (name: String, text: String)?
         if let path { file = try self.file(at: path) }
-        do throws(ConfigError) {
-            return try settings(
+        return try CommandError.wrapping {
+            try settings(
                 from: ServerConfig(
                     collectingProblemsOf: file, environment: environment, overrides: overrides))
-        } catch {
-            throw CommandError(error.description)
         }
     }
 

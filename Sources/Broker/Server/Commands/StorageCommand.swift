@@ -53,10 +53,8 @@ package enum StorageCommand {
     ) throws(CommandError) -> [DirectoryInfo] {
         var found: [String: DirectoryIdentity] = [:]
         for path in settings.logDirectories {
-            do throws(StorageError) {
-                found[path] = try LogDirectory.identity(path, fileSystem: fileSystem)
-            } catch {
-                throw CommandError(error.description)
+            found[path] = try CommandError.wrapping {
+                try LogDirectory.identity(path, fileSystem: fileSystem)
             }
         }
         if let path = found.keys.min(), !format.ignoreFormatted {
@@ -74,12 +72,10 @@ package enum StorageCommand {
                 clusterID: cluster, nodeID: settings.nodeID,
                 directoryID: hasMetadata ? quorum.directoryID : .random(using: &generator))
             try forget(formerLifeIn: path, fileSystem)
-            do throws(StorageError) {
+            try CommandError.wrapping {
                 try LogDirectory.format(
                     path, fileSystem: fileSystem, identity: identity,
                     files: hasMetadata ? quorum.files() + [bootstrap] : [])
-            } catch {
-                throw CommandError(error.description)
             }
             formatted.append(DirectoryInfo(path: path, identity: identity))
         }
@@ -91,12 +87,10 @@ package enum StorageCommand {
     private static func forget(
         formerLifeIn path: String, _ fileSystem: any FileSystem
     ) throws(CommandError) {
-        do throws(FileFault) {
+        try CommandError.wrapping {
             for name in [LogDirectory.cleanMark, LifeMark.fileName] {
                 try fileSystem.removeIfPresent("\(path)/\(name)")
             }
-        } catch {
-            throw CommandError(error.description)
         }
     }
 
@@ -206,9 +200,9 @@ package enum StorageCommand {
     private static func checked(_ clusterID: String) throws(CommandError) -> String {
         let isPlain = clusterID.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7F && $0 != 0x5C }
         if clusterID.isEmpty || clusterID.utf8.count > 200 || !isPlain {
-            throw CommandError(
+            throw .usage(
                 "'\(clusterID)' is not a valid cluster id: use 1 to 200 printable ASCII characters "
-                    + "without spaces or backslashes", exitCode: 64)
+                    + "without spaces or backslashes")
         }
         return clusterID
     }

@@ -41,10 +41,8 @@ package enum VoterOverride {
             }
             addresses.set(voter, host: address.host, port: address.port)
         }
-        do throws(FileFault) {
+        try CommandError.wrapping {
             try addresses.write(in: folder, files: directory.fileSystem)
-        } catch {
-            throw CommandError(error.description)
         }
         // When root runs the command, the node's user must still own its files.
         var owner = stat()
@@ -73,17 +71,15 @@ package enum VoterOverride {
                 address.port > 0, CertificateAuthority.isHost(address.host),
                 !["0.0.0.0", "::"].contains(address.host), !address.host.contains("*")
             else {
-                throw CommandError(
+                throw .usage(
                     "\"\(entry)\" is not a valid voter: use ID@HOST:PORT with an address that "
-                        + "other nodes can reach, such as 1@10.0.0.1:9094", exitCode: 64)
+                        + "other nodes can reach, such as 1@10.0.0.1:9094")
             }
             if addresses.values.contains(address) {
-                throw CommandError(
-                    "\(address) is listed more than once: give each voter its own address",
-                    exitCode: 64)
+                throw .usage("\(address) is listed more than once: give each voter its own address")
             }
             if addresses.updateValue(address, forKey: NodeID(id)) != nil {
-                throw CommandError("node \(id) is listed more than once", exitCode: 64)
+                throw .usage("node \(id) is listed more than once")
             }
         }
         return addresses

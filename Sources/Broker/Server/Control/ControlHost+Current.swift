@@ -10,12 +10,10 @@ extension ControlLoop {
         _ settings: NodeSettings, directory: LogDirectory, listeners: NodeListeners, shards: Int,
         log: Log
     ) throws(CommandError) -> ControlLoop {
-        do throws(MetadataStoreError) {
-            return try open(
+        try CommandError.wrapping {
+            try open(
                 settings, directory: directory, listeners: listeners, shards: shards,
                 on: .current(), log: log)
-        } catch {
-            throw CommandError(error.description)
         }
     }
 }

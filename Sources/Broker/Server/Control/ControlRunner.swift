@@ -86,21 +86,21 @@ package final class ControlRunner: Sendable {
         make: @escaping @Sendable () throws(CommandError) -> ControlLoop
     ) throws(CommandError) {
         let state = State()
-        let (waker, disk) = try NodeProcess.net { () throws(NetError) in
+        let (waker, disk) = try CommandError.wrapping {
             (try Waker(), try DiskThreads(count: 2))
         }
         let inbox = Mailbox<ControlInput>(waker: waker)
         (self.state, self.disk, self.inbox) = (state, disk, inbox)
-        thread = try NodeProcess.net { () throws(NetError) in
+        thread = try CommandError.wrapping {
             try WorkerThread(name: "control") {
                 do throws(CommandError) {
-                    let loop = try NodeProcess.net { () throws(NetError) in
+                    let loop = try CommandError.wrapping {
                         try EventLoop(waker: waker, log: around.log)
                     }
                     let driver = ControlDriver(
                         loop: loop, waker: waker, control: try make(), inbox: inbox, disk: disk,
                         around: around, linking: links, state: state)
-                    try NodeProcess.net { () throws(NetError) in
+                    try CommandError.wrapping {
                         for entry in listening {
                             try loop.listen(
                                 on: entry.socket, settings: entry.settings, handler: driver)

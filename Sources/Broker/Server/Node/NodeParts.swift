@@ -75,7 +75,7 @@ struct NodeParts {
         var wakers: [Waker] = []
         var inboxes: [Mailbox<ShardInput>] = []
         for _ in 0..<count {
-            let waker = try NodeProcess.net { () throws(NetError) in try Waker() }
+            let waker = try CommandError.wrapping { try Waker() }
             wakers.append(waker)
             inboxes.append(Mailbox(waker: waker))
         }
@@ -108,12 +108,10 @@ struct NodeParts {
             audit: DynamicSettingsAudit(settings), security: security, log: sink.logger("control"))
         around.onDecommissioned = onDecommissioned
         // Ports and certificates are there: what comes now opens logs.
-        do throws(StorageError) {
+        try CommandError.wrapping {
             let random = SeededGenerator(seed: .random(in: 0...UInt64.max))
             try directory.start(
                 with: Journal.Options(fileBytes: settings.journalFileBytes, random: random))
-        } catch {
-            throw CommandError(error.description)
         }
         if count == 0 { health.report("metadata", problem: nil) }
         let control = try ControlRunner(
@@ -198,7 +196,7 @@ struct NodeParts {
         let metrics = metrics
         let (netLog, shardLog) = (sink.logger("net"), sink.logger("broker"))
         let filesMax = descriptors.logFilesPerShard
-        return try NodeProcess.net { () throws(NetError) in
+        return try CommandError.wrapping {
             try WorkerThread(name: "shard-\(index)") { [identity] in
                 let loop: EventLoop
                 do throws(NetError) {

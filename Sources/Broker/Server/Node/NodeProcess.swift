@@ -80,15 +80,15 @@ package final class NodeProcess: Sendable {
         let sampler = ShardSampler(log: log)
         http = try parts.startHTTP(health, sampler)
         httpPort = http?.port ?? 0
-        disks = try Self.net { () throws(NetError) in
+        disks = try CommandError.wrapping {
             try LogThreads(count: settings.diskThreads, for: data, syncTime: metrics.flushTime)
         }
         let cleanerSettings = CleanerSettings(BrokerConfigView(fixed: settings.config))
-        cleaner = try Self.net { () throws(NetError) in
+        cleaner = try CommandError.wrapping {
             try LogCleaner(shards: parts.shardCount, cleanerSettings)
         }
         // Its thread holds the directory's lock, so it starts after the steps that usually fail.
-        diskSpace = try Self.net { [health] () throws(NetError) in
+        diskSpace = try CommandError.wrapping { [health] in
             try DiskSpaceMonitor(data, health: health, log: sink.logger("storage"))
         }
         let started = try parts.start(
@@ -104,10 +104,6 @@ package final class NodeProcess: Sendable {
             ])
     }
 
-    static func net<T>(_ body: () throws(NetError) -> T) throws(CommandError) -> T {
-        do throws(NetError) { return try body() } catch { throw CommandError(error.description) }
-    }
-
     private static func openDirectory(
         _ settings: NodeSettings
     ) throws(CommandError) -> LogDirectory {
@@ -118,14 +114,12 @@ package final class NodeProcess: Sendable {
         }
         try DecommissionMark(settings).refuseStart()
         if settings.formatsEmptyDirectory { try StorageCommand.formatIfEmpty(settings) }
-        do throws(StorageError) {
+        return try CommandError.wrapping {
             // A port in use, or a certificate that has expired, must not make the last clean stop
             // an unclean one: it begins when these are there.
-            return try LogDirectory.open(
+            try LogDirectory.open(
                 path, fileSystem: PosixFileSystem(), nodeID: settings.nodeID,
                 clusterID: settings.clusterID, begins: false)
-        } catch {
-            throw CommandError(error.description)
         }
     }
 

@@ -138,7 +138,7 @@ package enum RemoteStoreCheck {
             guard let settings = node.remote else { throw RemoteFault("the URL is empty") }
             _ = try RemoteThreads(settings, clusterID: "")
         } catch {
-            throw CommandError("invalid remote store: \(error)", exitCode: 64)
+            throw .usage("invalid remote store: \(error)")
         }
     }
 }

@@ -29,7 +29,7 @@ struct KeySetSource: Sendable {
         if let path {
             json = try Self.read(path)
         } else {
-            json = try NodeProcess.net { () throws(NetError) in
+            json = try CommandError.wrapping { () throws(NetError) in
                 guard url.lowercased().hasPrefix("https:") else {
                     throw .tls("the URL must have the form https://HOST[:PORT]/PATH")
                 }
@@ -40,11 +40,7 @@ struct KeySetSource: Sendable {
                 return response.body
             }
         }
-        do throws(JWTError) {
-            return try JSONWebKeySet(json: json)
-        } catch {
-            throw CommandError(error.description)
-        }
+        return try CommandError.wrapping { try JSONWebKeySet(json: json) }
     }
 
     private static func read(_ path: String) throws(CommandError) -> [UInt8] {
@@ -88,7 +84,7 @@ final class KeySetLoader: Sendable {
                     + "JSON Web Key Set there, or remove OAUTHBEARER from sasl.enabled.mechanisms")
         }
         let delay = delay(after: problem)
-        try NodeProcess.net { () throws(NetError) in
+        try CommandError.wrapping {
             try WorkerThread.detached(name: "jwks") { self.run(firstDelay: delay) }
         }
     }

@@ -70,7 +70,7 @@ final class PasswordChecker: Sendable {
     private let waiting = Mutex<(total: Int, byHost: [String: Int])>((0, [:]))
 
     init() throws(CommandError) {
-        thread = try NodeProcess.net { () throws(NetError) in
+        thread = try CommandError.wrapping {
             try DiskThreads(count: 1, name: "login")
         }
     }

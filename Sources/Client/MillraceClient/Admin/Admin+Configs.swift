@@ -37,19 +37,28 @@ extension Admin {
     package func describeConfigs(
         of resource: ConfigResource
     ) async throws(ClientError) -> [DescribeConfigsResponse.Result.Config] {
-        var entry = DescribeConfigsRequest.Resource()
-        entry.resourceType = resource.type
-        entry.resourceName = resource.name
-        entry.configurationKeys = nil
-        var request = DescribeConfigsRequest()
-        request.resources = [entry]
-        let answer = try await ask(
-            request, .describeConfigs, as: DescribeConfigsResponse.self, of: resource.target)
-        guard let result = answer.results.first else {
+        let results = try await describeConfigs(of: [resource], keys: nil, from: resource.target)
+        guard let result = results.first else {
             throw .malformed("the DescribeConfigs response omits the resource")
         }
         try Self.check(result.errorCode, result.errorMessage)
         return result.configs
+    }
+
+    /// Returns one result for each resource, without checking its error code.
+    func describeConfigs(
+        of resources: [ConfigResource], keys: [String]?, from target: RequestTarget
+    ) async throws(ClientError) -> [DescribeConfigsResponse.Result] {
+        var request = DescribeConfigsRequest()
+        request.resources = resources.map { resource in
+            var entry = DescribeConfigsRequest.Resource()
+            entry.resourceType = resource.type
+            entry.resourceName = resource.name
+            entry.configurationKeys = keys
+            return entry
+        }
+        let response: DescribeConfigsResponse = try await ask(request, .describeConfigs, of: target)
+        return response.results
     }
 
     /// Sets settings of one resource; nil puts one back to its default.

@@ -101,14 +101,9 @@ extension Admin {
     private func statusEntries(
         of id: Int32, from target: RequestTarget, key: String = NodeStatus.key
     ) async throws(ClientError) -> [DescribeConfigsResponse.Result.Config] {
-        var resource = DescribeConfigsRequest.Resource()
-        resource.resourceType = 4
-        resource.resourceName = "\(id)"
-        resource.configurationKeys = [key]
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
-        let response: DescribeConfigsResponse = try await ask(request, .describeConfigs, of: target)
-        for result in response.results { try Self.check(result.errorCode, result.errorMessage) }
-        return response.results.flatMap(\.configs)
+        let results = try await describeConfigs(
+            of: [.broker(NodeID(id))], keys: [key], from: target)
+        for result in results { try Self.check(result.errorCode, result.errorMessage) }
+        return results.flatMap(\.configs)
     }
 }

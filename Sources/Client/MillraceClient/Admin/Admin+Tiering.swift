@@ -17,16 +17,10 @@ extension Admin {
         PartitionTiers]
     {
         let key = "millrace.remote.status"
-        var resource = DescribeConfigsRequest.Resource()
-        resource.resourceType = 2
-        resource.resourceName = topic
-        resource.configurationKeys = [key]
-        var request = DescribeConfigsRequest()
-        request.resources = [resource]
-        let response: DescribeConfigsResponse = try await ask(
-            request, .describeConfigs, of: .node(NodeID(broker)))
+        let results = try await describeConfigs(
+            of: [.topic(topic)], keys: [key], from: .node(NodeID(broker)))
         var tiers: [Int32: PartitionTiers] = [:]
-        for entry in response.results.flatMap(\.configs) where entry.name.hasPrefix(key) {
+        for entry in results.flatMap(\.configs) where entry.name.hasPrefix(key) {
             let fields = (entry.value ?? "").split(separator: " ").compactMap { Int64($0) }
             guard fields.count >= 4 else { continue }
             tiers[Int32(clamping: fields[0])] = PartitionTiers(

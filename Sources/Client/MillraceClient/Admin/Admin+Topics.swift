@@ -47,9 +47,7 @@ extension DeleteTopicsRequest {
     package init(_ names: [String]) {
         self.init()
         topics = names.map { name in
-            var topic = Topic()
-            topic.name = name
-            return topic
+            Topic.with { $0.name = name }
         }
     }
 }

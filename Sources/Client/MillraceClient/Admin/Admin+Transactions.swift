@@ -150,9 +150,7 @@ extension Admin {
             marker.topics = [.init()]
             marker.topics[0].name = partition.topic
             marker.topics[0].partitionIndexes = [partition.index]
-            var request = WriteTxnMarkersRequest()
-            request.markers = [marker]
-            return request
+            return WriteTxnMarkersRequest.with { $0.markers = [marker] }
         } read: { (answer: WriteTxnMarkersResponse) in
             answer.markers.flatMap(\.topics).flatMap { topic in
                 topic.partitions.map { part in

@@ -100,13 +100,7 @@ extension Admin {
         of topics: [String]
     ) async throws(ClientError) -> [DescribeConfigsResponse.Result] {
         guard !topics.isEmpty else { return [] }
-        var request = DescribeConfigsRequest()
-        request.resources = topics.map { name in
-            var resource = DescribeConfigsRequest.Resource()
-            (resource.resourceType, resource.resourceName) = (2, name)
-            resource.configurationKeys = ["min.insync.replicas", "cleanup.policy"]
-            return resource
-        }
-        return try await ask(request, .describeConfigs, as: DescribeConfigsResponse.self).results
+        let keys = ["min.insync.replicas", "cleanup.policy"]
+        return try await describeConfigs(of: topics.map { .topic($0) }, keys: keys, from: .any)
     }
 }

@@ -29,9 +29,7 @@ extension Admin {
         var request = MetadataRequest()
         request.allowAutoTopicCreation = creating
         request.topics = names?.map { name in
-            var topic = MetadataRequest.Topic()
-            topic.name = name
-            return topic
+            MetadataRequest.Topic.with { $0.name = name }
         }
         return request
     }

@@ -67,9 +67,7 @@ final class AdminDriver {
     ) {
         guard case .node(let node) = target else { return sendToAny(call, body) }
         guard !router.knows(node) else { return send(call, target, body) }
-        var metadata = MetadataRequest()
-        metadata.topics = []
-        metadata.allowAutoTopicCreation = false
+        let metadata = Admin.metadataRequest([], creating: false)
         var lookup = call
         (lookup.request, lookup.api) = (metadata, .metadata)
         sendToAny(lookup) { [unowned self] (found: Result<MetadataResponse, _>) in
@@ -120,10 +118,8 @@ final class AdminDriver {
         ) { [unowned self] result in
             body(
                 result.flatMap { answer in
-                    var reader = ByteReader(answer.frame)
                     do throws(CodecError) {
-                        try reader.skip(answer.bodyStart)
-                        let read = try Answer(from: &reader, version: answer.version)
+                        let read = try answer.decoded(as: Answer.self)
                         note(read)
                         return .success(read)
                     } catch { return .failure(.malformed("\(api.name): \(error)")) }

@@ -55,8 +55,6 @@ final class BrokerSearch {
     }
 
     private func tell(_ result: Result<ClientLink, ClientError>) {
-        let body = found
-        found = nil
-        body?(result)
+        found.take()?(result)
     }
 }

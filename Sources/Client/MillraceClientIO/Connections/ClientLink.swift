@@ -12,6 +12,12 @@ final class ClientLink: ConnectionHandler {
         var frame: UnsafeRawBufferPointer
         var bodyStart: Int
         var version: Int16
+
+        func decoded<Body: Message>(as _: Body.Type) throws(CodecError) -> Body {
+            var reader = ByteReader(frame)
+            try reader.skip(bodyStart)
+            return try Body(from: &reader, version: version)
+        }
     }
 
     let address: BrokerAddress
@@ -172,10 +178,8 @@ final class ClientLink: ConnectionHandler {
 
     private func learn(_ result: Result<Answer, ClientError>) {
         guard case .success(let answer) = result else { return }
-        var reader = ByteReader(answer.frame)
         do throws(CodecError) {
-            try reader.skip(answer.bodyStart)
-            versions = ApiVersionTable(try ApiVersionsResponse(from: &reader, version: 0))
+            versions = ApiVersionTable(try answer.decoded(as: ApiVersionsResponse.self))
         } catch {
             return close("the server does not use the Kafka protocol")
         }

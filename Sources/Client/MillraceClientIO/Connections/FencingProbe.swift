@@ -67,9 +67,7 @@ final class FencingProbe {
     }
 
     private static func brokers(in answer: ClientLink.Answer) throws -> FencingLookups.Brokers {
-        var reader = ByteReader(answer.frame)
-        try reader.skip(answer.bodyStart)
-        return try DescribeClusterResponse(from: &reader, version: answer.version).brokers.map {
+        try answer.decoded(as: DescribeClusterResponse.self).brokers.map {
             (BrokerAddress(host: $0.host, port: UInt16(clamping: $0.port)), $0.isFenced)
         }
     }

@@ -30,8 +30,11 @@ final class PendingRequest {
 
     /// Tells the outcome, once; whatever comes later is dropped.
     func finish(_ result: Result<ClientLink.Answer, ClientError>) {
-        let body = completion
-        completion = nil
-        body?(result)
+        completion.take()?(result)
+    }
+
+    /// The same request with another completion.
+    func attempt(_ completion: @escaping Completion) -> PendingRequest {
+        PendingRequest(api, message, versionMax: versionMax, hasAnswer: hasAnswer, completion)
     }
 }

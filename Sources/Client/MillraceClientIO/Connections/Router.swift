@@ -169,13 +169,7 @@ package final class Router {
 
     /// Gives up the timer with the outcome.
     private func tracked(_ request: PendingRequest) -> PendingRequest {
-        PendingRequest(
-            request.api, request.message, versionMax: request.versionMax,
-            hasAnswer: request.hasAnswer
-        ) { [unowned self] result in
-            if let timer = request.timer { loop.cancel(timer) }
-            request.finish(result)
-        }
+        request.attempt { [unowned self] in conclude(request, $0) }
     }
 
     private func finish(_ request: PendingRequest, _ error: ClientError) {
@@ -202,10 +196,7 @@ package final class Router {
             switch result {
             case .failure(let error): conclude(request, .failure(error))
             case .success(let link):
-                let attempt = PendingRequest(
-                    request.api, request.message, versionMax: request.versionMax,
-                    hasAnswer: request.hasAnswer
-                ) { [unowned self] result in
+                let attempt = request.attempt { [unowned self] result in
                     if case .failure(.unreachable) = result, search.hasMore, !request.isDone {
                         return send(request, by: search)
                     }

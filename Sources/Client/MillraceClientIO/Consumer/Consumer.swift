@@ -39,28 +39,19 @@ public final class Consumer: Sendable {
 
     /// Reads these partitions and no others from now on.
     public func assign(_ starts: [NamedPartition: StartPosition]) async throws(ClientError) {
-        try await run { driver, done in
-            driver.assign(starts)
-            done(nil)
-        }
+        try await perform { $0.assign(starts) }
     }
 
     /// Joins the group for these topics; partitions come as the group gives them.
     public func subscribe(_ topics: [String]) async throws(ClientError) {
-        try await run { driver, done in
-            driver.subscribe(topics)
-            done(nil)
-        }
+        try await perform { $0.subscribe(topics) }
     }
 
     /// Goes on elsewhere in a partition that is read.
     public func seek(
         _ partition: NamedPartition, to start: StartPosition
     ) async throws(ClientError) {
-        try await run { driver, done in
-            driver.seek(partition, start)
-            done(nil)
-        }
+        try await perform { $0.seek(partition, start) }
     }
 
     /// Stops fetching these partitions until `resume`, or until they are no longer assigned.
@@ -79,10 +70,7 @@ public final class Consumer: Sendable {
     package func changePaused(
         _ change: @escaping @Sendable (inout Set<NamedPartition>) -> Void
     ) async throws(ClientError) {
-        try await run { driver, done in
-            driver.changePaused(change)
-            done(nil)
-        }
+        try await perform { $0.changePaused(change) }
     }
 
     /// Like `poll`, but returns one partition's batches without decoding them, and does not move
@@ -193,10 +181,7 @@ public final class Consumer: Sendable {
     /// Goes back to the first records that were polled and not committed: after a transaction that
     /// was aborted, so that the next one has them again.
     public func rewind() async throws(ClientError) {
-        try await run { driver, done in
-            driver.rewind()
-            done(nil)
-        }
+        try await perform { $0.rewind() }
     }
 
     /// For a producer that commits them in a transaction.
@@ -219,6 +204,16 @@ public final class Consumer: Sendable {
         _ = await thread.ask { driver, done in driver.close { done(()) } }
         inbox.close()
         thread.stop()
+    }
+
+    /// Runs a command that cannot fail.
+    private func perform(
+        _ command: @escaping @Sendable (ConsumerDriver) -> Void
+    ) async throws(ClientError) {
+        try await run { driver, done in
+            command(driver)
+            done(nil)
+        }
     }
 
     /// Runs a command on the loop and waits for what it says.

@@ -104,10 +104,7 @@ final class ProducerDriver {
             for body in waiting { body() }
         }
         schedule()
-        if commands.isEmpty, let next = afterCommands {
-            afterCommands = nil
-            next()
-        }
+        if commands.isEmpty { afterCommands.take()?() }
     }
 
     private func perform(_ effect: ProducerCore.Effect) {

@@ -95,21 +95,9 @@ enum ClusterAPIs {
     private static func refusedElection(
         _ request: ElectLeadersRequest, version: Int16, code: ErrorCode
     ) -> ElectLeadersResponse {
-        var response = ElectLeadersResponse()
+        var response = request.refused(with: code, text(of: code))
         // Version 0 has error codes for partitions only.
-        if version > 0 { response.errorCode = code.rawValue }
-        response.replicaElectionResults = (request.topicPartitions ?? []).map { topic in
-            var result = ElectLeadersResponse.ReplicaElectionResult()
-            result.topic = topic.topic
-            result.partitionResult = topic.partitions.map { index in
-                var partition = ElectLeadersResponse.ReplicaElectionResult.PartitionResult()
-                partition.partitionId = index
-                partition.errorCode = code.rawValue
-                partition.errorMessage = text(of: code)
-                return partition
-            }
-            return result
-        }
+        if version == 0 { response.errorCode = 0 }
         return response
     }
 }

@@ -48,7 +48,7 @@ enum ConfigAPIs {
         _ item: IncrementalAlterConfigsRequest.Resource, _ access: ControllerAccess
     ) -> Bool {
         let key = Controller.committedOnly
-        guard ConfigResourceType(rawValue: item.resourceType) == .topic, item.configs.count == 1,
+        guard ConfigResource.Kind(rawValue: item.resourceType) == .topic, item.configs.count == 1,
             let change = item.configs.first, change.name == key, change.value == "true",
             change.configOperation == 0
         else { return false }
@@ -61,46 +61,23 @@ enum ConfigAPIs {
     private static func denial(
         of item: some ConfigItem, _ access: ControllerAccess
     ) -> ConfigChangePreparation.Outcome? {
-        let resource: Resource
-        let code: ErrorCode
-        let text: String
-        switch ConfigResourceType(rawValue: item.resourceType) {
-        case .topic:
-            resource = .topic(item.resourceName)
-            code = .topicAuthorizationFailed
-            text = "Topic"
-        case .group:
-            resource = .group(item.resourceName)
-            code = .groupAuthorizationFailed
-            text = "Group"
-        case .broker, .brokerLogger, .clientMetrics:
-            resource = .cluster
-            code = .clusterAuthorizationFailed
-            text = "Cluster"
-        case nil:
+        guard let resource = Resource(configType: item.resourceType, name: item.resourceName) else {
             if access.isUnrestricted { return nil }
             return .init(.invalidRequest, "Unknown resource type \(item.resourceType)")
         }
         if access.require(.alterConfigs, on: resource) { return nil }
-        return .init(code, "\(text) authorization failed.")
+        return .init(resource.type.denial, resource.type.denial.denialText)
     }
 
     private static func result<Result: ConfigResult>(
         for item: some ConfigItem
     ) -> (ConfigChangePreparation.Outcome) -> Result {
-        { outcome in
-            var result = Result()
-            result.resourceType = item.resourceType
-            result.resourceName = item.resourceName
-            result.errorCode = outcome.code.rawValue
-            result.errorMessage = outcome.text
-            return result
-        }
+        { Result(for: item, $0.code, $0.text) }
     }
 
     private static func change(_ result: some ConfigResult) -> AuditedChange {
         let type =
-            switch ConfigResourceType(rawValue: result.resourceType) {
+            switch ConfigResource.Kind(rawValue: result.resourceType) {
             case .topic: "Topic"
             case .group: "Group"
             case .broker: "Broker"
@@ -112,20 +89,3 @@ enum ConfigAPIs {
         return AuditedChange("\(type):\(name)", result.errorCode)
     }
 }
-
-/// A resource in a request or response of either config API.
-private protocol ConfigItem: VersionedStruct {
-    var resourceType: Int8 { get set }
-    var resourceName: String { get set }
-}
-
-/// A result of either config API.
-private protocol ConfigResult: ConfigItem {
-    var errorCode: Int16 { get set }
-    var errorMessage: String? { get set }
-}
-
-extension AlterConfigsRequest.Resource: ConfigItem {}
-extension IncrementalAlterConfigsRequest.Resource: ConfigItem {}
-extension AlterConfigsResponse.Response: ConfigResult {}
-extension IncrementalAlterConfigsResponse.Response: ConfigResult {}

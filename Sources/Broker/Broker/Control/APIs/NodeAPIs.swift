@@ -10,55 +10,42 @@ enum NodeAPIs {
         allocateProducerIDs, updateRaftVoter,
     ]
 
-    static let brokerRegistration = ControllerAPI(
-        .brokerRegistration, BrokerRegistrationRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<BrokerRegistrationRequest, BrokerRegistrationResponse>.cluster(
-            .clusterAction),
-        decision: { request, _, _ in .registerBroker(request) },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+    static let brokerRegistration = decided(
+        .brokerRegistration, as: ControlRequest.registerBroker,
+        errorCode: \BrokerRegistrationResponse.errorCode)
 
-    static let brokerHeartbeat = ControllerAPI(
-        .brokerHeartbeat, BrokerHeartbeatRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<BrokerHeartbeatRequest, BrokerHeartbeatResponse>.cluster(
-            .clusterAction),
-        decision: { request, _, _ in .heartbeat(request) },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+    static let brokerHeartbeat = decided(
+        .brokerHeartbeat, as: ControlRequest.heartbeat,
+        errorCode: \BrokerHeartbeatResponse.errorCode)
 
-    static let controllerRegistration = ControllerAPI(
-        .controllerRegistration, ControllerRegistrationRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<ControllerRegistrationRequest, ControllerRegistrationResponse>.cluster(
-            .clusterAction),
-        decision: { request, _, _ in .registerController(request) },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+    static let controllerRegistration = decided(
+        .controllerRegistration, as: ControlRequest.registerController,
+        errorCode: \ControllerRegistrationResponse.errorCode)
 
-    static let alterPartition = ControllerAPI(
-        .alterPartition, AlterPartitionRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<AlterPartitionRequest, AlterPartitionResponse>.cluster(.clusterAction),
-        decision: { request, _, _ in .alterPartition(request) },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+    static let alterPartition = decided(
+        .alterPartition, as: ControlRequest.alterPartition,
+        errorCode: \AlterPartitionResponse.errorCode)
 
-    static let allocateProducerIDs = ControllerAPI(
-        .allocateProducerIds, AllocateProducerIdsRequest.schema.versions, servedTo: .nodes,
-        rule: ControllerRule<AllocateProducerIdsRequest, AllocateProducerIdsResponse>.cluster(
-            .clusterAction),
-        decision: { request, _, _ in .allocateProducerIDs(request) },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+    static let allocateProducerIDs = decided(
+        .allocateProducerIds, as: ControlRequest.allocateProducerIDs,
+        errorCode: \AllocateProducerIdsResponse.errorCode)
 
     static let updateRaftVoter = ControllerAPI(
         .updateRaftVoter, UpdateRaftVoterRequest.schema.versions, servedTo: .nodes,
         rule: ControllerRule<UpdateRaftVoterRequest, UpdateRaftVoterResponse>.cluster(
             .clusterAction),
         decision: nil,
-        refusal: { _, _, code in
-            var response = UpdateRaftVoterResponse()
-            response.errorCode = code.rawValue
-            return response
-        },
-        errorCode: \.errorCode,
-        changes: { _, _ in [] })
+        refusal: { _, _, code in .with { $0.errorCode = code.rawValue } },
+        errorCode: \.errorCode, changes: { _, _ in [] })
+
+    /// An API that requires the cluster action, and that the active controller decides.
+    private static func decided<Q: Message, R: Message>(
+        _ api: ApiKey, as decision: @escaping @Sendable (Q) -> ControlRequest,
+        errorCode: @escaping @Sendable (R) -> Int16
+    ) -> ControllerAPI {
+        ControllerAPI(
+            api, Q.schema.versions, servedTo: .nodes, rule: .cluster(.clusterAction),
+            decision: { request, _, _ in decision(request) }, errorCode: errorCode,
+            changes: { _, _ in [] })
+    }
 }

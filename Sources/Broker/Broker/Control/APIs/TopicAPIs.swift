@@ -49,19 +49,14 @@ enum TopicAPIs {
             let refusal = preparation.takeoverRefusal(ofTopic: topic.name) { values in
                 for config in topic.configs { values[config.name] = config.value }
             }
-            guard let refusal else { return nil }
-            var result = CreateTopicsResponse.Topic()
-            result.name = topic.name
-            result.errorCode = refusal.code.rawValue
-            result.errorMessage = refusal.text
-            return result
+            return refusal.map { .refused($0.code, $0.text) { $0.name = topic.name } }
         }
     }
 }
 
 /// The authorization rules of the topic APIs.
 private enum TopicRules {
-    private static let denied = ErrorCode.topicAuthorizationFailed.rawValue
+    private static let denied = ErrorCode.topicAuthorizationFailed
 
     /// Needs Create on the cluster or the topic. The returned settings need DescribeConfigs.
     static func create(
@@ -71,11 +66,7 @@ private enum TopicRules {
         let createsAny = access.allows(.create, on: .cluster)
         return Screening(request, \.topics, \.topics) { topic in
             if createsAny || access.require(.create, on: .topic(topic.name)) { return nil }
-            var result = CreateTopicsResponse.Topic()
-            result.name = topic.name
-            result.errorCode = denied
-            result.errorMessage = "Authorization failed."
-            return result
+            return .refused(denied, "Authorization failed.") { $0.name = topic.name }
         }.then { rest in
             let names = rest.topics.map(\.name)
             let hidden = Set(names.filter { !access.allows(.describeConfigs, on: .topic($0)) })
@@ -90,7 +81,7 @@ private enum TopicRules {
         response.topics = response.topics.map { topic in
             guard topic.errorCode == 0, names.contains(topic.name) else { return topic }
             var topic = topic
-            topic.topicConfigErrorCode = denied
+            topic.topicConfigErrorCode = denied.rawValue
             topic.configs = []
             topic.numPartitions = -1
             topic.replicationFactor = -1
@@ -105,11 +96,7 @@ private enum TopicRules {
     ) -> Screening<CreatePartitionsRequest, CreatePartitionsResponse> {
         Screening(request, \.topics, \.results) { topic in
             if access.require(.alter, on: .topic(topic.name)) { return nil }
-            var result = CreatePartitionsResponse.Result()
-            result.name = topic.name
-            result.errorCode = denied
-            result.errorMessage = nil
-            return result
+            return .refused(denied, nil) { $0.name = topic.name }
         }
     }
 
@@ -134,18 +121,13 @@ private enum TopicRules {
     ) -> DeleteTopicsResponse.Response? {
         let isDescribable = access.allows(.describe, on: .topic(name))
         if isDescribable, access.allows(.delete, on: .topic(name)) { return nil }
-        var result = DeleteTopicsResponse.Response()
-        result.name = name
         if isDescribable, access.image.topicIDs[name] == nil {
-            result.errorCode = ErrorCode.unknownTopicOrPartition.rawValue
-            result.errorMessage = "This server does not host this topic-partition."
-            return result
+            let text = "This server does not host this topic-partition."
+            return .refused(.unknownTopicOrPartition, text) { $0.name = name }
         }
         // Records the permission that is missing.
         _ = access.require(.delete, on: .topic(name)) && access.require(.describe, on: .topic(name))
-        result.errorCode = denied
-        result.errorMessage = "Topic authorization failed."
-        return result
+        return .refused(denied, denied.denialText) { $0.name = name }
     }
 
     private static func refusal(
@@ -162,7 +144,7 @@ private enum TopicRules {
         }
         if access.require(.delete, on: .topic(name)) { return nil }
         if access.allows(.describe, on: .topic(name)) { result.name = name }
-        result.errorCode = denied
+        result.errorCode = denied.rawValue
         result.errorMessage = "Topic authorization failed."
         return result
     }

@@ -195,17 +195,7 @@ extension AccessRule<OffsetFetchRequest> {
         request.topics = topics
         return .amending { (response: inout OffsetFetchResponse) in
             guard response.errorCode == 0 else { return }
-            response.topics += denied.map { topic, code in
-                .with {
-                    $0.name = topic.name
-                    $0.partitions = topic.partitionIndexes.map { index in
-                        .with {
-                            ($0.partitionIndex, $0.committedOffset) = (index, -1)
-                            ($0.metadata, $0.errorCode) = ("", code.rawValue)
-                        }
-                    }
-                }
-            }
+            response.topics += denied.map { .init(refusing: $0, $1.rawValue) }
         }
     }
 
@@ -227,7 +217,7 @@ extension AccessRule<OffsetFetchRequest> {
             for (index, denied) in zip(response.groups.indices, deniedTopics)
             where response.groups[index].errorCode == 0 {
                 if let denied {
-                    response.groups[index].topics += denied.map(refused)
+                    response.groups[index].topics += denied.map { .init(refusing: $0, $1) }
                     continue
                 }
                 response.groups[index].topics.removeAll { topic in
@@ -237,20 +227,6 @@ extension AccessRule<OffsetFetchRequest> {
             }
             response.groups += deniedGroups.map { group, code in
                 .with { ($0.groupId, $0.errorCode) = (group.groupId, code.rawValue) }
-            }
-        }
-    }
-
-    private static func refused(_ topic: Request.Group.Topic, _ code: ErrorCode)
-        -> OffsetFetchResponse.Group.Topic
-    {
-        .with {
-            ($0.name, $0.topicId) = (topic.name, topic.topicId)
-            $0.partitions = topic.partitionIndexes.map { index in
-                .with {
-                    ($0.partitionIndex, $0.committedOffset) = (index, -1)
-                    ($0.metadata, $0.errorCode) = ("", code.rawValue)
-                }
             }
         }
     }
@@ -267,7 +243,6 @@ extension AccessCheck {
     /// OffsetCommit and OffsetFetch use topic ids from version 10. Returns nil for an unknown id.
     fileprivate func topic(_ name: String, _ id: Uuid) -> Resource? {
         guard context.version >= 10 else { return .topic(name) }
-        return shard.topics.index(id: TopicID(id)).flatMap { shard.topics[$0] }
-            .map { .topic($0.name) }
+        return shard.topics.name(of: TopicID(id)).map { .topic($0) }
     }
 }

@@ -1,4 +1,5 @@
 internal import BrokerProtocol
+internal import Metadata
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
@@ -84,14 +85,7 @@ extension AccessRule<DescribeLogDirsRequest> {
 extension AccessRule<DescribeConfigsRequest> {
     static let describeConfigs = partial(
         .describeConfigs, \.resources,
-        resource: { resource, _ in
-            switch ConfigResourceType(rawValue: resource.resourceType) {
-            case .topic: .topic(resource.resourceName)
-            case .group: .group(resource.resourceName)
-            case .broker, .brokerLogger, .clientMetrics: .cluster
-            case nil: nil
-            }
-        },
+        resource: { item, _ in Resource(configType: item.resourceType, name: item.resourceName) },
         refusal: { (response: inout DescribeConfigsResponse, resource, code) in
             response.results.append(
                 .with {
