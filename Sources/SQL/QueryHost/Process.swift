@@ -1,5 +1,6 @@
 internal import Dispatch
 internal import Glibc
+internal import MillraceBase
 internal import SQLLanguage
 internal import SQLValues
 internal import Synchronization
@@ -25,7 +26,7 @@ package struct HostError: Error {
 
     /// An error for a failed system call.
     package static func system(_ action: String) -> HostError {
-        HostError("\(action): \(String(cString: strerror(errno)))")
+        HostError("\(action): \(errorText(errno))")
     }
 }
 

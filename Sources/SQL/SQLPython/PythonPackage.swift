@@ -17,8 +17,7 @@ struct PythonPackage {
     private var files: [(path: String, text: [UInt8])] = []
 
     init() throws(PythonLauncher.Failure) {
-        guard let assets = getenv(Self.variable).map({ String(cString: $0) }), !assets.isEmpty
-        else {
+        guard let assets = environmentVariable(Self.variable) else {
             root = "\(SystemFiles.resolved("/proc/self/exe") ?? "/proc/self/exe")/\(Self.name)"
             files = embeddedAssets.map { asset in
                 let text = asset.text.withUTF8Buffer { Array($0) }
@@ -82,11 +81,11 @@ struct PythonPackage {
 
     private static func unreadable(_ path: String, error: Int32) -> PythonLauncher.Failure {
         .setup(
-            "cannot read \(path): \(String(cString: strerror(error))); set \(variable) to the "
+            "cannot read \(path): \(errorText(error)); set \(variable) to the "
                 + "absolute path of Sources/Python, or unset it")
     }
 
     private static func unwritable() -> PythonLauncher.Failure {
-        .setup("cannot pass Millrace's modules to Python: \(String(cString: strerror(errno)))")
+        .setup("cannot pass Millrace's modules to Python: \(errorText(errno))")
     }
 }

@@ -1,5 +1,6 @@
 internal import CMillrace
 @preconcurrency internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
@@ -11,7 +12,7 @@ final class PythonProcess {
     /// Half of this process's memory.
     private static let responseBytesFitting = 2 * QuerySettings().resources.memoryBytes
     private static let sqlTimeout =
-        getenv("MILLRACE_PYTHON_TIMEOUT").flatMap { Int(String(cString: $0)) }
+        environmentVariable("MILLRACE_PYTHON_TIMEOUT").flatMap { Int($0) }
         .map { min(max($0, 1), 86_400) } ?? 60
 
     /// How many seconds one request may take. As in Spark, a pickled function has no limit.
@@ -90,7 +91,7 @@ final class PythonProcess {
         case .interpreter(let error):
             let setting = runtime.isSpark ? "--python" : "'python.executable'"
             return PythonFailure(
-                "cannot start '\(runtime.executable)': \(String(cString: strerror(error))); "
+                "cannot start '\(runtime.executable)': \(errorText(error)); "
                     + "install Python 3, or set \(setting) to an interpreter that this user may run"
             )
         }

@@ -139,10 +139,6 @@ package struct JobDependencies {
         return try bundle.encoded(with: all)
     }
 
-    private static func text(_ characters: [CChar]) -> String {
-        String(decoding: characters.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self)
-    }
-
     // MARK: Workers
 
     /// Completes the directory of an unpacked bundle, and sets this process's variables.

@@ -5,18 +5,8 @@ package import MillraceStreams
 
 // Reads the records of fetched batches.
 extension Cluster {
-    /// Calls `body` with each record that is not a tombstone, while it returns true.
+    /// Calls `body` with each record, including tombstones, while it returns true.
     /// - Returns: whether it has seen all records.
-    package static func forEachValue(
-        in fetched: FetchedRecords,
-        _ body: (Int64, _ key: UnsafeRawBufferPointer?, UnsafeRawBufferPointer) -> Bool
-    ) throws -> Bool {
-        try forEachRecord(in: fetched) { offset, key, value in
-            value.map { body(offset, key, $0) } ?? true
-        }
-    }
-
-    /// Like `forEachValue`, and also passes tombstones.
     package static func forEachRecord(
         in fetched: FetchedRecords,
         _ body: (Int64, _ key: UnsafeRawBufferPointer?, UnsafeRawBufferPointer?) -> Bool

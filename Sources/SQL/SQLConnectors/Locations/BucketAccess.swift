@@ -1,5 +1,5 @@
-internal import Glibc
 internal import MillraceAWS
+internal import MillraceBase
 package import MillraceConnectors
 internal import MillraceStreams
 package import SQLPython
@@ -29,9 +29,6 @@ package struct BucketAccess: Hashable, Sendable {
             let own = settings.values["\(prefix)bucket.\(root.pathNames[1]).\(key)"]
             return (own ?? settings.values[prefix + key]).flatMap { $0.isEmpty ? nil : $0 }
         }
-        func variable(_ name: String) -> String? {
-            getenv(name).flatMap { $0.pointee == 0 ? nil : String(cString: $0) }
-        }
         if let key = Self.refused.first(where: { value($0) ?? "none" != "none" }) {
             throw DataSourceError(
                 .unsupported,
@@ -40,7 +37,8 @@ package struct BucketAccess: Hashable, Sendable {
         }
 
         self.root = root
-        aws = AWSSettings(region: value("endpoint.region") ?? variable("AWS_REGION") ?? "us-east-1")
+        aws = AWSSettings(
+            region: value("endpoint.region") ?? environmentVariable("AWS_REGION") ?? "us-east-1")
         aws.caFile = value(Self.caFileKey)
         if let endpoint = value("endpoint") {
             let isPlain = value("connection.ssl.enabled")?.lowercased() == "false"
@@ -61,7 +59,8 @@ package struct BucketAccess: Hashable, Sendable {
         let texts =
             value("access.key") != nil
             ? ["access.key", "secret.key", "session.token"].map(value)
-            : ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"].map(variable)
+            : ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"].map(
+                environmentVariable)
         let allowsAccount = root.hasPrefix("gs:") && texts[0] == nil
         guard allowsAccount ? AWSSettings.usesServiceAccount : !texts[..<2].contains(nil) else {
             throw DataSourceError(

@@ -32,14 +32,7 @@ extension QueryBuilder {
             return node
         }
         var rows = RowStream(node: sources[0], fields: scannedFields)
-        if sources.count > 1 {
-            let node = job.nextID
-            job.add("union", inputs: sources) { wiring in
-                let context = OperatorContext(wiring, node: node, query: query)
-                for source in sources { context.listen(to: source, context.emit) }
-            }
-            rows.node = node
-        }
+        if sources.count > 1 { rows = addUnion(of: sources, fields: scannedFields) }
         return layout.isUpdating && retracts
             ? addNormalization(rows, keys: keys, fields: fields) : rows
     }

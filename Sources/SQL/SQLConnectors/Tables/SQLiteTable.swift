@@ -86,7 +86,9 @@ struct SQLiteTable {
     func lookup(
         _ columns: [SQLField], keys: [Int], context: @escaping @Sendable () -> ConnectorContext
     ) throws(ScriptError) -> @Sendable () -> any LookupTable {
-        if let key = keys.first(where: { columns[$0].type.isTemporal || columns[$0].type.isTime }) {
+        if let key = keys.first(where: {
+            columns[$0].type.isTemporal || columns[$0].type.isTimeOfDay
+        }) {
             throw ScriptError(
                 "SQLite has no type for times, so '\(columns[key].name)' cannot be the key of a "
                     + "lookup join; declare it as it is stored, as STRING or BIGINT")
@@ -110,10 +112,6 @@ struct SQLiteTable {
         default: (.text, "TEXT")
         }
     }
-}
-
-extension SQLType {
-    fileprivate var isTime: Bool { if case .time = self { true } else { false } }
 }
 
 extension SQLiteLookup: LookupTable {}

@@ -66,7 +66,7 @@ final class ExactSumAccumulator: Accumulator {
         self.overflow = overflow
         self.name = name
         self.isAverage = isAverage
-        inputScale = type.scaleOrZero
+        inputScale = type.scale
     }
 
     var cellSize: Int { MemoryLayout<State>.size }
@@ -138,7 +138,7 @@ final class ExactSumAccumulator: Accumulator {
             }
             return column.set(row, integer: value)
         }
-        let shift = column.type.scaleOrZero - inputScale
+        let shift = column.type.scale - inputScale
         guard
             let value = isAverage
                 ? Decimals.divide(state.low, by: divisor, shift: shift) : state.low,
@@ -146,9 +146,4 @@ final class ExactSumAccumulator: Accumulator {
         else { return try overflowed() }
         column.set(row, decimal: value)
     }
-}
-
-extension SQLType {
-    /// The number of fraction digits of a DECIMAL; 0 for other types.
-    var scaleOrZero: Int { if case .decimal(_, let scale) = self { scale } else { 0 } }
 }

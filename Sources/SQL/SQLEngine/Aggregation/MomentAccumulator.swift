@@ -42,7 +42,7 @@ final class MomentAccumulator: Accumulator {
         self.roundsState = roundsState
         self.arena = arena
         self.name = name
-        inputScale = type.scaleOrZero
+        inputScale = type.scale
         isSum = statistic == .sum
         switch statistic {
         case .sum, .average:
@@ -183,7 +183,7 @@ final class MomentAccumulator: Accumulator {
         {
             column.set(row, integer: integer)
         } else if column.storage == .decimal,
-            let decimal = Decimals.from(value, scale: column.type.scaleOrZero),
+            let decimal = Decimals.from(value, scale: column.type.scale),
             Decimals.fits(decimal, precision: 38)
         {
             column.set(row, decimal: decimal)

@@ -49,12 +49,7 @@ extension Functions {
     ]
 
     private static func checkSimilar(_ operands: [BoundExpression]) throws(ScriptError) {
-        var escape: Unicode.Scalar?
-        if operands.count == 3, operands[2].literalValue != .null {
-            guard let text = operands[2].literalValue?.stringValue, text.unicodeScalars.count == 1
-            else { throw ScriptError("ESCAPE requires a string literal with one character") }
-            escape = text.unicodeScalars.first
-        }
+        let escape = try escapeCharacter(among: operands)?.unicodeScalars.first
         try operands[1].checkLiteral { text throws(ScriptError) in
             _ = try RegularExpression(similarTo: text, escape: escape)
         }

@@ -56,15 +56,18 @@ extension Functions {
     ]
 
     private static func checkLike(_ operands: [BoundExpression]) throws(ScriptError) {
-        var escape: [UInt8] = []
-        if operands.count == 3, operands[2].literalValue != .null {
-            guard let text = operands[2].literalValue?.stringValue, text.unicodeScalars.count == 1
-            else { throw ScriptError("ESCAPE requires a string literal with one character") }
-            escape = Array(text.utf8)
-        }
+        let escape = Array((try escapeCharacter(among: operands) ?? "").utf8)
         try operands[1].checkLiteral { text throws(ScriptError) in
             _ = try LikePattern(text, escape: escape)
         }
+    }
+
+    /// Returns the character after ESCAPE in LIKE or SIMILAR TO.
+    static func escapeCharacter(among operands: [BoundExpression]) throws(ScriptError) -> String? {
+        guard operands.count == 3, operands[2].literalValue != .null else { return nil }
+        guard let text = operands[2].literalValue?.stringValue, text.unicodeScalars.count == 1
+        else { throw ScriptError("ESCAPE requires a string literal with one character") }
+        return text
     }
 
     private static func checkPath(_ operands: [BoundExpression]) throws(ScriptError) {

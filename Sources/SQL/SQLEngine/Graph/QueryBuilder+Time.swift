@@ -1,5 +1,5 @@
 internal import MillraceStreams
-internal import SQLValues
+package import SQLValues
 
 // Operators that assign time to rows or merge streams.
 extension QueryBuilder {
@@ -52,13 +52,18 @@ extension QueryBuilder {
         let inputs = try relation.inputs.map { input throws(ScriptError) in
             try stream(of: input).node
         }
+        return addUnion(of: inputs, fields: relation.fields)
+    }
+
+    /// Adds a node that passes on the rows of several nodes.
+    package func addUnion(of inputs: [Int], fields: [SQLField]) -> RowStream {
         let node = job.nextID
         let query = query
         job.add("union", inputs: inputs) { wiring in
             let context = OperatorContext(wiring, node: node, query: query)
             for input in inputs { context.listen(to: input, context.emit) }
         }
-        return RowStream(node: node, fields: relation.fields)
+        return RowStream(node: node, fields: fields)
     }
 }
 

@@ -88,7 +88,7 @@ package struct MatchSpec: Hashable, Sendable {
     package func mappingColumns(_ map: (Int) -> Int) -> MatchSpec {
         var spec = self
         spec.partition = partition.map(map)
-        for index in order.indices { spec.order[index].column = map(order[index].column) }
+        spec.order = order.mappingColumns(map)
         spec.values = values.map { value in
             if case .input(let column) = value { .input(map(column)) } else { value }
         }

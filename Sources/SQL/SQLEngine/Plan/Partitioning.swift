@@ -57,12 +57,6 @@ extension PlanGraph {
     package var unmarkedRoots: [Relation] {
         guard relations.contains(where: \.isPartitioningMark) else { return roots }
 
-        var results: [Relation: Relation] = [:]
-        for relation in relations {
-            let inputs = relation.inputs.compactMap { results[$0] }
-            results[relation] =
-                relation.isPartitioningMark ? inputs[0] : relation.replacingInputs(inputs)
-        }
-        return roots.compactMap { results[$0] }
+        return rewritten { $0.isPartitioningMark ? $1[0] : $0.replacingInputs($1) }
     }
 }

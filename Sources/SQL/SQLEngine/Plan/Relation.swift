@@ -154,7 +154,7 @@ package struct AggregateCall: Hashable, Sendable {
         var call = self
         call.arguments = arguments.map(map)
         call.filter = filter.map(map)
-        for index in order.indices { call.order[index].column = map(order[index].column) }
+        call.order = order.mappingColumns(map)
         return call
     }
 }
@@ -170,6 +170,12 @@ package struct SortKey: Hashable, Sendable {
         self.column = column
         self.isDescending = isDescending
         self.nullsFirst = nullsFirst ?? !isDescending
+    }
+}
+
+extension [SortKey] {
+    package func mappingColumns(_ place: (Int) -> Int) -> [SortKey] {
+        map { SortKey(place($0.column), isDescending: $0.isDescending, nullsFirst: $0.nullsFirst) }
     }
 }
 

@@ -31,11 +31,7 @@ extension Relation.Kind {
             let key = table.primaryKey.compactMap { columns.firstIndex(of: .path([$0])) }
             return key.count == table.primaryKey.count ? [Set(key)] : []
         case .project(let expressions):
-            return inputs[0].uniqueKeys.compactMap { key in
-                let kept = key.compactMap { old in expressions.firstIndex { $0.columnIndex == old }
-                }
-                return kept.count == key.count ? Set(kept) : nil
-            }
+            return inputs[0].uniqueKeys.compactMap(expressions.places)
         case .filter, .watermark, .processingTime, .over, .sort: return inputs[0].uniqueKeys
         case .currentWatermark, .spark(.partitioning): return inputs[0].uniqueKeys
         case .match: return []
@@ -83,5 +79,13 @@ extension Relation.Kind {
             keys += left.uniqueKeys.flatMap { key in shifted.map { key.union($0) } }
         }
         return Array(keys.prefix(uniqueKeysMax))
+    }
+}
+
+extension [BoundExpression] {
+    /// Returns the columns in which a projection copies a key, or nil if it omits a part.
+    package func places(of key: Set<Int>) -> Set<Int>? {
+        let kept = key.compactMap { old in firstIndex { $0.columnIndex == old } }
+        return kept.count == key.count ? Set(kept) : nil
     }
 }

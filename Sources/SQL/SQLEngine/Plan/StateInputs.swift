@@ -28,7 +28,9 @@ package struct StateInputs: Codable, Equatable, Sendable {
         var seen: Set<Relation> = []
         for output in plan.outputs {
             let sink = output.table.map { " for \($0.name.text)" } ?? ""
-            for relation in Self.inputsFirst(output.relation, seen: &seen) {
+            // In the order in which `QueryBuilder` adds them.
+            for relation in PlanGraph([output.relation]).relations
+            where seen.insert(relation).inserted {
                 add(relation, sink: sink)
             }
         }
@@ -52,8 +54,7 @@ package struct StateInputs: Codable, Equatable, Sendable {
         }
 
         for input in relation.inputs {
-            var seen: Set<Relation> = []
-            let steps = Self.inputsFirst(input, seen: &seen)
+            let steps = PlanGraph([input]).relations
             let tables = Set(steps.compactMap(Self.scannedTable)).sorted()
             let rows = tables + steps.flatMap(\.conditionDescriptions).sorted()
             inputs[kind + sink, default: []].append(
@@ -83,21 +84,6 @@ package struct StateInputs: Codable, Equatable, Sendable {
         guard table.isStream else { return table[option: "topic"] ?? table.name.text }
         let options = table.options.filter { sourceOptions.contains($0.key.lowercased()) }
         return options.map(\.value).joined(separator: "\n")
-    }
-
-    /// The relations in the order in which `QueryBuilder` adds them.
-    private static func inputsFirst(_ root: Relation, seen: inout Set<Relation>) -> [Relation] {
-        var ordered: [Relation] = []
-        var open = [(relation: root, isExpanded: false)]
-        while let next = open.popLast() {
-            if next.isExpanded {
-                ordered.append(next.relation)
-            } else if seen.insert(next.relation).inserted {
-                open.append((next.relation, true))
-                open += next.relation.inputs.reversed().map { ($0, false) }
-            }
-        }
-        return ordered
     }
 }
 

@@ -145,13 +145,6 @@ struct ColumnDemand {
         let input = inputs[0]
         let newCalls = calls.map { $0.call.mappingColumns(input.index) }
         let callPaths = calls.map { [$0.column] }
-        func order(_ keys: [SortKey]) -> [SortKey] {
-            keys.map {
-                SortKey(
-                    input.index($0.column), isDescending: $0.isDescending, nullsFirst: $0.nullsFirst
-                )
-            }
-        }
         var kind = relation.kind
         var copied = inputPaths[0]
         var added = relation.fields.indices.dropFirst(width).map { [$0] }
@@ -178,14 +171,14 @@ struct ColumnDemand {
             added = callPaths
         case .rank(var rank):
             rank.partition = rank.partition.map(input.index)
-            rank.order = order(rank.order)
+            rank.order = rank.order.mappingColumns(input.index)
             if case .window(let time) = rank.timing { rank.timing = .window(input.index(time)) }
             added = added.filter(paths.contains)
             rank.appendsNumber = !added.isEmpty
             kind = .rank(rank)
         case .over(var over):
             over.partition = over.partition.map(input.index)
-            over.order = order(over.order)
+            over.order = over.order.mappingColumns(input.index)
             over.calls = newCalls
             kind = .over(over)
             added = callPaths
@@ -194,7 +187,7 @@ struct ColumnDemand {
             copied = relation.fields.indices.map { [$0] }
             added = []
         case .sort(let keys, let limit, let offset):
-            kind = .sort(order(keys), limit: limit, offset: offset)
+            kind = .sort(keys.mappingColumns(input.index), limit: limit, offset: offset)
         case .spark(let spark): kind = .spark(spark.mappingColumns(input.index))
         default: break
         }

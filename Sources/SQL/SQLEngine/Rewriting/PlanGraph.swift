@@ -27,6 +27,18 @@ package struct PlanGraph {
 
     /// Whether the relation has more than one reader.
     package func isShared(_ relation: Relation) -> Bool { readerCounts[relation, default: 0] > 1 }
+
+    /// Replaces each relation, inputs first, and returns the replacements of the roots.
+    /// - Parameter replace: Gets a relation and the replacements of its inputs.
+    package func rewritten<Failure>(
+        _ replace: (Relation, _ inputs: [Relation]) throws(Failure) -> Relation
+    ) throws(Failure) -> [Relation] {
+        var results: [Relation: Relation] = [:]
+        for relation in relations {
+            results[relation] = try replace(relation, relation.inputs.compactMap { results[$0] })
+        }
+        return roots.compactMap { results[$0] }
+    }
 }
 
 extension Relation {
@@ -64,7 +76,12 @@ extension Relation {
     }
 
     package func replacingInputs(_ inputs: [Relation]) -> Relation {
-        inputs == self.inputs ? self : Relation(kind, inputs: inputs, fields: fields, at: position)
+        inputs == self.inputs ? self : copy(kind, inputs: inputs)
+    }
+
+    /// Returns a new relation with the same fields and position.
+    package func copy(_ kind: Kind, inputs: [Relation]) -> Relation {
+        Relation(kind, inputs: inputs, fields: fields, at: position)
     }
 
     /// Applies conditions in order. One that can fail starts a new filter, so it is evaluated only

@@ -25,7 +25,7 @@ extension QueryBinder {
         return try aliased(result, as: table)
     }
 
-    private func aliased(_ source: Source, as table: TableSyntax) throws(ScriptError) -> Source {
+    func aliased(_ source: Source, as table: TableSyntax) throws(ScriptError) -> Source {
         try budget.spend(source.columns.count, at: table.position)
         return Source(source.relation, columns: try Self.renamed(source.columns, as: table))
     }

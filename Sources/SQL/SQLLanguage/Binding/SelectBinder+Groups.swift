@@ -201,7 +201,7 @@ extension SelectBinder {
         columns.removeFirst(keyColumns.count)
         let calls = aggregates.map { node, call in
             defer { columns.removeFirst(node.operands.count) }
-            return call.reading(Array(columns.prefix(node.operands.count)))
+            return call.mappingColumns { columns[columns.startIndex + $0] }
         }
         let others = nodes.filter { if case .aggregate = deferredItem($0) { false } else { true } }
         let results = keys + aggregates.map(\.node) + others
@@ -339,11 +339,6 @@ extension SelectBinder {
         ordering.values = try ordering.values.map(rewrite)
         correlationKeys = try correlationKeys.map(rewrite)
     }
-}
-
-extension AggregateCall {
-    /// The call with each operand index replaced by the column at that index.
-    func reading(_ columns: [Int]) -> AggregateCall { mappingColumns { columns[$0] } }
 }
 
 extension BoundExpression {

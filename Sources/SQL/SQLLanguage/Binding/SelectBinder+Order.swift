@@ -170,14 +170,12 @@ extension SelectBinder {
             let columns = Array(remaining.prefix(node.operands.count))
             remaining.removeFirst(columns.count)
             over.partition = shared + over.partition.map { columns[$0] }
-            for index in over.order.indices {
-                over.order[index].column = columns[over.order[index].column]
-            }
+            over.order = over.order.mappingColumns { columns[$0] }
             if over.calls[0].function.numbering != nil {
                 rankings.append((over, [node]))
                 continue
             }
-            let call = over.calls.removeLast().reading(columns)
+            let call = over.calls.removeLast().mappingColumns { columns[$0] }
             let index = windows.index(adding: over)
             members[index, default: ([], [])].calls.append(call)
             members[index]?.nodes.append(node)

@@ -22,7 +22,7 @@ extension QueryBinder {
         case .query(let query):
             let select = try self.select(query, isSubquery: true)
             guard !select.parameters.elements.isEmpty else {
-                return (try source(try select.finish(), as: table), nil, IndexedSet())
+                return (try aliased(Source(select.finish()), as: table), nil, IndexedSet())
             }
             correlated = .query(select)
             parameters = select.parameters
@@ -44,7 +44,7 @@ extension QueryBinder {
         default: return (try source(table), nil, IndexedSet())
         }
         let placeholder = Relation(.values([]), fields: fields)
-        return (try source(placeholder, as: table), correlated, parameters)
+        return (try aliased(Source(placeholder), as: table), correlated, parameters)
     }
 
     /// Binds a set operation in a subquery. Each operand may be correlated.
@@ -75,11 +75,6 @@ extension QueryBinder {
             .set(selects, kind, keepsDuplicates: keepsDuplicates, parameters: parameters, position),
             parameters
         )
-    }
-
-    private func source(_ relation: Relation, as table: TableSyntax) throws(ScriptError) -> Source {
-        try budget.spend(relation.fields.count, at: table.position)
-        return Source(relation, columns: try Self.renamed(Source(relation).columns, as: table))
     }
 }
 

@@ -59,10 +59,10 @@ struct TableArguments {
     func has(_ name: String) -> Bool { given[name] != nil }
 
     /// An error at an argument.
-    func error(_ name: String, _ problem: String) -> ScriptError {
+    func error(_ name: String, _ problem: String, at place: SourcePosition? = nil) -> ScriptError {
         ScriptError(
             "the argument '\(name)' of \(function.rawValue) \(problem)",
-            at: given[name]?.position ?? position)
+            at: place ?? given[name]?.position ?? position)
     }
 
     func refuse(_ name: String, with other: String) throws(ScriptError) {
@@ -135,7 +135,7 @@ struct TableArguments {
                 return try Functions.cast(value, to: type).literalValue ?? literal
             }
         }
-        throw error(name, "must be \(wanted), but \(found)").moved(to: syntax.position)
+        throw error(name, "must be \(wanted), but \(found)", at: syntax.position)
     }
 
     func value(_ name: String, _ type: SQLType, _ wanted: String) throws(ScriptError) -> SQLValue? {
@@ -199,10 +199,10 @@ struct TableArguments {
         _ syntax: ExpressionSyntax, of name: String, _ bounds: Bounds, _ wanted: String
     ) throws(ScriptError) -> Double {
         guard case .real(let value) = try literal(syntax, of: name, .double, wanted) else {
-            throw error(name, "must be \(wanted)").moved(to: syntax.position)
+            throw error(name, "must be \(wanted)", at: syntax.position)
         }
         guard bounds.contains(value) else {
-            throw error(name, "must be \(wanted), but is \(value)").moved(to: syntax.position)
+            throw error(name, "must be \(wanted), but is \(value)", at: syntax.position)
         }
         return value
     }
@@ -221,7 +221,7 @@ struct TableArguments {
             return call.arguments
         }
         guard case .operation("ARRAY", let items) = syntax.kind, !items.isEmpty else {
-            throw error(name, "must be \(wanted)").moved(to: syntax.position)
+            throw error(name, "must be \(wanted)", at: syntax.position)
         }
         return items
     }
@@ -246,16 +246,10 @@ struct TableArguments {
             }
             if let size = rows.first?.count, values.count != size {
                 let problem = "must have arrays of one size, but has \(size) and \(values.count)"
-                throw error(name, problem).moved(to: row.position)
+                throw error(name, problem, at: row.position)
             }
             rows.append(values)
         }
         return rows
-    }
-}
-
-extension ScriptError {
-    fileprivate func moved(to position: SourcePosition) -> ScriptError {
-        ScriptError(message, at: position)
     }
 }

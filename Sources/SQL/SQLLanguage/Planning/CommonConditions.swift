@@ -23,9 +23,7 @@ enum CommonConditions {
 
             let inputs = relation.inputs.map { results[$0] ?? $0 }
             guard kind != nil || inputs != relation.inputs else { continue }
-            results[relation] = Relation(
-                kind ?? relation.kind, inputs: inputs, fields: relation.fields,
-                at: relation.position)
+            results[relation] = relation.copy(kind ?? relation.kind, inputs: inputs)
         }
         return results.isEmpty ? nil : graph.roots.map { results[$0] ?? $0 }
     }

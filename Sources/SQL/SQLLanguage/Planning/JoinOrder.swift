@@ -35,9 +35,7 @@ struct JoinOrder {
                 fields: left.fields + right.fields, at: root.position)
         }
         let filtered = product.filtered(by: conditions.map { $0.mappingColumns { places[$0] } })
-        return Relation(
-            .project(places.map(filtered.reference)), inputs: [filtered], fields: root.fields,
-            at: root.position)
+        return root.copy(.project(places.map(filtered.reference)), inputs: [filtered])
     }
 
     private func connectedOrder() -> [Int] {

@@ -90,11 +90,7 @@ extension OperatorSelection {
             return key.isEmpty ? [] : [Set(key)]
         case .watermark: return declaredKeys(of: relation.inputs[0])
         case .project(let expressions):
-            return declaredKeys(of: relation.inputs[0]).compactMap { key in
-                let kept = key.compactMap { old in expressions.firstIndex { $0.columnIndex == old }
-                }
-                return kept.count == key.count ? Set(kept) : nil
-            }
+            return declaredKeys(of: relation.inputs[0]).compactMap(expressions.places)
         default: return []
         }
     }

@@ -37,15 +37,12 @@ final class OperatorSelection {
     }
 
     func rewrittenRoots() throws(ScriptError) -> [Relation] {
-        var results: [Relation: Relation] = [:]
-        for relation in graph.relations {
+        try graph.rewritten { relation, inputs throws(ScriptError) in
             position = relation.position
-            do {
-                results[relation] = try rewrite(
-                    relation, relation.inputs.compactMap { results[$0] })
-            } catch { throw error.located(at: relation.position) }
+            do throws(ScriptError) { return try rewrite(relation, inputs) } catch {
+                throw error.located(at: relation.position)
+            }
         }
-        return graph.roots.compactMap { results[$0] }
     }
 
     private func rewrite(_ original: Relation, _ inputs: [Relation]) throws(ScriptError) -> Relation

@@ -130,20 +130,16 @@ package enum Planner {
 
     /// The relations that read only captured tables. Their state follows the size of the tables.
     private static func capturedRelations(in graph: PlanGraph) -> Set<Relation> {
-        var known: [Relation: Bool] = [:]
-        func isCaptured(_ relation: Relation) -> Bool {
-            if let result = known[relation] { return result }
-            var result = relation.inputs.allSatisfy(isCaptured)
+        var captured: Set<Relation> = []
+        var hasCapturedTable = false
+        for relation in graph.relations where captured.isSuperset(of: relation.inputs) {
             if case .scan(let table, _) = relation.kind {
-                result = table[option: "connector"] == "postgres-cdc"
+                guard table[option: "connector"] == "postgres-cdc" else { continue }
+                hasCapturedTable = true
             }
-            known[relation] = result
-            return result
+            captured.insert(relation)
         }
-        let captures = graph.relations.contains { relation in
-            if case .scan = relation.kind { isCaptured(relation) } else { false }
-        }
-        return captures ? Set(graph.relations.filter(isCaptured)) : []
+        return hasCapturedTable ? captured : []
     }
 
     /// The name of an operator whose state grows with its input; nil for other operators.

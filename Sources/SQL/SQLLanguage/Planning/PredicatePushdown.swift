@@ -218,8 +218,7 @@ final class PredicatePushdown {
         }
         join.condition = matching.isEmpty ? nil : .all(matching)
         let inputs = [rewrite(relation.inputs[0], left), rewrite(relation.inputs[1], right)]
-        return Relation(.join(join), inputs: inputs, fields: relation.fields, at: relation.position)
-            .filtered(by: kept)
+        return relation.copy(.join(join), inputs: inputs).filtered(by: kept)
     }
 
     /// Spark infers these filters from a join's condition, and moves them below a watermark too.
@@ -311,9 +310,7 @@ final class PredicatePushdown {
             }
             return condition.callName == "=" && other.limit > 1
         }
-        return Relation(
-            .project(columns), inputs: [ranked], fields: relation.fields, at: relation.position
-        ).filtered(by: remaining)
+        return relation.copy(.project(columns), inputs: [ranked]).filtered(by: remaining)
     }
 }
 

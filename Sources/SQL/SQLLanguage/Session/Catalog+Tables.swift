@@ -136,11 +136,8 @@ extension Catalog {
         let indices = syntax.columns.map { name, _ in
             input.fields.firstIndex { $0.name == name.text } ?? input.fields.count
         }
-        let fields = zip(syntax.columns, indices).map {
-            SQLField($0.name.text, timed.fields[$1].type, clock: timed.fields[$1].clock)
-        }
-        return Relation(
-            .project(indices.map { .column($0, timed.fields[$0].type) }), inputs: [timed],
-            fields: fields)
+        let columns = indices.map(timed.reference)
+        let fields = timed.fields(of: columns, named: syntax.columns.map(\.name.text))
+        return Relation(.project(columns), inputs: [timed], fields: fields)
     }
 }

@@ -39,11 +39,6 @@ package final class Catalog {
         self.settings = settings
     }
 
-    /// The rows of a table, a view or a topic. Each use gets the same object.
-    package func relation(named name: Identifier) throws(ScriptError) -> Relation {
-        try entry(named: name).relation
-    }
-
     package func function(named name: String) -> PythonFunction? { functions[name.uppercased()] }
 
     /// Adds a warning once, even if its query is bound several times.
@@ -114,8 +109,7 @@ package final class Catalog {
             let fields = zip(view.columns, relation.fields).map {
                 SQLField($0.text, $1.type, clock: $1.clock)
             }
-            let columns = fields.indices.map { BoundExpression.column($0, fields[$0].type) }
-            relation = Relation(.project(columns), inputs: [relation], fields: fields)
+            relation = Relation(.project(relation.references), inputs: [relation], fields: fields)
         }
         viewCount += 1
         return Entry(relation: relation, declaration: declaration, view: (view, viewCount))

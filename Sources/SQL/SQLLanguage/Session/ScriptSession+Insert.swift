@@ -100,11 +100,7 @@ extension ScriptSession {
             expressions[target] = try Functions.cast(.column(source, from.type), to: to.type)
         }
         // Sinks use the event time for their records' timestamps.
-        let timed = zip(fields, expressions).map { field, expression in
-            SQLField(
-                field.name, field.type,
-                clock: expression.columnIndex.flatMap { relation.fields[$0].clock })
-        }
+        let timed = relation.fields(of: expressions, named: fields.map(\.name))
         return Relation(
             .project(expressions), inputs: [relation], fields: timed, at: insert.table.position)
     }

@@ -177,8 +177,10 @@ package struct Lexer {
             hints: hints)
     }
 
-    /// Reads up to the closing mark. A doubled mark stands for itself.
-    private mutating func readQuoted() throws(ScriptError) -> String {
+    /// Reads up to the closing mark. A doubled mark stands for itself, except in a raw string.
+    mutating func readQuoted(
+        isRaw: Bool = false, hasEscapes: Bool = false
+    ) throws(ScriptError) -> String {
         let mark = bytes[index]
         let start = position
         var content: [UInt8] = []
@@ -186,10 +188,12 @@ package struct Lexer {
         while let byte = peek() {
             advance()
             if byte == mark {
-                guard peek() == mark else { return String(decoding: content, as: UTF8.self) }
+                guard !isRaw, peek() == mark else {
+                    return String(decoding: content, as: UTF8.self)
+                }
                 advance()
             }
-            content.append(byte)
+            if hasEscapes, byte == 92 { content += readEscape() } else { content.append(byte) }
         }
         throw ScriptError("the closing \(Unicode.Scalar(mark)) is missing", at: start)
     }

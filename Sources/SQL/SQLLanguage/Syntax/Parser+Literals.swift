@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 // Literals, including intervals.
 extension Parser {
     /// Microseconds for day-time units, months for the others.
@@ -73,13 +75,10 @@ extension Parser {
 
     private func hexBytes() throws(ScriptError) -> [UInt8] {
         let token = take()
-        let digits = token.text.compactMap { $0.isASCII ? $0.hexDigitValue : nil }
-        guard digits.count == token.text.utf8.count, digits.count.isMultiple(of: 2) else {
+        guard let bytes = [UInt8](hexText: token.text) else {
             throw ScriptError("X'…' takes pairs of hexadecimal digits", at: token.position)
         }
-        return stride(from: 0, to: digits.count, by: 2).map {
-            UInt8(digits[$0] * 16 + digits[$0 + 1])
-        }
+        return bytes
     }
 
     func number(_ token: Token, negative: Bool) throws(ScriptError) -> (SQLValue, SQLType) {

@@ -66,6 +66,15 @@ package final class Parser {
 
     var current: Token { peek(0) }
 
+    /// The current token in a syntax error. A string is not shown, because it may be a password.
+    var currentDescription: String {
+        switch current.kind {
+        case .end: isSpark ? "end of input" : "the end of the script"
+        case .string, .hexString: "a string"
+        default: "'\(current.text.prefix(60))'"
+        }
+    }
+
     func peek(_ ahead: Int) -> Token { tokens[min(index + ahead, tokens.count - 1)] }
 
     @discardableResult
@@ -101,14 +110,7 @@ package final class Parser {
     func expected(_ what: String, _ keywords: [String] = []) -> ScriptError {
         if isSpark { return sparkError(expecting: what) }
         if let error = MissingSyntax.error(in: tokens, failingAt: index) { return error }
-        // A string may be a password.
-        let found =
-            switch current.kind {
-            case .end: "the end of the script"
-            case .string, .hexString: "a string"
-            default: "'\(current.text.prefix(60))'"
-            }
-        var message = "expected \(what), found \(found)"
+        var message = "expected \(what), found \(currentDescription)"
         for token in [current, tokens[max(index - 1, 0)]] where token.kind == .word {
             guard !keywords.contains(token.keyword), token.text.utf8.count > 2,
                 !Self.reserved.contains(token.keyword),

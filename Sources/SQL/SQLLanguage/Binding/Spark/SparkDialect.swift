@@ -139,10 +139,7 @@ final class SparkDialect: Dialect {
 
     /// Spark also orders structs and arrays.
     func sortable(_ value: BoundExpression) throws(ScriptError) -> BoundExpression {
-        func hasMap(_ type: SQLType) -> Bool {
-            if case .map = type { true } else { type.children.contains(where: hasMap) }
-        }
-        guard !hasMap(value.type) else {
+        guard !value.type.containsMap else {
             throw ScriptError(
                 "[DATATYPE_MISMATCH.INVALID_ORDERING_TYPE] Cannot order by a value of type "
                     + "\(value.type.sparkName). Order by its elements, or by map_entries().")

@@ -173,30 +173,24 @@ extension SparkSelect {
     private func lambda(
         _ syntax: ExpressionSyntax
     ) throws(ScriptError) -> HigherOrderFunctions.Lambda {
-        guard case .lambda(let names, let body) = syntax.kind else {
-            // Any other expression is a function that ignores its variables.
-            return HigherOrderFunctions.Lambda(
-                variableCount: nil, firstVariable: dialect.lambdaVariables.count
-            ) { [self] variables throws(ScriptError) in
-                dialect.lambdaVariables += variables.map { ("", $0) }
-                defer { dialect.lambdaVariables.removeLast(variables.count) }
-                return try lambdaBody(syntax)
-            }
+        // Any other expression is a function that ignores its variables.
+        var names: [Identifier]?
+        var body = syntax
+        if case .lambda(let written, let inner) = syntax.kind {
+            names = written
+            body = inner
         }
         return HigherOrderFunctions.Lambda(
-            variableCount: names.count, firstVariable: dialect.lambdaVariables.count
-        ) { [self] variables throws(ScriptError) in
-            dialect.lambdaVariables += zip(names, variables).map { ($0.text, $1) }
+            variableCount: names?.count, firstVariable: dialect.lambdaVariables.count
+        ) { [self, names, body] variables throws(ScriptError) in
+            let texts = names?.map(\.text) ?? variables.map { _ in "" }
+            dialect.lambdaVariables += zip(texts, variables).map { ($0, $1) }
             defer { dialect.lambdaVariables.removeLast(variables.count) }
-            return try lambdaBody(body)
+            let result = try expression(body)
+            try Functions.refuseCalendarInterval(
+                among: [result.type], "as the result of a lambda function")
+            return result
         }
-    }
-
-    private func lambdaBody(_ syntax: ExpressionSyntax) throws(ScriptError) -> BoundExpression {
-        let body = try expression(syntax)
-        try Functions.refuseCalendarInterval(
-            among: [body.type], "as the result of a lambda function")
-        return body
     }
 
     private static func unresolvedRoutine(_ name: Identifier) -> ScriptError {

@@ -37,9 +37,7 @@ extension PlanGraph {
 
         func unshared(_ step: Relation) -> Relation {
             guard steps.contains(step) else { return step }
-            return Relation(
-                step.kind, inputs: step.inputs.map(unshared), fields: step.fields, at: step.position
-            )
+            return step.copy(step.kind, inputs: step.inputs.map(unshared))
         }
         return PlanGraph(roots.map(unshared)).pruningBarriers()
     }
@@ -47,8 +45,7 @@ extension PlanGraph {
     private func pruningBarriers() -> [Relation] {
         let steps = watermarked
         let needed = ColumnPruning(self).neededColumns()
-        var results: [Relation: Relation] = [:]
-        for relation in relations {
+        return rewritten { relation, inputs in
             var kind = relation.kind
             if case .project(var values) = kind, steps.contains(relation) {
                 for index in values.indices where !values[index].isDeterministicInSpark {
@@ -58,11 +55,8 @@ extension PlanGraph {
                 kind = .project(values)
             }
 
-            let inputs = relation.inputs.compactMap { results[$0] }
-            results[relation] = Relation(
-                kind, inputs: inputs, fields: relation.fields, at: relation.position)
+            return relation.copy(kind, inputs: inputs)
         }
-        return roots.compactMap { results[$0] }
     }
 }
 

@@ -6,10 +6,8 @@ enum SparkCalls {
     static func rewritten(_ roots: [Relation], settings: QuerySettings) -> [Relation] {
         // In append mode, Spark refuses such a window.
         let keepsMarks = settings.applies(.unmarkedWindows) && settings.outputMode != .append
-        var results: [Relation: Relation] = [:]
-
-        for original in PlanGraph(roots).relations {
-            var relation = original.replacingInputs(original.inputs.compactMap { results[$0] })
+        return PlanGraph(roots).rewritten { original, replaced in
+            let relation = original.replacingInputs(replaced)
             var inputs = relation.inputs
             var isChanged = false
 
@@ -29,13 +27,8 @@ enum SparkCalls {
                 return BoundExpression(
                     call.kind, call.operands + options + [record], type: call.type)
             }
-            if isChanged {
-                relation = Relation(
-                    kind, inputs: inputs, fields: relation.fields, at: relation.position)
-            }
-            results[original] = relation
+            return isChanged ? relation.copy(kind, inputs: inputs) : relation
         }
-        return roots.compactMap { results[$0] }
     }
 
     private static func canCutPrefix(_ call: BoundExpression) -> Bool {

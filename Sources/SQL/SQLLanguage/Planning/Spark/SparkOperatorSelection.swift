@@ -32,9 +32,8 @@ final class SparkOperatorSelection {
 
     /// Replaces the operators that merge sessions or that work in triggers.
     func select(_ roots: [Relation]) throws(ScriptError) -> [Relation] {
-        var results: [Relation: Relation] = [:]
         var observed: [String: Int64] = [:]
-        for original in PlanGraph(roots).relations {
+        return try PlanGraph(roots).rewritten { original, inputs throws(ScriptError) in
             if case .spark(.observe(let spec)) = original.kind,
                 observed.updateValue(spec.planID, forKey: spec.name) ?? spec.planID != spec.planID
             {
@@ -47,24 +46,19 @@ final class SparkOperatorSelection {
                 staticInputs.append(rows)
             }
 
-            var relation = original.replacingInputs(original.inputs.compactMap { results[$0] })
+            var relation = original.replacingInputs(inputs)
             if let spark = try sparkOperator(for: relation) {
-                relation = Relation(
-                    .spark(spark), inputs: relation.inputs, fields: relation.fields,
-                    at: relation.position)
+                relation = relation.copy(.spark(spark), inputs: inputs)
             }
             if mode != nil, case .analytics(var call) = relation.kind, call.isGraph {
                 call.followsOutputMode = true
-                relation = Relation(
-                    .analytics(call), inputs: relation.inputs, fields: relation.fields,
-                    at: relation.position)
+                relation = relation.copy(.analytics(call), inputs: inputs)
                 aggregated.insert(relation)
             }
             if case .aggregate = original.kind { aggregated.insert(relation) }
             if !aggregated.isDisjoint(with: relation.inputs) { aggregated.insert(relation) }
-            results[original] = relation
+            return relation
         }
-        return roots.compactMap { results[$0] }
     }
 
     private func sparkOperator(for relation: Relation) throws(ScriptError) -> SparkOperator? {

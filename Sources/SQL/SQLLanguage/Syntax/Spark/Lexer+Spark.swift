@@ -11,10 +11,10 @@ extension Lexer {
     /// - Returns: its kind, and the content of a string.
     mutating func sparkToken() throws(ScriptError) -> (Token.Kind, String?)? {
         func isQuote(_ byte: UInt8?) -> Bool { byte == 34 || byte == 39 }
-        if isQuote(peek()) { return (.string, try readString(isRaw: false)) }
+        if isQuote(peek()) { return (.string, try readQuoted(hasEscapes: true)) }
         if sees("r") || sees("R"), isQuote(peek(1)) {
             advance()
-            return (.string, try readString(isRaw: true))
+            return (.string, try readQuoted(isRaw: true))
         }
         if isDigit(peek()) || sees(".") && isDigit(peek(1)) {
             let first = index
@@ -42,26 +42,8 @@ extension Lexer {
         return (.symbol, nil)
     }
 
-    private mutating func readString(isRaw: Bool) throws(ScriptError) -> String {
-        let mark = bytes[index]
-        let start = position
-        var content: [UInt8] = []
-        advance()
-        while let byte = peek() {
-            advance()
-            if byte == mark {
-                guard !isRaw, peek() == mark else {
-                    return String(decoding: content, as: UTF8.self)
-                }
-                advance()
-            }
-            content += byte == 92 && !isRaw ? readEscape() : [byte]
-        }
-        throw ScriptError("the closing \(Unicode.Scalar(mark)) is missing", at: start)
-    }
-
     /// Reads what follows a backslash.
-    private mutating func readEscape() -> [UInt8] {
+    mutating func readEscape() -> [UInt8] {
         if var code = code(after: "u", digits: 4) ?? code(after: "U", digits: 8) {
             if (0xD800..<0xDC00).contains(code), sees("\\ud") || sees("\\uD"),
                 let low = self.code(after: "\\u", digits: 4)

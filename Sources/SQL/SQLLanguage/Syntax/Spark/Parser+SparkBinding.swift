@@ -140,6 +140,12 @@ extension Parser {
         return text
     }
 
+    /// Returns the text of a constant after its conversion to a timestamp.
+    func timeText(of value: ExpressionSyntax, for clause: String) throws(ScriptError) -> String {
+        let time = ExpressionSyntax.Kind.cast(value, .timestampLTZ(precision: 6), orNull: false)
+        return try constantText(of: ExpressionSyntax(time, at: value.position), for: clause)
+    }
+
     // MARK: Bound text
 
     /// Parses something, and returns its text.

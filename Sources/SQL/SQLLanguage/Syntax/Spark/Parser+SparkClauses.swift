@@ -94,10 +94,7 @@ extension Parser {
             return SQLOption("versionAsOf", version)
         case "TIMESTAMP", "SYSTEM_TIME":
             index += ahead + 3
-            let value = try nested(sum)
-            let time = ExpressionSyntax(
-                .cast(value, .timestampLTZ(precision: 6), orNull: false), at: value.position)
-            return SQLOption("timestampAsOf", try constantText(of: time, for: "TIMESTAMP AS OF"))
+            return SQLOption("timestampAsOf", try timeText(of: nested(sum), for: "TIMESTAMP AS OF"))
         default: return nil
         }
     }

@@ -211,15 +211,9 @@ extension Parser {
         if sees(":"), peek(1).kind == .word {
             return unsupported("A VARIANT path with :", "use get_json_object() or from_json()")
         }
-        // A string may be a password.
-        let found =
-            switch current.kind {
-            case .end: "end of input"
-            case .string, .hexString: "a string"
-            default: "'\(current.text.prefix(60))'"
-            }
         let place = "line \(current.position.line), pos \(current.position.column - 1)"
         return ScriptError(
-            "Syntax error at or near \(found): expected \(what) (\(place)).", at: current.position)
+            "Syntax error at or near \(currentDescription): expected \(what) (\(place)).",
+            at: current.position)
     }
 }

@@ -38,8 +38,6 @@ extension Parser {
             return "Version=" + (try constantText(of: value, for: clause))
         }
 
-        let time = ExpressionSyntax(
-            .cast(value, .timestampLTZ(precision: 6), orNull: false), at: value.position)
-        return "Timestamp=" + (try constantText(of: time, for: clause))
+        return "Timestamp=" + (try timeText(of: value, for: clause))
     }
 }
