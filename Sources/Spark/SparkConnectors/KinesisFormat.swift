@@ -63,11 +63,6 @@ package struct KinesisFormat: SinkFormat {
     /// The sink of `writeStream`.
     package var sink: ConnectorSink { ConnectorSink(self) }
 
-    /// Runs `DataFrameWriter.save`.
-    package func write(
-        _ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool
-    ) throws(SparkError) { try save(rows, isCancelled: isCancelled) }
-
     func connector(for run: SinkContext) -> any SinkConnector { target.connector }
 
     func context(for run: SinkContext) -> ConnectorContext {

@@ -149,10 +149,7 @@ extension Relation {
         func reads(_ expression: BoundExpression) -> Bool {
             expression.kind == .call(.now) || expression.operands.contains(where: reads)
         }
-        var open = [self]
-        var seen = Set<Relation>()
-        while let next = open.popLast() {
-            guard seen.insert(next).inserted else { continue }
+        return PlanGraph([self]).relations.contains { next in
             let expressions: [BoundExpression] =
                 switch next.kind {
                 case .values(let rows): Array(rows.joined())
@@ -161,10 +158,8 @@ extension Relation {
                 case .join(let join): join.condition.map { [$0] } ?? []
                 default: []
                 }
-            if expressions.contains(where: reads) { return true }
-            open += next.inputs
+            return expressions.contains(where: reads)
         }
-        return false
     }
 
     /// `withWatermark`, which has no effect on a batch.

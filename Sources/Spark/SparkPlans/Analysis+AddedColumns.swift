@@ -65,10 +65,7 @@ extension Analysis {
 
 extension Frame {
     fileprivate func narrowed(to indices: [Int]) -> Frame {
-        let rows = Relation(
-            .project(indices.map(relation.reference)), inputs: [relation],
-            fields: indices.map { relation.fields[$0] })
-        return Frame(rows, columns: indices.map { columns[$0] })
+        Frame(relation.keeping(indices), columns: indices.map { columns[$0] })
     }
 }
 

@@ -43,8 +43,7 @@ extension Analysis {
             schema = [SparkField("value", .string)] + (hasTime ? [time] : [])
         default: schema = [time, SparkField("value", .bigint)]
         }
-        var table = kind.table(schema, options: options)
-        table.isStream = isStream
+        let table = kind.table(schema, options: options, isStream: isStream)
         return Frame(Relation(scanning: table), schema: schema)
     }
 
@@ -76,8 +75,8 @@ extension Analysis {
         let streams = Set((options[key] ?? "").split { $0 == "," || $0 == " " }.map(String.init))
         let scans = (streams.isEmpty ? [""] : streams.sorted()).map { stream in
             let own = options.merging([key: stream]) { $1 }.sorted(by: <)
-            var table = kind.table(schema, options: own.map { SQLOption($0.key, $0.value) })
-            table.isStream = true
+            let table = kind.table(
+                schema, options: own.map { SQLOption($0.key, $0.value) }, isStream: true)
             return Relation(scanning: table)
         }
         let all =

@@ -42,8 +42,7 @@ extension Analysis {
         readsSession = true
         let (fields, resolved) = try environment.resolve(request)
         let schema = fields.withMetadata(of: declared)
-        var table = SparkConnector.files.table(schema, options: resolved)
-        table.isStream = isStream
+        var table = SparkConnector.files.table(schema, options: resolved, isStream: isStream)
         table.files = request.snapshot
         return Frame(Relation(scanning: table), schema: schema)
     }

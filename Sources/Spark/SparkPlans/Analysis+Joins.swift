@@ -41,6 +41,18 @@ extension Analysis {
             inputs: [left, right])
     }
 
+    /// Joins on the equality of pairs of columns.
+    func join(
+        _ kind: JoinSpec.Kind, _ left: Frame, _ right: Frame, on keys: [(left: Int, right: Int)]
+    ) throws -> Frame {
+        let width = left.columns.count
+        let equalities = keys.map {
+            ExpressionSyntax.call(
+                "=", [left.reference($0.left), right.reference($0.right, shiftedBy: width)])
+        }
+        return try join(kind, left, right, on: .all(equalities))
+    }
+
     /// The result starts with the keys. The original keys remain for qualified names.
     private func join(
         _ kind: JoinSpec.Kind, _ left: Frame, _ right: Frame, using names: [String]
@@ -49,11 +61,7 @@ extension Analysis {
         let keys = try names.map { name in
             (left: try key(name, of: left, "left"), right: try key(name, of: right, "right"))
         }
-        let equalities = keys.map {
-            ExpressionSyntax.call(
-                "=", [left.reference($0.left), right.reference($0.right, shiftedBy: width)])
-        }
-        let joined = try join(kind, left, right, on: .all(equalities))
+        let joined = try join(kind, left, right, on: keys)
         let pairs = keys.map { kind.hasRightColumns ? [$0.left, width + $0.right] : [$0.left] }
         let shown = kind == .full ? [] : pairs.map { $0[kind == .right ? 1 : 0] }
         let merged =

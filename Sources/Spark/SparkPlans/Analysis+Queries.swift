@@ -74,10 +74,7 @@ extension Analysis: SparkCatalog, SparkEvaluator {
         var named = MessageWriter<Proto.Read.NamedTable>()
         named.add(.unparsedIdentifier, string: name)
         if let version {
-            named.add(.options, as: ProtoMapEntry.self) {
-                $0.add(.key, string: version.key)
-                $0.add(.value, string: version.value)
-            }
+            named.add(.options, key: version.key, value: version.value.utf8)
         }
         let read = MessageWriter<Proto.Read> { $0.add(.namedTable, bytes: named.bytes) }
         guard let table = try permanentTable(try ProtoMessage(read.bytes[...])) else { return nil }

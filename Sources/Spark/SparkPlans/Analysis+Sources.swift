@@ -37,8 +37,7 @@ extension Analysis {
         {
             // The source's schema can change between two requests.
             readsSession = true
-            var table = SparkConnector.python.table(schema, options: options)
-            table.isStream = isStream
+            let table = SparkConnector.python.table(schema, options: options, isStream: isStream)
             return Frame(Relation(scanning: table), schema: schema)
         }
         if let frame = try connectorSource(source, format: format.lowercased(), isStream: isStream)
@@ -75,9 +74,9 @@ extension Analysis {
             let header = SQLType.row([SQLField("key", .string), SQLField("value", .bytes)])
             schema.append(SparkField("headers", .array(header)))
         }
-        var table = SparkConnector.kafka.table(
-            schema, options: options.sorted(by: <).map { SQLOption($0.key, $0.value) })
-        table.isStream = isStream
+        let table = SparkConnector.kafka.table(
+            schema, options: options.sorted(by: <).map { SQLOption($0.key, $0.value) },
+            isStream: isStream)
         try environment.check(table)
         return Frame(Relation(scanning: table), schema: schema)
     }

@@ -140,10 +140,13 @@ package func reportingErrors<Result>(_ body: () throws -> Result) throws(SparkEr
 }
 
 extension SparkConnector {
-    func table(_ columns: [SparkField], options: [SQLOption]) -> TableDefinition {
+    func table(_ columns: [SparkField], options: [SQLOption], isStream: Bool = false)
+        -> TableDefinition
+    {
         var table = TableDefinition(
             name: Identifier(rawValue), columns: columns.map { SQLField($0.name, $0.type) })
         table.options = [SQLOption("connector", rawValue)] + options
+        table.isStream = isStream
         return table
     }
 }

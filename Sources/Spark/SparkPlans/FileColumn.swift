@@ -148,12 +148,6 @@ extension Relation {
         return Relation(kind, inputs: [wide], fields: all).keeping(order)
     }
 
-    private func keeping(_ columns: [Int]) -> Relation {
-        Relation(
-            .project(columns.map { .column($0, fields[$0].type) }), inputs: [self],
-            fields: columns.map { fields[$0] })
-    }
-
     fileprivate var fileTables: [TableDefinition] {
         scannedTables.filter { table in
             SparkConnector(table) == .files

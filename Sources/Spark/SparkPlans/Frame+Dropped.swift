@@ -63,9 +63,12 @@ extension Relation {
     }
 
     package func selecting(_ columns: [Int]) -> Relation {
-        guard columns != Array(fields.indices) else { return self }
-        return Relation(
-            .project(columns.map { .column($0, fields[$0].type) }), inputs: [self],
-            fields: columns.map { fields[$0] })
+        columns == Array(fields.indices) ? self : keeping(columns)
+    }
+
+    /// A project of the columns, even if they are all of them.
+    package func keeping(_ columns: [Int]) -> Relation {
+        Relation(
+            .project(columns.map(reference)), inputs: [self], fields: columns.map { fields[$0] })
     }
 }

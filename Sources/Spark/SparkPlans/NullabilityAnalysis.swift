@@ -43,7 +43,6 @@ struct NullabilityAnalysis {
         guard known[relation] == nil else { return relation }
         if let result = results[relation] { return result }
         let inputs = try relation.inputs.map { try derivingAvroSchemas(in: $0, &results, warn) }
-        var result = relation.replacingInputs(inputs)
         var isChanged = false
         let kind = try relation.kind.replacingCalls { call in
             guard call.callName == "TO_AVRO", call.operands.count == 1 else { return nil }
@@ -52,9 +51,8 @@ struct NullabilityAnalysis {
             return BoundExpression(
                 call.kind, call.operands + [.literal(.string(schema), .string)], type: call.type)
         }
-        if isChanged {
-            result = Relation(kind, inputs: inputs, fields: relation.fields, at: relation.position)
-        }
+        let result =
+            isChanged ? relation.with(kind, inputs: inputs) : relation.replacingInputs(inputs)
         results[relation] = result
         return result
     }

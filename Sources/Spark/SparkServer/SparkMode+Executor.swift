@@ -30,17 +30,14 @@ extension SparkMode {
     /// The interpreter's major and minor version, which pickled functions depend on.
     private static func pythonVersion(of interpreter: String) -> String {
         let missing = "(none: cannot run \(interpreter))"
-        var ends: [Int32] = [0, 0]
-        guard
-            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
-        else { return missing }
-        defer { close(ends[0]) }
+        guard let (own, other) = try? PythonLink.pair() else { return missing }
+        defer { close(own.descriptor) }
         let child = try? PythonLauncher(interpreter, role: .version, arguments: []).spawn(
-            descriptors: [ends[1]])
-        close(ends[1])
+            descriptors: [other.descriptor])
+        close(other.descriptor)
         guard let child else { return missing }
         var text = [UInt8](repeating: 0, count: 64)
-        let count = read(ends[0], &text, 64)
+        let count = read(own.descriptor, &text, 64)
         ProcessStart.wait(for: child)
         return count > 0 ? String(decoding: text[..<count], as: UTF8.self) : missing
     }

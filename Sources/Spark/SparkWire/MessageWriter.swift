@@ -40,6 +40,14 @@ package struct MessageWriter<Field: ProtoField>: Sendable {
         for text in texts { writer.add(number, string: text) }
     }
 
+    /// Adds an entry of a map.
+    package mutating func add(_ field: Field, key: String, value: some Sequence<UInt8>) {
+        add(field, as: ProtoMapEntry.self) {
+            $0.add(.key, string: key)
+            $0.add(.value, bytes: Array(value))
+        }
+    }
+
     /// Adds a nested message.
     package mutating func add<Child>(
         _ field: Field, as type: Child.Type, _ build: (inout MessageWriter<Child>) -> Void

@@ -15,6 +15,10 @@ package struct SparkError: Error, Hashable, CustomStringConvertible {
         self.message = message
     }
 
+    /// The error of work that was interrupted.
+    package static let interrupted = SparkError(
+        .runtime, "[OPERATION_CANCELED] The operation was canceled.")
+
     /// Refuses a feature.
     package static func unsupported(_ feature: String, instead advice: String) -> SparkError {
         SparkError(.unsupported, "Millrace does not support \(feature); \(advice)")

@@ -67,7 +67,7 @@ struct DirectoryExchange {
         }
 
         guard rename(staging.path + path, target + path) == 0 else {
-            let cause = String(cString: strerror(errno))
+            let cause = errorText(errno)
             throw SparkError(
                 .runtime,
                 "\(target) was overwritten, but another writer's file \(staging.path + path) "

@@ -101,9 +101,7 @@ struct FileSchema {
             }
             var continues = true
             while continues {
-                guard !isCancelled() else {
-                    throw SparkError(.runtime, "[OPERATION_CANCELED] The operation was canceled.")
-                }
+                guard !isCancelled() else { throw SparkError.interrupted }
                 let hasMore = try records.read(upTo: Batch.capacity, takeRun: skipKnown) {
                     if continues { continues = try body($0, records.number) }
                 }

@@ -45,9 +45,7 @@ final class FileStream: SparkFileSource {
         "FileStreamSource[\(table.listings.map(\.address.description).joined(separator: ", "))]"
     }
 
-    private static func position(_ offset: Int) -> String { "{\"logOffset\":\(offset)}" }
-
-    func position(_ offset: Int) -> String { Self.position(offset) }
+    func position(_ offset: Int) -> String { "{\"logOffset\":\(offset)}" }
 
     private static func offset(_ position: String) -> Int {
         Int(position.filter { $0.isNumber || $0 == "-" }) ?? -1
@@ -59,12 +57,12 @@ final class FileStream: SparkFileSource {
             let now = SystemClock.milliseconds()
             seen.add(try seen.newFiles(of: table, now: now), at: 0, now: now)
             seen.changes[Self.startedKey] = Self.startedKey
-            return Self.position(0)
+            return self.position(0)
         }
         if let end = context.plannedEnd, end != position {
             planned.urls = SeenFiles.urls(at: Self.offset(end), in: context.entries)
         }
-        return position ?? Self.position(-1)
+        return position ?? self.position(-1)
     }
 
     func reads(_ file: SparkSourceFile) throws -> Bool {
@@ -161,7 +159,7 @@ final class FileStream: SparkFileSource {
         guard !files.isEmpty else { return start }
         let offset = Self.offset(start) + 1
         seen.add(files, at: offset, now: SystemClock.milliseconds())
-        return Self.position(offset)
+        return self.position(offset)
     }
 
     var hasBacklog: Bool { !waiting.isEmpty }

@@ -99,7 +99,7 @@ struct SinkLogWriter {
         where access(path, W_OK) != 0 {
             throw SparkError(
                 .runtime,
-                "cannot continue Spark's output in \(path): \(String(cString: strerror(errno))); "
+                "cannot continue Spark's output in \(path): \(errorText(errno)); "
                     + "give user \(geteuid()) write access to \(address.path) and all its "
                     + "directories; on a worker, also add it to cluster/writable-paths")
         }

@@ -57,10 +57,12 @@ final class StaticFiles: StaticFileSource, FilteringSource {
 
         func read(into output: BatchBuilder) throws -> Bool {
             if let scan = scan.take() {
-                let rows = try rows(of: scan, types: output.columns.map(\.type))
+                let types = output.columns.map(\.type)
+                let (rows, _) = try RowCollector(types: types, memoryBytes: memoryBytes)
+                    .read(scan, bytesMax: .max, isCancelled: isCancelled)
                 (piece ?? target.addPiece()).rows = rows
                 if piece == nil { target.hasAllPieces = true }
-                stored = StoredRowReader(all: rows)
+                stored = StoredRowReader(rows)
             }
             return stored?.read(into: output) ?? false
         }
@@ -74,18 +76,6 @@ final class StaticFiles: StaticFileSource, FilteringSource {
                 CachingReader(
                     part, into: target, piece: target.addPiece(), memoryBytes: memoryBytes,
                     isCancelled: isCancelled))
-        }
-
-        private func rows(of scan: any RowReader, types: [SQLType]) throws -> StoredRows {
-            let builder = StoredRows.Builder(types: types, memoryBytes: memoryBytes)
-            let output = BatchBuilder(types) { builder.append($0) }
-            var hasRows = true
-            while hasRows {
-                guard !isCancelled() else { throw HostError.interrupted }
-                hasRows = try scan.read(into: output)
-                withExtendedLifetime(scan, output.flush)
-            }
-            return try builder.finish()
         }
     }
 
@@ -182,7 +172,7 @@ final class StaticFiles: StaticFileSource, FilteringSource {
             let key = Key(url: file.url, entry: file.entry)
             if used?.insert(key) == nil { used = [key] }
             if let pieces = cache[key]?[columns]?.rows {
-                for rows in pieces { parts.append((StoredRowReader(all: rows), rows.byteCount)) }
+                for rows in pieces { parts.append((StoredRowReader(rows), rows.byteCount)) }
                 continue
             }
             let target = CachedFile()
@@ -198,11 +188,5 @@ final class StaticFiles: StaticFileSource, FilteringSource {
         let filters = table.skipping.rowGroupFilters
         parts.append((FileScan(Array(rest), of: table, columns: columns, filters: filters), .max))
         return Chain(parts)
-    }
-}
-
-extension StoredRowReader {
-    fileprivate convenience init(all rows: StoredRows) {
-        self.init(StoredRows.Cursor(rows), paths: rows.types.indices.map { [$0] })
     }
 }

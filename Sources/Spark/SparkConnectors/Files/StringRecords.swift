@@ -96,9 +96,7 @@ package struct StringRecords {
         var number = 0
         while cursor.advance() {
             number += 1
-            if number % Batch.capacity == 0, isCancelled() {
-                throw SparkError(.runtime, "[OPERATION_CANCELED] The operation was canceled.")
-            }
+            if number % Batch.capacity == 0, isCancelled() { throw .interrupted }
             let record = cursor.bytes(0)
             let isRecord =
                 record.map { $0.contains { $0 > 0x20 } && $0.first != comment }

@@ -20,7 +20,18 @@ struct ConnectorInput: Sendable {
     var makeRows: @Sendable () -> any RecordRows
 
     func context(warn: @escaping @Sendable (String) -> Void) -> ConnectorContext {
-        options.context(job: job, phrases: phrases, lostRecords: lostRecords, warn: warn)
+        // An inline secret has a name such as `option-password` or `variable-AWS_ACCESS_KEY_ID`.
+        let origins = options.inlineSecrets.keys.map {
+            (swift: "\(Secret($0))", own: "the " + $0.replacing("-", with: " ", maxReplacements: 1))
+        }
+
+        var runner = ConnectorContext.Runner()
+        runner.vocabulary = Vocabulary(phrases + origins)
+        runner.isContinuous = true
+        runner.secretsPlace = SparkSecrets.place
+        return ConnectorContext(
+            job: job, name: "source", schema: nil, lostRecords: lostRecords, runner: runner,
+            secrets: options.value(of:), warn: warn)
     }
 }
 
@@ -40,24 +51,4 @@ struct ConnectorRecord {
     let microseconds: Int64
     /// The number of rows that the source has had before this record's.
     let position: Int
-}
-
-extension OptionValues {
-    /// The services for a source with these options.
-    fileprivate func context(
-        job: String, phrases: [(swift: String, own: String)], lostRecords: LostRecords,
-        warn: @escaping @Sendable (String) -> Void
-    ) -> ConnectorContext {
-        // An inline secret has a name such as `option-password` or `variable-AWS_ACCESS_KEY_ID`.
-        let origins = inlineSecrets.keys.map {
-            (swift: "\(Secret($0))", own: "the " + $0.replacing("-", with: " ", maxReplacements: 1))
-        }
-        var runner = ConnectorContext.Runner()
-        runner.vocabulary = Vocabulary(phrases + origins)
-        runner.isContinuous = true
-        runner.secretsPlace = SparkSecrets.place
-        return ConnectorContext(
-            job: job, name: "source", schema: nil, lostRecords: lostRecords, runner: runner,
-            secrets: value(of:), warn: warn)
-    }
 }

@@ -3,7 +3,7 @@ internal import MillraceStreamCore
 internal import MillraceStreams
 internal import SQLEngine
 package import SparkRuntime
-internal import SparkWire
+package import SparkWire
 
 /// What a PySpark format adds to a sink connector: its options, and the records of its rows.
 protocol SinkFormat: Sendable {
@@ -82,12 +82,12 @@ package final class ConnectorSink: BatchSink {
     }
 
     package func close() { run = nil }
-}
 
-extension SinkFormat {
     /// Writes the result of a batch query, also an empty one.
-    func save(_ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool) throws(SparkError) {
-        let run = SinkRun(self, .batch(isCancelled: isCancelled))
+    package func save(
+        _ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool
+    ) throws(SparkError) {
+        let run = SinkRun(format, .batch(isCancelled: isCancelled))
         try run.reporting { try run.write(rows, batchID: 0) }
     }
 }

@@ -145,7 +145,7 @@ final class ConnectorStream: StreamSource {
         .RowReader
     {
         guard let planned else { throw SparkError(.runtime, "\(name) has no planned trigger") }
-        return StoredRowReader(StoredRows.Cursor(planned.rows), paths: columns)
+        return StoredRowReader(planned.rows, paths: columns)
     }
 
     func commit(_ position: String) {

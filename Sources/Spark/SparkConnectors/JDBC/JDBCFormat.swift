@@ -134,7 +134,7 @@ package struct JDBCFormat: SinkFormat {
             throw tableExists
         }
         let rows = try compute()
-        do { try format.save(rows, isCancelled: isCancelled) } catch {
+        do { try ConnectorSink(format).save(rows, isCancelled: isCancelled) } catch {
             // Another writer can create the table while the rows are computed.
             guard mode == .ignore, error.message == tableExists.message else { throw error }
         }

@@ -89,7 +89,7 @@ struct SQLiteTypes: Sendable {
             let days = min(max(time, -100_000_000), 100_000_000)
             let wall = type == .date ? days * Self.dayMicros : time
             let instant = type.isInstant ? time : zone.instantMicros(ofWall: wall)
-            return .integer(Self.floor(instant, by: unitMicros))
+            return .integer(floorDivide(instant, unitMicros))
         }
         if type == .date {
             return .string(ValueText.string { ValueText.write(date: time, to: $0) })
@@ -181,7 +181,7 @@ struct SQLiteTypes: Sendable {
                 return .integer(isInstant ? micros : zone.instantMicros(ofWall: micros))
             }
             let wall = isInstant ? zone.wallMicros(ofInstant: micros) : micros
-            return .integer(type == .date ? Self.floor(wall, by: Self.dayMicros) : wall)
+            return .integer(type == .date ? floorDivide(wall, Self.dayMicros) : wall)
         default: return nil
         }
     }
@@ -233,9 +233,5 @@ struct SQLiteTypes: Sendable {
         case .real(let number): Array("\(number)".utf8)
         case .text(let bytes), .blob(let bytes): bytes
         }
-    }
-
-    private static func floor(_ micros: Int64, by unit: Int64) -> Int64 {
-        micros / unit - (micros % unit < 0 ? 1 : 0)
     }
 }

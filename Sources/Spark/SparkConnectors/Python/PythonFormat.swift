@@ -4,7 +4,7 @@ internal import SQLEngine
 package import SQLPython
 package import SQLValues
 package import SparkRuntime
-package import SparkWire
+internal import SparkWire
 
 /// Writes to a Python data source or a store.
 package struct PythonFormat: SinkFormat {
@@ -47,11 +47,6 @@ package struct PythonFormat: SinkFormat {
 
     /// The sink of `writeStream`.
     package var sink: ConnectorSink { ConnectorSink(self) }
-
-    /// Writes the result of a batch query.
-    package func write(
-        _ rows: StoredRows, isCancelled: @escaping @Sendable () -> Bool
-    ) throws(SparkError) { try save(rows, isCancelled: isCancelled) }
 
     func connector(for run: SinkContext) -> any SinkConnector {
         var connector = target

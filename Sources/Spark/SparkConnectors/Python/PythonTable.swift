@@ -108,7 +108,7 @@ private final class PartitionReader: RowReader {
     deinit { tasks.close() }
 
     private func next() throws -> StoredRowReader? {
-        try tasks.next().map { StoredRowReader(StoredRows.Cursor($0), paths: paths) }
+        try tasks.next().map { StoredRowReader($0, paths: paths) }
     }
 
     func read(into output: BatchBuilder) throws -> Bool {

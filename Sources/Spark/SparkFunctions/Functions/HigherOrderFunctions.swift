@@ -71,12 +71,7 @@ extension FunctionCall {
     fileprivate typealias Lambda = HigherOrderFunctions.Lambda
 
     fileprivate func overArrays(_ lambdas: [Lambda]) throws(ScriptError) -> BoundExpression {
-        func elements(of index: Int) throws(ScriptError) -> SQLType {
-            if case .array(let element) = operands[index].type { return element }
-            guard operands[index].type == .null else { throw mismatch(index, "an array") }
-            return .null
-        }
-        let element = try elements(of: 0)
+        let element = try elementType(of: 0)
         let lambda = lambdas[0]
         let indexed = lambda.variableCount == 2 ? [element, .int] : [element]
         switch name {
@@ -93,7 +88,7 @@ extension FunctionCall {
             let order = try bind(lambda, [element, element], giving: .int)
             return Kernel.sortWithComparator.call(operands + [order], .array(element))
         case "ZIP_WITH":
-            let function = try bind(lambda, [element, try elements(of: 1)])
+            let function = try bind(lambda, [element, try elementType(of: 1)])
             return Kernel.zipWith.call(operands + [function], .array(function.type))
         default:
             let state = operands[1].type

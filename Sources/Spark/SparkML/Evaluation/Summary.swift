@@ -42,15 +42,14 @@ final class Summary: Sendable {
         _ model: any SummarizedModel, over stage: Stage, isTraining: Bool,
         in session: any LearningSession
     ) throws {
-        var scored = stage
-        try model.transform(&scored)
+        let scored = try stage.transformed(by: model).dataFrame
 
         self.model = model
         self.isTraining = isTraining
         params = stage.params
         source = stage.table.dataFrame
-        inputs = session.keepInputs(of: scored.table.dataFrame)
-        predictions = Mutex(scored.table.dataFrame)
+        inputs = session.keepInputs(of: scored)
+        predictions = Mutex(scored)
     }
 
     /// As in Spark, the metrics that were already computed keep their values.
@@ -59,9 +58,8 @@ final class Summary: Sendable {
         for name in ["threshold", "thresholds"] { given[name] = current.given[name] }
 
         let changed = Params(params.kind, uid: params.uid, given: given)
-        var scored = Stage(changed, over: try session.table(of: source))
-        try model.transform(&scored)
-        let frame = scored.table.dataFrame
+        let frame = try Stage(changed, over: try session.table(of: source)).transformed(by: model)
+            .dataFrame
         predictions.withLock { $0 = frame }
     }
 

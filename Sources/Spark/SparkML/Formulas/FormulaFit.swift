@@ -132,7 +132,7 @@ struct FormulaFit {
                 model: try type.init(fitting: Stage(params, over: stage.table), in: session))
         }
 
-        stage.table = try step.transform(stage.table)
+        stage.table = try Stage(step.params, over: stage.table).transformed(by: step.model)
         steps.append(step)
     }
 }

@@ -6,12 +6,6 @@ struct FormulaStep: Sendable {
     let params: Params
     /// nil for a transformer.
     let model: (any Model)?
-
-    func transform(_ input: PlanTable) throws -> PlanTable {
-        var stage = Stage(params, over: input)
-        if let model { try model.transform(&stage) } else { try stage.applyTransformer() }
-        return stage.table
-    }
 }
 
 /// A saved stage with a table, which only `RFormula` creates.

@@ -19,7 +19,9 @@ struct RFormulaModel: Model {
         let name = try stage.params.text("labelCol")
         if stage.table.has(name) { _ = try stage.input("labelCol", .number) }
 
-        for step in steps { stage.table = try step.transform(stage.table) }
+        for step in steps {
+            stage.table = try Stage(step.params, over: stage.table).transformed(by: step.model)
+        }
 
         guard !formula.label.isEmpty, !stage.table.names.contains(name),
             let source = try stage.table.column(formula.label)

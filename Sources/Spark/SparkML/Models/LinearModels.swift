@@ -5,6 +5,10 @@ internal import SparkWire
 
 /// A logistic regression. A binomial one has one row of coefficients.
 struct LogisticRegressionModel: SummarizedModel {
+    private static let savedColumns: KeyValuePairs<String, SQLType> = [
+        "numClasses": .int, "numFeatures": .int, "interceptVector": .vector,
+        "coefficientMatrix": .matrix, "isMultinomial": .boolean,
+    ]
     private static let classesMax = 10_000
 
     private let linear: LinearScorer
@@ -36,10 +40,7 @@ struct LogisticRegressionModel: SummarizedModel {
     }
 
     init(reading saved: SavedModel) throws {
-        let row = try saved.row([
-            "numClasses": .int, "numFeatures": .int, "interceptVector": .vector,
-            "coefficientMatrix": .matrix, "isMultinomial": .boolean,
-        ])
+        let row = try saved.row(Self.savedColumns)
         classCount = row[0].count ?? 0
         linear = LinearScorer(
             weights: try Matrix(row[3]), intercepts: try row[2].numbers(),
@@ -57,11 +58,7 @@ struct LogisticRegressionModel: SummarizedModel {
             .count(classCount), .count(linear.featureCount), intercepts.sqlValue,
             linear.weights.sqlValue(compresses: true), .boolean(!linear.isBinomial),
         ]
-        let columns: KeyValuePairs<String, SQLType> = [
-            "numClasses": .int, "numFeatures": .int, "interceptVector": .vector,
-            "coefficientMatrix": .matrix, "isMultinomial": .boolean,
-        ]
-        return ["data": ModelTable(columns, rows: [row])]
+        return ["data": ModelTable(Self.savedColumns, rows: [row])]
     }
 
     func classes(_ params: Params) throws -> Classes? {
@@ -95,6 +92,9 @@ struct LogisticRegressionModel: SummarizedModel {
 
 /// A linear regression with the squared error.
 struct LinearRegressionModel: SummarizedModel {
+    private static let savedColumns: KeyValuePairs<String, SQLType> = [
+        "intercept": .double, "coefficients": .vector, "scale": .double,
+    ]
     private let linear: LinearScorer
     private let coefficients: Features
     /// Only a saved model with Huber loss has another one.
@@ -123,7 +123,7 @@ struct LinearRegressionModel: SummarizedModel {
     }
 
     init(reading saved: SavedModel) throws {
-        let row = try saved.row(["intercept": .double, "coefficients": .vector, "scale": .double])
+        let row = try saved.row(Self.savedColumns)
         coefficients = try Features(row[1])
         scale = row[2].real ?? 1
         let weights = Matrix(rows: 1, columns: coefficients.size, values: try coefficients.dense())
@@ -132,10 +132,7 @@ struct LinearRegressionModel: SummarizedModel {
 
     func tables(_ params: Params) -> [String: ModelTable] {
         let row = [.real(linear.intercepts[0]), coefficients.sqlValue, .real(scale)]
-        return [
-            "data": ModelTable(
-                ["intercept": .double, "coefficients": .vector, "scale": .double], rows: [row])
-        ]
+        return ["data": ModelTable(Self.savedColumns, rows: [row])]
     }
 
     func classes(_ params: Params) -> Classes? { nil }

@@ -63,12 +63,6 @@ final class FittedModel: PlanModel {
         }
     }
 
-    func transform(_ input: PlanTable, _ params: Params) throws -> PlanTable {
-        var stage = Stage(params, over: input)
-        try model.transform(&stage)
-        return stage.table
-    }
-
     /// - Returns: The name by which the client requests it; nil if the model has no summaries.
     func addSummary(over stage: Stage, isTraining: Bool, in session: any LearningSession) throws
         -> String?

@@ -4,6 +4,9 @@ internal import SparkKernels
 
 /// The inverse document frequency of each term.
 struct IDFModel: Model {
+    private static let savedColumns: KeyValuePairs<String, SQLType> = [
+        "idf": .vector, "docFreq": .array(.bigint), "numDocs": .bigint,
+    ]
     private let weights: [Double]
     private let frequencies: [Int]
     private let documents: Int
@@ -25,7 +28,7 @@ struct IDFModel: Model {
             return
         }
 
-        let row = try saved.row(["idf": .vector, "docFreq": .array(.bigint), "numDocs": .bigint])
+        let row = try saved.row(Self.savedColumns)
         weights = try row[0].numbers()
         frequencies = try row[1].elements(\.count)
         documents = row[2].count ?? 0
@@ -35,10 +38,7 @@ struct IDFModel: Model {
         let row = [
             Features(weights).sqlValue, .list(frequencies.map(SQLValue.count)), .count(documents),
         ]
-        return [
-            "data": ModelTable(
-                ["idf": .vector, "docFreq": .array(.bigint), "numDocs": .bigint], rows: [row])
-        ]
+        return ["data": ModelTable(Self.savedColumns, rows: [row])]
     }
 
     func transform(_ stage: inout Stage) throws {

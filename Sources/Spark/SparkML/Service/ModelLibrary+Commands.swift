@@ -136,7 +136,7 @@ extension ModelLibrary {
         let stage = Stage(fitted.params, over: input)
         if try fitted.addSummary(over: stage, isTraining: true, in: session) == nil {
             // Spark also refuses a fit whose output columns exist.
-            _ = try fitted.transform(input, fitted.params)
+            _ = try stage.transformed(by: model)
         }
         return Self.result(id: add(fitted), warning: model.warning)
     }

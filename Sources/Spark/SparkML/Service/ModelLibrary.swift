@@ -72,14 +72,11 @@ package final class ModelLibrary: LearningLibrary {
         model: (any PlanModel)?
     ) throws -> PlanTable {
         try reportingDataErrors {
-            if let fitted = model as? FittedModel {
-                return try fitted.transform(
-                    input, try fitted.params.replaced(by: try request.child(.params)))
-            }
-            let params = try Params(try request.child(.transformer), try request.child(.params))
-            var stage = Stage(params, over: input)
-            try stage.applyTransformer()
-            return stage.table
+            let fitted = model as? FittedModel
+            let params =
+                try fitted?.params.replaced(by: try request.child(.params))
+                ?? Params(try request.child(.transformer), try request.child(.params))
+            return try Stage(params, over: input).transformed(by: fitted?.model)
         }
     }
 

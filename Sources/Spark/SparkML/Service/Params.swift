@@ -36,10 +36,7 @@ struct Params: Sendable {
     var message: [UInt8] {
         MessageWriter<Proto.MlParams> { params in
             for (name, value) in given {
-                params.add(.params, as: ProtoMapEntry.self) {
-                    $0.add(.key, string: name)
-                    $0.add(.value, bytes: value.literal)
-                }
+                params.add(.params, key: name, value: value.literal)
             }
         }.bytes
     }

@@ -25,11 +25,17 @@ struct Stage {
         get throws { try params.choice("handleInvalid", of: [.error, .skip, .keep]) }
     }
 
-    mutating func applyTransformer() throws {
-        guard case .transformer(let apply) = params.kind.role else {
+    /// Applies a fitted model, or without one the transformer that the parameters describe.
+    func transformed(by model: (any Model)?) throws -> PlanTable {
+        var stage = self
+        if let model {
+            try model.transform(&stage)
+        } else if case .transformer(let apply) = params.kind.role {
+            try apply(&stage)
+        } else {
             throw params.error("it is not a transformer")
         }
-        try apply(&self)
+        return stage.table
     }
 
     // MARK: Inputs

@@ -20,7 +20,7 @@ extension GraphCall {
             _ kind: JoinSpec.Kind = .inner, _ other: Frame, on keys: [(left: Int, right: Int)]
         ) throws -> Int {
             let width = rows?.columns.count ?? 0
-            rows = try rows.map { try graph.join(kind, $0, other, on: keys) } ?? other
+            rows = try rows.map { try graph.analysis.join(kind, $0, other, on: keys) } ?? other
             return width
         }
 

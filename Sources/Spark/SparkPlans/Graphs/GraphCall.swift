@@ -67,19 +67,7 @@ struct GraphCall {
     fileprivate func connectedVertices() throws -> Frame {
         let ends = ExpressionSyntax.call("array", [source, target].map { edges.reference($0) })
         let ids = try analysis.select([.call("explode", [ends])], over: edges)
-        return try join(.semi, vertices, ids, on: [(id, 0)])
-    }
-
-    /// - Parameter keys: The pairs of columns that are equal.
-    func join(
-        _ kind: JoinSpec.Kind, _ left: Frame, _ right: Frame, on keys: [(left: Int, right: Int)]
-    ) throws -> Frame {
-        let equalities = keys.map {
-            ExpressionSyntax.call(
-                "=",
-                [left.reference($0.left), right.reference($0.right, shiftedBy: left.columns.count)])
-        }
-        return try analysis.join(kind, left, right, on: .all(equalities))
+        return try analysis.join(.semi, vertices, ids, on: [(id, 0)])
     }
 }
 

@@ -56,10 +56,7 @@ extension Analysis {
         let text = MessageWriter<Proto.Read.DataSource> { text in
             text.add(.paths, strings: source.strings(.paths))
             for (key, value) in options where key != "numfeatures" && key != "vectortype" {
-                text.add(.options, as: ProtoMapEntry.self) {
-                    $0.add(.key, string: key)
-                    $0.add(.value, string: value)
-                }
+                text.add(.options, key: key, value: value.utf8)
             }
         }
         let lines = try files(try ProtoMessage(text.bytes[...]), format: "text", isStream: isStream)

@@ -48,9 +48,7 @@ extension Analysis {
             function.pickled = pickled
             return BoundExpression(.python(function), call.operands, type: call.type)
         }
-        guard isChanged else { return relation }
-        return Relation(
-            kind, inputs: relation.inputs, fields: relation.fields, at: relation.position)
+        return isChanged ? relation.with(kind, inputs: relation.inputs) : relation
     }
 }
 

@@ -73,10 +73,7 @@ final class PlanRecipe: Sendable {
         ]
         for (field, entries) in pairs {
             for (key, value) in entries {
-                fields.add(field, as: ProtoMapEntry.self) {
-                    $0.add(.key, string: key)
-                    $0.add(.value, string: value)
-                }
+                fields.add(field, key: key, value: value.utf8)
             }
         }
         for answer in answers {

@@ -252,10 +252,7 @@ final class PlanTape: FrameEnvironment {
             guard let table else { return }
             Self.add(table.fields, to: &message)
             for option in table.options {
-                message.add(.item, as: ProtoMapEntry.self) {
-                    $0.add(.key, string: option.key)
-                    $0.add(.value, string: option.value)
-                }
+                message.add(.item, key: option.key, value: option.value.utf8)
             }
         } decode: { message in
             guard message.has(.type) else { return nil }

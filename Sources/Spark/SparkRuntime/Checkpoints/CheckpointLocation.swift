@@ -197,7 +197,7 @@ struct CheckpointLocation {
     }
 
     private static func failure(_ action: String, _ path: String) -> SparkError {
-        let cause = String(cString: strerror(errno))
+        let cause = errorText(errno)
         return SparkError(
             .runtime,
             "cannot \(action) \(path): \(cause); set checkpointLocation to a writable directory")

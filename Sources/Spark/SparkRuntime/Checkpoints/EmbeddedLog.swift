@@ -1,5 +1,6 @@
 @preconcurrency internal import Glibc
 internal import MillraceAuth
+internal import MillraceBase
 internal import MillraceClient
 internal import SQLValues
 internal import SparkWire
@@ -140,7 +141,7 @@ final class EmbeddedLog: Sendable {
     private static var program: String { SystemFiles.executableDirectory + "/millrace" }
 
     private func systemError(_ action: String, _ code: Int32) -> SparkError {
-        error("\(action): \(String(cString: strerror(code)))")
+        error("\(action): \(errorText(code))")
     }
 
     private func error(_ cause: String) -> SparkError {

@@ -10,8 +10,6 @@ struct StateEdits {
     private(set) var changes: [String] = []
     private(set) var problems: [String] = []
 
-    init(acceptsOtherColumns: Bool) { self.acceptsOtherColumns = acceptsOtherColumns }
-
     mutating func compare(_ old: Manifest.State, _ new: Manifest.State) {
         guard old.parameters != new.parameters else { return }
 

@@ -89,9 +89,7 @@ extension CompiledQuery {
         }
         guard !targets.isEmpty else { return nil }
 
-        let values = Relation(
-            .project(columns.map(other.reference)), inputs: [other],
-            fields: columns.map { other.fields[$0] })
+        let values = other.keeping(columns)
         // If a key fails in a row that the query needs, the query reports that itself.
         let rows = try? BatchQuery.run(values, isPlanned: true, order: .rows, local)
         return rows.map { JoinKeys(targets: targets, rows: $0) }

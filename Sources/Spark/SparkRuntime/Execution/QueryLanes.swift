@@ -125,10 +125,8 @@ final class QueryLanes {
     /// Passes rows to such a scan.
     func input(_ rows: StoredRows, of topic: String) -> DrivenLanes.Input {
         { [isCancelled] lane in
-            let reader = StoredRowReader(
-                StoredRows.Cursor(rows), paths: rows.types.indices.map { [$0] })
             _ = try lane.scan(of: topic, as: ScanOutput.self)?
-                .read(reader, count: .max, in: lane, isCancelled: isCancelled)
+                .read(StoredRowReader(rows), count: .max, in: lane, isCancelled: isCancelled)
         }
     }
 

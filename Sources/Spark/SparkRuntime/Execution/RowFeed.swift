@@ -2,7 +2,7 @@ internal import LaneHost
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLEngine
-internal import SQLValues
+package import SQLValues
 
 /// Takes the rows of one scan that does not read Kafka, in one lane.
 final class ScanOutput: CountedScan {
@@ -38,17 +38,17 @@ final class ScanOutput: CountedScan {
 }
 
 /// Stores the rows of one reader, in portions.
-private struct RowCollector {
+package struct RowCollector {
     private let rows: StoredRows.Builder
     private let output: BatchBuilder
 
-    init(types: [SQLType]) {
-        let rows = StoredRows.Builder(types: types)
+    package init(types: [SQLType], memoryBytes: Int = StoredRows.Builder.usualMemoryBytes) {
+        let rows = StoredRows.Builder(types: types, memoryBytes: memoryBytes)
         self.rows = rows
         output = BatchBuilder(types) { rows.append($0) }
     }
 
-    func read(_ reader: any RowReader, bytesMax: Int, isCancelled: () -> Bool) throws
+    package func read(_ reader: any RowReader, bytesMax: Int, isCancelled: () -> Bool) throws
         -> (rows: StoredRows, hasMore: Bool)
     {
         var hasMore = true

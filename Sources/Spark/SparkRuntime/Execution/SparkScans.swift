@@ -84,7 +84,7 @@ final class SparkScans: TableConnectors {
         let stored = try storedRows(of: table)
         return RowFeed.Scan(
             topic: topic, byteCount: { stored.byteCount },
-            makeReader: { StoredRowReader(StoredRows.Cursor(stored), paths: paths) })
+            makeReader: { StoredRowReader(stored, paths: paths) })
     }
 
     private func storedRows(of table: TableDefinition) throws(ScriptError) -> StoredRows {

@@ -12,17 +12,13 @@ internal import SparkWire
 struct UnionOrder {
     /// The relations whose order can affect the result.
     private var ordered: Set<Relation> = []
-    private var readers: [Relation: Int] = [:]
+    private let graph: PlanGraph
     private let root: Relation
 
     /// - Parameter root: a planned batch query.
     init(_ root: Relation) {
         self.root = root
-        var open = [root]
-        while let next = open.popLast() {
-            readers[next, default: 0] += 1
-            if readers[next] == 1 { open += next.inputs }
-        }
+        graph = PlanGraph([root])
         var pending = [(root, true)]
         var seen = Set<Relation>()
         while let (next, isOrdered) = pending.popLast() {
@@ -58,7 +54,7 @@ struct UnionOrder {
     /// Literal rows come first, and a shared relation runs for its first reader.
     private func mayEmitEarly(_ relation: Relation) -> Bool {
         if case .values = relation.kind { return true }
-        return readers[relation, default: 0] > 1 || relation.inputs.contains(where: mayEmitEarly)
+        return graph.isShared(relation) || relation.inputs.contains(where: mayEmitEarly)
     }
 }
 

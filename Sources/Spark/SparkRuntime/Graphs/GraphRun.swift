@@ -25,10 +25,7 @@ package struct GraphRun {
         isCancelled: @escaping @Sendable () -> Bool
     ) throws(SparkError) -> StoredRows {
         try reportingErrors {
-            let check = {
-                guard isCancelled() else { return }
-                throw SparkError(.runtime, "[OPERATION_CANCELED] The operation was canceled.")
-            }
+            let check = { if isCancelled() { throw SparkError.interrupted } }
             try checkMemory(task.method, vertices: vertices.count, edges: edges.count)
             let usesJoins =
                 switch task.method {

@@ -12,11 +12,6 @@ struct NumberedCheckpoints: Sendable {
     /// The owners in this run.
     private(set) var taken: [Int: QueryOwner] = [:]
 
-    init(stored: [Int: QueryOwner], ownerless: [Int: String?]) {
-        self.stored = stored
-        self.ownerless = ownerless
-    }
-
     /// Chooses the checkpoint of a query.
     /// - Parameter hasEnded: Whether the query that has a number in this run has ended.
     mutating func assign(

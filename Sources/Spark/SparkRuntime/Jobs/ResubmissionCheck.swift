@@ -48,7 +48,7 @@ final class ResubmissionCheck: Sendable {
     /// Repeats this process's `spark-job BUNDLE run ...` with `upgrade`.
     private func spawn(writingErrorsTo log: String) throws(SparkError) -> pid_t {
         guard mkdir(directory, 0o700) == 0 else {
-            throw Self.failure("\(directory): \(String(cString: strerror(errno)))")
+            throw Self.failure("\(directory): \(errorText(errno))")
         }
 
         let own = CommandLine.arguments

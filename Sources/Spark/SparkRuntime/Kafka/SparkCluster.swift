@@ -162,7 +162,7 @@ extension SparkError {
         case let error as SparkError: self = error
         case let error as DataSourceError: self.init(error)
         case let error as HostError where error.isInterruption:
-            self.init(.runtime, "[OPERATION_CANCELED] The operation was canceled.")
+            self = .interrupted
         case let error as HostError: self.init(.runtime, error.message)
         case let error as ClientError where error.isAuthorizationFailure:
             self.init(.runtime, "\(error); grant access with `millrace acl grant`")

@@ -77,10 +77,7 @@ extension QueryProvenance {
         message.add(.recipe, bytes: origin.encoded)
         message.add(.relation, bytes: sketch)
         for (name, content) in try origin.modules() {
-            message.add(.module, as: ProtoMapEntry.self) {
-                $0.add(.key, string: name)
-                $0.add(.value, bytes: content)
-            }
+            message.add(.module, key: name, value: content)
         }
         return message.bytes
     }

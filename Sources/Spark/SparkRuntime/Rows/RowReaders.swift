@@ -8,9 +8,14 @@ package final class StoredRowReader: RowReader {
     private lazy var unpacker = RowUnpacker(width: cursor.cells.count, paths: paths)
 
     /// - Parameter paths: For each column of the scan, as in `ScanColumn.path`.
-    package init(_ cursor: StoredRows.Cursor, paths: [[Int]]) {
+    private init(_ cursor: StoredRows.Cursor, paths: [[Int]]) {
         self.cursor = cursor
         self.paths = paths
+    }
+
+    /// - Parameter paths: The values to read; nil for all columns.
+    package convenience init(_ rows: StoredRows, paths: [[Int]]? = nil) {
+        self.init(StoredRows.Cursor(rows), paths: paths ?? rows.types.indices.map { [$0] })
     }
 
     package func read(into output: BatchBuilder) -> Bool {

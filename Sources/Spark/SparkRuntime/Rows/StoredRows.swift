@@ -154,6 +154,7 @@ package final class StoredRows: FixedRows, Sequence {
 
     /// Collects rows. One thread may use it at a time.
     package final class Builder {
+        package static let usualMemoryBytes = 16 << 20
         private static let blockBytes = 2 << 20
         /// Smaller blocks are joined when they are adopted.
         private static let sharedBytesMin = 512 << 10
@@ -172,7 +173,7 @@ package final class StoredRows: FixedRows, Sequence {
         private(set) var failure: SparkError?
 
         /// - Parameter memoryBytes: Rows beyond this size go to a temporary file.
-        package init(types: [SQLType], memoryBytes: Int = 16 << 20) {
+        package init(types: [SQLType], memoryBytes: Int = usualMemoryBytes) {
             self.types = types
             self.memoryBytes = memoryBytes
         }

@@ -350,7 +350,7 @@ package final class StreamingQuery: Sendable {
             seconds: 0.1, until: { !$0.isActive || $0.drainsDone >= number ? () : nil })
             == nil
         {
-            if isCancelled() { throw SparkError(running: HostError.interrupted) }
+            if isCancelled() { throw .interrupted }
         }
         if let exception { throw exception }
     }

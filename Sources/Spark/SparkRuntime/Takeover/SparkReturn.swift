@@ -80,22 +80,21 @@ struct SparkReturn {
         after last: SparkCheckpoint.Batch, of query: CompiledQuery, entries: [String: String]
     ) throws -> [String] {
         let lines = SourceLines(of: query, count: last.ends.count)
-        guard lines.sources.count == last.ends.count else {
-            throw refusal("its sources have changed since the takeover")
-        }
+        let changed = refusal("its sources have changed since the takeover")
+        guard lines.sources.count == last.ends.count else { throw changed }
 
         return try last.ends.indices.map { line in
             switch (lines.sources[line], last.ends[line]) {
             case (.kafka(let index), .kafka): return JSONText.offsets(log.sources[index].offsets)
             case (.other(let index), .files(let end)):
                 guard let source = query.streams[index].source as? any SparkFileSource else {
-                    throw refusal("its sources have changed since the takeover")
+                    throw changed
                 }
                 let read = source.files(in: log.positions[index].entries(in: entries))
                 let directory = lines.directory(of: line, in: checkpoint)
                 let position = try add(read, toSource: directory, after: end)
                 return position < 0 ? "-" : source.position(position)
-            default: throw refusal("its sources have changed since the takeover")
+            default: throw changed
             }
         }
     }

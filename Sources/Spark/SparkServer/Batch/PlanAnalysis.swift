@@ -153,10 +153,9 @@ struct PlanAnalysis {
             return "== Logical Plan ==\n\(plan.explanationWithSources())\n"
         }
 
-        let scope = RequestScope.current
-        let context = ScanContext(settings: settings, environment: session.server.queries) {
-            scope?.isCancelled() ?? false
-        }
+        let context = ScanContext(
+            settings: settings, environment: session.server.queries,
+            isCancelled: RequestScope.cancellation)
         return "== Physical Plan ==\n\(try StoreScans.explanation(of: frame.relation, context))\n"
     }
 }

@@ -220,28 +220,27 @@ struct PlanExecution {
             throw .unsupported(
                 "partitionBy with the format '\(format)'", instead: "remove the call")
         }
+        func requireAppend(to system: String) throws(SparkError) {
+            guard request.saveMode == .overwrite || request.saveMode == .ignore else { return }
+            throw SparkError(
+                .analysis,
+                "\(system) cannot be written in the modes overwrite and ignore; use append")
+        }
+
         switch format {
         case "console": try writeToConsole(frame, options: options)
         case "jdbc": try writeToDatabase(frame, options: options, mode: request.saveMode)
         case "kinesis", "aws-kinesis":
-            guard request.saveMode != .overwrite, request.saveMode != .ignore else {
-                throw SparkError(
-                    .analysis,
-                    "Kinesis cannot be written in the modes overwrite and ignore; use append")
-            }
+            try requireAppend(to: "Kinesis")
             try KinesisFormat(
                 format, options: options, schema: frame.schema, in: session.server.queries
             )
-            .write(session.data.rows(of: frame, order: .rows)) { [operation] in
+            .sink.save(session.data.rows(of: frame, order: .rows)) { [operation] in
                 operation.isCancelled
             }
         case "noop": _ = try session.data.rows(of: frame, order: .none)
         default:
-            guard request.saveMode != .overwrite, request.saveMode != .ignore else {
-                throw SparkError(
-                    .analysis,
-                    "Kafka cannot be written in the modes overwrite and ignore; use append")
-            }
+            try requireAppend(to: "Kafka")
             try BatchQuery.writeToKafka(
                 try session.executable(frame), origin: RequestScope.current?.origin,
                 options: options, settings: session.querySettings,

@@ -50,7 +50,7 @@ enum UpgradeCheck {
         if mkdir(path, 0o700) == 0 {
             Console.note("the check skips batch writes")
         } else if errno != EEXIST {
-            throw SparkError(.runtime, "cannot create \(path): \(String(cString: strerror(errno)))")
+            throw .system("cannot create \(path)", errno)
         }
 
         guard command.field == .mlCommand else { return }

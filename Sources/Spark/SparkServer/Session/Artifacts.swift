@@ -166,7 +166,7 @@ final class Artifacts: Sendable {
     }
 
     private static func failure(_ action: String) -> SparkError {
-        SparkError(.runtime, "cannot \(action): \(String(cString: strerror(errno))); check TMPDIR")
+        SparkError(.runtime, "cannot \(action): \(errorText(errno)); check TMPDIR")
     }
 
     private func store(_ content: [UInt8], as name: String) throws(SparkError) {

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreams
@@ -94,13 +93,10 @@ enum KnownSettings {
     private static let arrowFunctionsKey = "spark.sql.execution.pythonUDF.arrow.enabled"
 
     private static let otherDefaults: [String: String] = {
-        let directory = getcwd(nil, 0)
-        defer { free(directory) }
-
         var all = [
             "spark.app.id": "local-\(SystemClock.milliseconds())",
             "spark.sql.warehouse.dir":
-                "file:\(directory.map { String(cString: $0) } ?? ".")/spark-warehouse",
+                "file:\(SystemFiles.workingDirectory ?? ".")/spark-warehouse",
         ]
         for row in otherRows.split(whereSeparator: \.isWhitespace) {
             let name = row.prefix { $0 != "=" }

@@ -181,8 +181,7 @@ final class PersistedFrames: Sendable {
                 }
                 return try rebuilt(input)
             }
-            return Relation(
-                relation.kind, inputs: inputs, fields: relation.fields, at: relation.position)
+            return relation.with(relation.kind, inputs: inputs)
         }
         func replaced(_ relation: Relation) throws(SparkError) -> Relation {
             if let result = results[relation] { return result }

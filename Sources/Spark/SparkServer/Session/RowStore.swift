@@ -172,6 +172,9 @@ extension Relation {
 final class RequestScope: Sendable {
     @TaskLocal static var current: RequestScope?
 
+    /// Tells on any thread whether the current request was canceled.
+    static var cancellation: @Sendable () -> Bool { current?.isCancelled ?? { false } }
+
     let function: FunctionRequest?
     let isCancelled: @Sendable () -> Bool
     private let leases = Mutex<[RowLease]>([])

@@ -113,13 +113,9 @@ final class SessionData: FrameEnvironment, Sendable {
     }
 
     func run(_ relation: Relation, order: RowOrder.Need) throws(SparkError) -> StoredRows {
-        let scope = RequestScope.current?.isCancelled
-        return try BatchQuery.run(
+        try BatchQuery.run(
             relation, origin: RequestScope.current?.origin, settings: settings, in: server.queries,
-            order: order
-        ) {
-            scope?() ?? false
-        }
+            order: order, isCancelled: RequestScope.cancellation)
     }
 
     // MARK: FrameEnvironment
@@ -179,8 +175,7 @@ final class SessionData: FrameEnvironment, Sendable {
     private func compute(_ task: GraphTask, settings: QuerySettings) throws(SparkError)
         -> StoredRows
     {
-        let scope = RequestScope.current
-        let isCancelled: @Sendable () -> Bool = { scope?.isCancelled() ?? false }
+        let isCancelled = RequestScope.cancellation
         // The new scope has no origin, because the current request may be for another plan.
         return try RequestScope(isCancelled: isCancelled).run { () throws(SparkError) in
             let inputs = try [task.vertices, task.edges].map { frame throws(SparkError) in
@@ -231,7 +226,7 @@ final class SessionData: FrameEnvironment, Sendable {
         _ request: FileRequest
     ) throws(SparkError) -> (fields: [SparkField], options: [SQLOption]) {
         try FileTable.resolve(
-            request, in: fileSession, isCancelled: RequestScope.current?.isCancelled ?? { false })
+            request, in: fileSession, isCancelled: RequestScope.cancellation)
     }
 
     var defaultFormat: String { config["spark.sql.sources.default"] ?? "parquet" }
@@ -239,16 +234,15 @@ final class SessionData: FrameEnvironment, Sendable {
     func parse(_ strings: DataFrame, as request: FileRequest) throws(SparkError) -> DataFrame {
         let (fields, parsed) = try StringRecords(
             try rows(of: strings), request, in: fileSession,
-            isCancelled: RequestScope.current?.isCancelled ?? { false }
+            isCancelled: RequestScope.cancellation
         ).parse()
         return server.rows.add(parsed).frame(fields.map { SparkField($0.name, $0.type) })
     }
 
     func schema(ofJDBC table: TableDefinition) throws(SparkError) -> [SparkField] {
-        let scope = RequestScope.current
-        return try JDBCSource(table, settings: settings, in: server.queries) {
-            scope?.isCancelled() ?? false
-        }.schema()
+        try JDBCSource(
+            table, settings: settings, in: server.queries, isCancelled: RequestScope.cancellation
+        ).schema()
     }
 
     func schema(ofChanges table: TableDefinition) throws(SparkError) -> [SparkField] {

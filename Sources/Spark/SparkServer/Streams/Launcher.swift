@@ -44,7 +44,7 @@ enum Launcher {
         let (serverEnd, pythonEnd) = try PythonLink.pair()
         setenv(variable, String(serverEnd.descriptor), 1)
         guard let server = serverEnd.spawnServer(shielded: shielded) else {
-            throw SparkError(.runtime, "cannot start the Spark Connect server: \(errorText(errno))")
+            throw .system("cannot start the Spark Connect server", errno)
         }
         unsetenv(variable)
         let role = options.job.map { $0.isCheck ? "check" : "job" } ?? "program"

@@ -13,8 +13,7 @@ struct PythonLink: Sendable {
         var ends: [Int32] = [-1, -1]
         let kind = Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue)
         guard socketpair(AF_UNIX, kind, 0, &ends) == 0 else {
-            throw SparkError(
-                .runtime, "cannot create a socket: \(String(cString: strerror(errno)))")
+            throw .system("cannot create a socket", errno)
         }
         return (PythonLink(descriptor: ends[0]), PythonLink(descriptor: ends[1]))
     }
@@ -31,7 +30,7 @@ struct PythonLink: Sendable {
         let cause =
             error == EACCES
             ? "the user \(user) may not run it; in a directory that this user can read,"
-            : "\(String(cString: strerror(error)));"
+            : "\(errorText(error));"
         return SparkError(
             .python,
             "cannot start \(python): \(cause) install Python 3 and the "

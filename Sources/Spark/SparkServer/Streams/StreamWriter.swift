@@ -315,8 +315,7 @@ struct StreamWriter {
                 schema: schema, rows: Array(rows.prefix(limit + 1)), limit: limit,
                 truncate: truncates ? 20 : 0, settings: settings)
             guard ConsoleOutput.write("\(rule)\nBatch: \(id)\n\(rule)\n\(table.text())\n") else {
-                let cause = String(cString: strerror(errno))
-                throw SparkError(.runtime, "the console sink cannot write its output: \(cause)")
+                throw SparkError.system("the console sink cannot write its output", errno)
             }
         }
     }

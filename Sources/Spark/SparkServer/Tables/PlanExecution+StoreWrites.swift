@@ -65,7 +65,7 @@ extension PlanExecution {
         call["SIZES"] = sizes.map { "\($0)" }.joined(separator: " ")
         call[TablePin.option] = pin?.version
         try PythonFormat(call, schema: frame.schema, isStream: false, in: session.server.queries)
-            .write(rows) { [operation] in operation.isCancelled }
+            .sink.save(rows) { [operation] in operation.isCancelled }
     }
 
     /// Whether the write has lost a race, and another attempt would keep the winner's commit. An

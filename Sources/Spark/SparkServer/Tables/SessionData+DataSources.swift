@@ -68,15 +68,18 @@ extension SessionData {
             call["SCHEMA"] = SchemaJSON.json(struct: fields)
         }
         if fields.isEmpty || call.store != nil {
-            let scope = RequestScope.current
-            let process = try call.open(in: server.queries) { scope?.isCancelled() ?? false }
-            let text: String
-            do { text = try process.text("D") } catch { throw SparkError(error) }
+            let text = try ask("D", of: call)
             // An empty collection or index has no columns.
             fields = try Self.columns(in: text, of: format, allowsNone: call.store != nil)
             call["SCHEMA"] = SchemaJSON.json(struct: fields)
         }
         return (fields, call.entries.sorted(by: <).map { SQLOption($0.key, $0.value) })
+    }
+
+    /// Opens the source of `call` for one operation, and returns its answer.
+    func ask(_ operation: Unicode.Scalar, of call: DataSourceCall) throws(SparkError) -> String {
+        let process = try call.open(in: server.queries, isCancelled: RequestScope.cancellation)
+        do { return try process.text(operation) } catch { throw SparkError(error) }
     }
 
     private static func columns(

@@ -38,10 +38,7 @@ extension SessionData {
             internals.allSatisfy({ call[$0] == nil })
         else { return nil }
 
-        let scope = RequestScope.current
-        let process = try call.open(in: server.queries) { scope?.isCancelled() ?? false }
-        let text: String
-        do { text = try process.text("H") } catch { throw SparkError(error) }
+        let text = try ask("H", of: call)
         return text.isEmpty ? nil : text
     }
 

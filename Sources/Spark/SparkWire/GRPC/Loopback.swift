@@ -1,5 +1,6 @@
 internal import CMillrace
 internal import Glibc
+internal import MillraceBase
 
 /// Opens listening sockets on the addresses of `localhost`.
 enum Loopback {
@@ -52,7 +53,7 @@ enum Loopback {
 }
 
 extension SparkError {
-    static func system(_ failure: String, _ code: Int32) -> SparkError {
-        SparkError(.runtime, "\(failure): \(String(cString: strerror(code)))")
+    package static func system(_ failure: String, _ code: Int32) -> SparkError {
+        SparkError(.runtime, "\(failure): \(errorText(code))")
     }
 }
