@@ -198,20 +198,14 @@ final class PostgresWriter: SinkWriter {
 
     private func writeArrays(_ range: Range<Int>, of changes: borrowing EncodedChanges) throws {
         let (deletions, rows) = changes.latest(in: range)
-        if !deletions.isEmpty {
-            try changes.withArrays(of: deletions, columns: table.layout.keyCount) {
-                try connection.execute(statements.delete, binary: $0, of: $1)
+        func run(_ statement: String, on chosen: [Int], columns: Int) throws {
+            guard !chosen.isEmpty else { return }
+            try changes.withArrays(of: chosen, columns: columns) {
+                try connection.execute(statement, binary: $0, of: $1)
             }
         }
-        if !rows.isEmpty, let keepRows {
-            try changes.withArrays(of: rows, columns: table.layout.keyCount) {
-                try connection.execute(keepRows, binary: $0, of: $1)
-            }
-        }
-        if !rows.isEmpty {
-            try changes.withArrays(of: rows, columns: table.layout.pairs.count) {
-                try connection.execute(statements.insert, binary: $0, of: $1)
-            }
-        }
+        try run(statements.delete, on: deletions, columns: table.layout.keyCount)
+        if let keepRows { try run(keepRows, on: rows, columns: table.layout.keyCount) }
+        try run(statements.insert, on: rows, columns: table.layout.pairs.count)
     }
 }

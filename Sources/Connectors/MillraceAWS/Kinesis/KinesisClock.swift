@@ -1,7 +1,3 @@
-// Whole-module builds attribute `tm` and `timespec` to whichever C module declares them first.
-internal import CMillraceCurl
-internal import CMillraceTLS
-internal import Glibc
 package import MillraceBase
 internal import MillraceStreams
 
@@ -38,15 +34,9 @@ struct ServerClockOffset {
         let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")
         let parts = date.split { $0 == " " || $0 == ":" }
         guard parts.count >= 7, let month = months.firstIndex(of: parts[2]) else { return nil }
-        let numbers = [1, 3, 4, 5, 6].compactMap { UInt16(parts[$0]).map(Int32.init) }
+        let numbers = [1, 3, 4, 5, 6].compactMap { UInt16(parts[$0]).map(Int64.init) }
         guard numbers.count == 5 else { return nil }
-        var time = tm()
-        time.tm_mday = numbers[0]
-        time.tm_mon = Int32(month)
-        time.tm_year = numbers[1] - 1900
-        time.tm_hour = numbers[2]
-        time.tm_min = numbers[3]
-        time.tm_sec = numbers[4]
-        return Int64(timegm(&time)) * 1000
+        let day = CivilDate(year: numbers[1], month: Int64(month) + 1, day: numbers[0])
+        return (((day.daysSince1970 * 24 + numbers[2]) * 60 + numbers[3]) * 60 + numbers[4]) * 1000
     }
 }

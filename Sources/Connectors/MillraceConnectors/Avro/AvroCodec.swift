@@ -41,7 +41,7 @@ package enum AvroCodec: String, Sendable {
     package func decompress(_ stored: [UInt8]) throws -> [UInt8] {
         switch self {
         case .null: return stored
-        case .deflate: return try stored.withUnsafeBytes(inflated)
+        case .deflate: return try stored.withUnsafeBufferPointer(inflated)
         case .zstandard: return try expanded(stored[...], as: .zstd)
         case .snappy:
             let block = try expanded(stored.dropLast(4), as: .snappy)
@@ -80,31 +80,20 @@ package enum AvroCodec: String, Sendable {
         }
     }
 
-    private func inflated(_ block: UnsafeRawBufferPointer) throws -> [UInt8] {
-        let stream = UnsafeMutablePointer<z_stream>.allocate(capacity: 1)
+    private func inflated(_ block: TextBytes) throws -> [UInt8] {
+        guard let stream = try? ZlibDecompressor(windowBits: -MAX_WBITS) else { throw undecodable }
         let part = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: 1 << 16)
-        stream.initialize(to: z_stream())
-        defer {
-            inflateEnd(stream)
-            stream.deallocate()
-            part.deallocate()
-        }
-
-        var status = inflateInit2_(
-            stream, -MAX_WBITS, ZLIB_VERSION, Int32(MemoryLayout<z_stream>.size))
-        stream.pointee.next_in = .init(
-            mutating: block.assumingMemoryBound(to: UInt8.self).baseAddress)
-        stream.pointee.avail_in = UInt32(block.count)
-
+        defer { part.deallocate() }
+        var rest = block
         var output: [UInt8] = []
-        while status == Z_OK {
+        while !stream.isBetweenStreams {
             guard output.count <= Self.blockBytesMax else { throw Self.tooLarge }
-            stream.pointee.next_out = part.baseAddress
-            stream.pointee.avail_out = UInt32(part.count)
-            status = inflate(stream, Z_NO_FLUSH)
-            output += UnsafeBufferPointer(rebasing: part.dropLast(Int(stream.pointee.avail_out)))
+            guard let (used, written) = try? stream.step(rest, into: part),
+                used + written > 0 || stream.isBetweenStreams
+            else { throw undecodable }
+            rest = rest.part(used, rest.count)
+            output += UnsafeBufferPointer(rebasing: part[..<written])
         }
-        guard status == Z_STREAM_END else { throw undecodable }
         return output
     }
 }

@@ -113,12 +113,8 @@ struct ParquetFooter {
         if let type = column.logicalType { return annotate(type, to: &out) }
         switch column.type {
         case .bool, .int64, .float, .double: break
-        case .string, .decimal:
-            out.int32(6, 0)
-            out.structure(10) { $0.structure(1) }
-        case .json:
-            out.int32(6, 19)
-            out.structure(10) { $0.structure(12) }
+        case .string, .decimal: annotate(converted: 0, logical: 1, to: &out)
+        case .json: annotate(converted: 19, logical: 12, to: &out)
         case .uint64: annotateInteger(bits: 64, isSigned: false, to: &out)
         case .int32:
             // Iceberg has no smaller integers.
@@ -126,6 +122,12 @@ struct ParquetFooter {
             annotateInteger(bits: bits, isSigned: true, to: &out)
         case .timestamp: annotate(.timestamp(.milliseconds, isUTC: true), to: &out)
         }
+    }
+
+    /// Writes both forms of a type that has no parameters.
+    private static func annotate(converted: Int, logical: Int, to out: inout ThriftWriter) {
+        out.int32(6, converted)
+        out.structure(10) { $0.structure(logical) }
     }
 
     private static func annotateInteger(bits: UInt8, isSigned: Bool, to out: inout ThriftWriter) {
@@ -143,15 +145,9 @@ struct ParquetFooter {
         switch type {
         // Parquet's UUID requires a fixed length, which only the files of a table have.
         case .binary, .uuid, .row: break
-        case .list:
-            out.int32(6, 3)
-            out.structure(10) { $0.structure(3) }
-        case .map:
-            out.int32(6, 1)
-            out.structure(10) { $0.structure(2) }
-        case .date:
-            out.int32(6, 6)
-            out.structure(10) { $0.structure(6) }
+        case .list: annotate(converted: 3, logical: 3, to: &out)
+        case .map: annotate(converted: 1, logical: 2, to: &out)
+        case .date: annotate(converted: 6, logical: 6, to: &out)
         case .decimal(let precision, let scale):
             out.int32(6, 5)
             out.int32(7, scale)

@@ -50,11 +50,11 @@ final class ZlibDecompressor: Decompressor {
     private let stream = UnsafeMutablePointer<z_stream>.allocate(capacity: 1)
     private(set) var isBetweenStreams = false
 
-    init() throws {
+    /// The default accepts the headers of gzip and zlib. A negative value means no header.
+    init(windowBits: Int32 = MAX_WBITS + 32) throws {
         stream.initialize(to: z_stream())
         let size = Int32(MemoryLayout<z_stream>.size)
-        // The 32 accepts both kinds of header.
-        guard inflateInit2_(stream, MAX_WBITS + 32, ZLIB_VERSION, size) == Z_OK else {
+        guard inflateInit2_(stream, windowBits, ZLIB_VERSION, size) == Z_OK else {
             throw ConnectorError("zlib could not allocate memory")
         }
     }
@@ -237,19 +237,17 @@ final class HadoopBlockDecompressor: Decompressor {
     private func decompressPart() throws -> [UInt8] {
         let capacity = min(blockRest, Self.partBytesMax)
         return try [UInt8](unsafeUninitializedCapacity: capacity) { output, count in
-            let target = UnsafeMutableRawPointer(output.baseAddress)?
-                .assumingMemoryBound(to: CChar.self)
-            let written = collected.withUnsafeBytes { part -> Int in
-                let source = part.baseAddress?.assumingMemoryBound(to: CChar.self)
-                guard isSnappy else {
-                    return Int(
-                        LZ4_decompress_safe(source, target, Int32(part.count), Int32(capacity)))
-                }
-                var size = capacity
-                return snappy_uncompress(source, part.count, target, &size) == SNAPPY_OK ? size : -1
+            var size = capacity
+            if !isSnappy {
+                let stored = Int32(collected.count)
+                size = Int(LZ4_decompress_safe(collected, output.baseAddress, stored, Int32(size)))
+            } else if snappy_uncompress(collected, collected.count, output.baseAddress, &size)
+                != SNAPPY_OK
+            {
+                size = -1
             }
-            guard written >= 0 else { throw CorruptStream(cause: "a block cannot be decompressed") }
-            count = written
+            guard size >= 0 else { throw CorruptStream(cause: "a block cannot be decompressed") }
+            count = size
         }
     }
 }

@@ -67,8 +67,7 @@ package enum JSONLayout {
     /// The white space, commas and brackets before the next element of a file's array.
     static func gapExtent(in text: TextBytes) -> RecordExtent {
         let gap = text.part(0, text.firstIndex { !separatesValues($0) } ?? text.count)
-        let lines = gap.indices.count { gap[$0].endsLine && gap.afterLineEnding(at: $0) == $0 + 1 }
-        return RecordExtent(length: gap.count, innerLines: lines, sharesLine: true)
+        return RecordExtent(length: gap.count, innerLines: gap.lineBreakCount, sharesLine: true)
     }
 
     static func separatesValues(_ byte: UInt8) -> Bool {

@@ -47,8 +47,7 @@ final class PageCodec {
             if input.count == size { output.copyMemory(from: input) } else { size = 0 }
         case .snappy:
             let status = snappy_uncompress(
-                input.assumingMemoryBound(to: CChar.self).baseAddress, input.count,
-                output.assumingMemoryBound(to: CChar.self).baseAddress, &size)
+                input.baseAddress, input.count, output.baseAddress, &size)
             if status != SNAPPY_OK { size = 0 }
         case .gzip: size = Self.gunzip(input, into: output)
         case .lz4: size = Self.lz4(input, into: output)
@@ -72,9 +71,7 @@ final class PageCodec {
     ) -> Int {
         Int(
             LZ4_decompress_safe(
-                input.assumingMemoryBound(to: CChar.self).baseAddress,
-                output.assumingMemoryBound(to: CChar.self).baseAddress, Int32(input.count),
-                Int32(output.count)))
+                input.baseAddress, output.baseAddress, Int32(input.count), Int32(output.count)))
     }
 
     /// Each of Hadoop's frames has its decompressed size, and then blocks with their stored sizes.

@@ -106,8 +106,7 @@ final class PageReader {
         defer { skip(header) }
         return try withBytes(stored) { input in
             if let expected = header.checksum {
-                let start = input.assumingMemoryBound(to: UInt8.self).baseAddress
-                guard crc32(0, start, UInt32(input.count)) == expected else {
+                guard crc32(0, input.baseAddress, UInt32(input.count)) == expected else {
                     throw ParquetDamage("its checksum is wrong")
                 }
             }

@@ -65,8 +65,6 @@ private struct StoredStatistics {
     var isTruncated = false
 
     init(_ bytes: UnsafeRawBufferPointer) throws {
-        signed = (nil, nil)
-        ordered = (nil, nil)
         var reader = ThriftReader(bytes)
         try reader.structure { field, id in
             switch id {
