@@ -101,7 +101,7 @@ extension JobSetup {
         for index in 0..<partitions { starts[NamedPartition(topic, index)] = .earliest }
         let consumer = try await Consumer.open(options.client, settings)
         let limit = ContinuousClock.now + options.client.requestTimeout * 2
-        do throws(ClientError) {
+        try await consumer.use { consumer throws(ClientError) in
             try await consumer.assign(starts)
             reading: repeat {
                 guard .now < limit else {
@@ -111,10 +111,6 @@ extension JobSetup {
                     guard body(record.key, record.value) else { break reading }
                 }
             } while !consumer.isAtEnd
-        } catch {
-            await consumer.close()
-            throw error
         }
-        await consumer.close()
     }
 }

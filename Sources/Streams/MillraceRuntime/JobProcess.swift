@@ -135,7 +135,9 @@ public final class JobProcess: Sendable {
         _ setup: JobSetup, _ ledger: JobLedger
     ) async throws(ClientError) -> RunningJob.End {
         try setup.checkLanes(await ledger.history)
-        let reconciler = JobReconciler(setup, ledger) { self.isStopped.load(ordering: .relaxed) }
+        let reconciler = JobReconciler(setup: setup, ledger: ledger) {
+            self.isStopped.load(ordering: .relaxed)
+        }
         guard let history = try await reconciler.reconcile(), let claim = history.claim else {
             return RunningJob.End()
         }
@@ -144,7 +146,7 @@ public final class JobProcess: Sendable {
             if let why = try await setup.problem(withOwnedTopics: claim.ownedTopics) {
                 throw .settings(why)
             }
-            let watch = JobWatch(setup, ledger, history.revision)
+            let watch = JobWatch(setup: setup, ledger: ledger, revision: history.revision)
             end = try await runLanes(setup.running(claim), claim, watch)
         } catch { end = RunningJob.End(failure: "\(error)") }
         // Sealed lanes and deleted topics are expected if the job has moved on.

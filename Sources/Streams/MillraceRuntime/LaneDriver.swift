@@ -6,7 +6,7 @@ internal import MillraceNet
 internal import MillraceStreamCore
 
 /// Runs a `Lane` on a loop: carries its requests, and tells what it did.
-final class LaneDriver {
+final class LaneDriver: ReleasableDriver {
     private let lane: Lane
     /// Long polls have connections of their own: no commit waits behind one.
     private let reading: Router

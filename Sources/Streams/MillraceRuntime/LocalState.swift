@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 package import MillraceClient
 internal import MillraceClientCore
@@ -60,11 +59,10 @@ extension StateCopyLocation {
     /// Copies are disposable, so they belong in the user's cache. A shared directory such as /tmp
     /// would let other users replace them.
     package static var defaultRoot: String {
-        func variable(_ name: String) -> String? {
-            getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
-        }
-        if let directory = variable("MILLRACE_STATE_DIR") { return directory }
-        let cache = variable("XDG_CACHE_HOME") ?? variable("HOME").map { "\($0)/.cache" }
+        if let directory = environmentVariable("MILLRACE_STATE_DIR") { return directory }
+        let cache =
+            environmentVariable("XDG_CACHE_HOME")
+            ?? environmentVariable("HOME").map { "\($0)/.cache" }
         return "\(cache ?? ".cache")/millrace"
     }
 }

@@ -56,11 +56,7 @@ package final class MemberDriver {
         var effects: [GroupMember.Effect] = []
         member.step(event, at: router.loop.now, into: &effects)
         for effect in effects { perform(effect) }
-        if let timer { router.loop.cancel(timer) }
-        timer = nil
-        guard member.deadline < .distantFuture else { return }
-        let next = max(member.deadline, router.loop.now + .milliseconds(1))
-        timer = router.loop.schedule(at: next) { [unowned self] in step(.tick) }
+        router.loop.reschedule(&timer, at: member.deadline) { [unowned self] in step(.tick) }
     }
 
     private func perform(_ effect: GroupMember.Effect) {

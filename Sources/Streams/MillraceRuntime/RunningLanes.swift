@@ -58,14 +58,7 @@ struct RunningLanes {
         for lane in lanes { shuffles[lane] = nil }
         guard !leaving.isEmpty else { return }
         ending = Task { [ending] in
-            await withTaskGroup(of: Void.self) { group in
-                for thread in leaving {
-                    group.addTask {
-                        _ = await thread.ask { driver, done in driver.release { done(()) } }
-                        thread.stop()
-                    }
-                }
-            }
+            await releaseAndStop(leaving)
             await ending?.value
         }
     }

@@ -42,17 +42,7 @@ package struct RunningStandbys: Sendable {
     package mutating func keep(only lanes: [Int32]) async {
         let leaving = threads.filter { !lanes.contains($0.key) }
         for lane in leaving.keys { threads[lane] = nil }
-        await withTaskGroup(of: Void.self) { group in
-            for thread in leaving.values {
-                group.addTask {
-                    _ = await thread.ask { driver, done in
-                        driver.stop()
-                        done(())
-                    }
-                    thread.stop()
-                }
-            }
-        }
+        await releaseAndStop(Array(leaving.values))
     }
 
     /// Starts the standbys that are not running yet.

@@ -5,7 +5,7 @@ internal import MillraceNet
 internal import MillraceStreamCore
 
 /// Runs a `StandbyFollower` on an event loop.
-final class StandbyDriver {
+final class StandbyDriver: ReleasableDriver {
     private let follower: StandbyFollower
     private let lane: Int32
     private let router: Router
@@ -22,20 +22,17 @@ final class StandbyDriver {
     func start() { step(.tick) }
 
     /// Closes the copy, so that a lane can open it.
-    func stop() {
+    func release(_ done: @escaping () -> Void) {
         follower.stop()
         router.close()
+        done()
     }
 
     private func step(_ event: StandbyFollower.Event) {
         var effects: [StandbyFollower.Effect] = []
         follower.step(event, at: router.loop.now, router.loop.moment.timestamp, into: &effects)
         for effect in effects { perform(effect) }
-        if let timer { router.loop.cancel(timer) }
-        timer = nil
-        guard follower.deadline < .distantFuture else { return }
-        let next = max(follower.deadline, router.loop.now + .milliseconds(1))
-        timer = router.loop.schedule(at: next) { [unowned self] in step(.tick) }
+        router.loop.reschedule(&timer, at: follower.deadline) { [unowned self] in step(.tick) }
     }
 
     private func perform(_ effect: StandbyFollower.Effect) {

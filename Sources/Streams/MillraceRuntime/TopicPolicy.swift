@@ -21,15 +21,6 @@ package struct TopicPolicy: Sendable {
     /// The `ConfigSource` of a value that is set on the topic itself.
     private static let topicSource: Int8 = 1
 
-    private init(
-        topic: String, required: [(key: String, value: String)],
-        initial: [(key: String, value: String)]
-    ) {
-        self.topic = topic
-        self.required = required
-        self.initial = initial
-    }
-
     /// A new owner of a lane reads the active segment in full, because it is never compacted.
     /// Tombstones must outlast that restore.
     package static func state(_ topics: JobTopics) -> TopicPolicy {
@@ -97,7 +88,7 @@ package struct TopicPolicy: Sendable {
 
     /// A journal or an outbox. Only the job deletes its records, after it has processed them.
     static func queue(_ topic: String) -> TopicPolicy {
-        var policy = TopicPolicy(
+        TopicPolicy(
             topic: topic,
             required: [
                 ("cleanup.policy", "delete"), ("retention.ms", "-1"), ("retention.bytes", "-1"),
@@ -107,15 +98,14 @@ package struct TopicPolicy: Sendable {
                 ("segment.bytes", "\(128 << 20)"),
                 ("message.timestamp.after.max.ms", "\(Int64.max)"),
                 ("message.timestamp.before.max.ms", "\(Int64.max)"),
-            ])
-        policy.keepsTimestamps = true
-        return policy
+            ], keepsTimestamps: true)
     }
 
     package func newTopic(partitions: Int32) -> NewTopic {
         var new = NewTopic(topic, partitions: partitions)
-        for (key, value) in required + initial { new.configs.append((name: key, value: value)) }
-        for (key, value) in common { new.configs.append((name: key, value: value)) }
+        for (key, value) in required + initial + common {
+            new.configs.append((name: key, value: value))
+        }
         return new
     }
 

@@ -93,10 +93,6 @@ public struct FeatureStatistics: Sendable, Equatable {
 }
 
 extension FeatureStatistics: Codable {
-    private enum CodingKeys: String, CodingKey {
-        case count, skippedCount, nonZeroCounts, nonZeroMeans, squaredDeviations
-    }
-
     /// Decodes statistics, and checks that their parts agree.
     public init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)

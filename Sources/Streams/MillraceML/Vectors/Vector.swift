@@ -81,13 +81,8 @@ public struct Vector: Sendable {
     public subscript(position: Int) -> Double {
         precondition(position >= 0 && position < size, "Vector index out of range")
         guard let indices else { return values[position] }
-        var low = 0
-        var high = indices.count
-        while low < high {
-            let middle = (low + high) / 2
-            if indices[middle] < position { low = middle + 1 } else { high = middle }
-        }
-        return low < indices.count && indices[low] == position ? values[low] : 0
+        let place = indices.firstIndex(notBelow: Int32(position))
+        return place < indices.count && indices[place] == position ? values[place] : 0
     }
 
     /// Checks that the vector has the size that a model expects, and only finite elements.

@@ -14,7 +14,7 @@ enum ConnectorReport: Sendable {
 }
 
 /// Runs a `ConnectorMachine` on an event loop, and its connector on a second thread.
-final class ConnectorDriver {
+final class ConnectorDriver: ReleasableDriver {
     private let machine: any ConnectorMachine
     private let context: ConnectorContext
     private let thread: ConnectorThread
@@ -65,11 +65,7 @@ final class ConnectorDriver {
         var effects: [ConnectorEffect] = []
         machine.step(event, at: loop.now, loop.moment.timestamp, into: &effects)
         for effect in effects { perform(effect) }
-        if let timer { loop.cancel(timer) }
-        timer = nil
-        guard machine.deadline < .distantFuture else { return }
-        let next = max(machine.deadline, loop.now + .milliseconds(1))
-        timer = loop.schedule(at: next) { [unowned self] in step(.tick) }
+        loop.reschedule(&timer, at: machine.deadline) { [unowned self] in step(.tick) }
     }
 
     func tellStatus() {

@@ -129,14 +129,7 @@ struct RunningConnectors {
         }
         guard !leaving.isEmpty else { return }
         ending = Task { [ending] in
-            await withTaskGroup(of: Void.self) { group in
-                for thread in leaving {
-                    group.addTask {
-                        _ = await thread.ask { driver, done in driver.release { done(()) } }
-                        thread.stop()
-                    }
-                }
-            }
+            await releaseAndStop(leaving)
             await ending?.value
         }
     }

@@ -26,8 +26,7 @@ extension Admin {
         settings.isolation = .readCommitted
         settings.maxWaitMs = 10
         settings.bufferBytes = 8 << 20
-        let consumer = try await Consumer.open(client, settings)
-        do throws(ClientError) {
+        return try await Consumer.open(client, settings).use { consumer throws(ClientError) in
             try await consumer.assign(starts)
             var hasRecords = false
             while !hasRecords, !consumer.isAtEnd {
@@ -37,11 +36,7 @@ extension Admin {
                     throw trouble.error
                 }
             }
-            await consumer.close()
             return hasRecords
-        } catch {
-            await consumer.close()
-            throw error
         }
     }
 }

@@ -4,15 +4,8 @@ package import MillraceClientCore
 package import MillraceStreamCore
 internal import MillraceStreams
 
-/// What a job's status topic says about its lanes and topics.
+/// What a job's status topic says about its topics and sinks.
 package struct JobSummary: Equatable, Sendable {
-    /// Nil if the job was claimed by version 0.1.
-    package var lanes: Int32?
-    /// The fingerprint of the current build.
-    package var plan: String
-    package var stateTopic: String
-    /// The request that is running or waiting.
-    package var pending: String?
     /// The job's existing state, shuffle, savepoint and status topics.
     package var topics: [String]
     package var capturesTables = false
@@ -121,8 +114,6 @@ package struct JobControl: Sendable {
                     || result.isRebuilt && result.topic == DashboardRecord.topic(ofJob: job)
             }
             return JobSummary(
-                lanes: claim.lanes, plan: claim.plan, stateTopic: claim.topics(of: job).state,
-                pending: (history.attempt?.request ?? history.requests.first)?.action.description,
                 topics: topics.sorted() + history.connectorTopics.sorted()
                     + [JobTopics(job).status],
                 capturesTables: claim.manifest?.capture != nil,
@@ -144,19 +135,12 @@ package struct JobControl: Sendable {
     private func withHistory<Value>(
         _ body: (JobLedger, Admin) async throws(ClientError) -> Value
     ) async throws(ClientError) -> Value? {
-        let admin = try await Admin.open(client)
-        do throws(ClientError) {
-            var value: Value?
-            if try await !admin.isMissing(JobTopics(job).status) {
-                value = try await JobLedger.following(job, client, admin) {
-                    ledger throws(ClientError) in try await body(ledger, admin)
-                }
+        try await Admin.open(client).use { admin throws(ClientError) -> Value? in
+            guard try await !admin.isMissing(JobTopics(job).status) else { return nil }
+            return try await JobLedger.following(job, client, admin) {
+                ledger throws(ClientError) -> Value in
+                try await body(ledger, admin)
             }
-            await admin.close()
-            return value
-        } catch {
-            await admin.close()
-            throw error
         }
     }
 }

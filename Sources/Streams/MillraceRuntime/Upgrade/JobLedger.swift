@@ -5,7 +5,7 @@ internal import MillraceProtocol
 package import MillraceStreamCore
 
 /// Follows the claims and events in a job's status topic, and appends to them.
-actor JobLedger {
+actor JobLedger: Closable {
     private(set) var history = JobHistory()
     /// Whether a lane has reported, since the ledger started, that the sources have caught up.
     private(set) var areSourcesRead = false
@@ -38,14 +38,9 @@ actor JobLedger {
         var settings = ConsumerSettings()
         settings.reset = .earliest
         let ledger = JobLedger(job, client, admin, try await Consumer.open(client, settings))
-        do throws(ClientError) {
+        return try await ledger.use { ledger throws(ClientError) in
             try await ledger.start()
-            let value = try await body(ledger)
-            await ledger.close()
-            return value
-        } catch {
-            await ledger.close()
-            throw error
+            return try await body(ledger)
         }
     }
 
@@ -55,7 +50,7 @@ actor JobLedger {
         try await refresh()
     }
 
-    private func close() async {
+    func close() async {
         follower?.cancel()
         await follower?.value
         await consumer.close()

@@ -159,20 +159,15 @@ package struct JobMaintenance {
         _ request: JobRequest, _ setup: JobSetup, _ ledger: JobLedger
     ) async throws(ClientError) {
         try await ledger.append(.requested(request: request))
-        _ = try await JobReconciler(setup, ledger) { false }.reconcile(until: request.id)
+        _ = try await JobReconciler(setup: setup, ledger: ledger) { false }.reconcile(
+            until: request.id)
     }
 
     private func withSetup<Value>(
         _ body: (JobSetup) async throws(ClientError) -> Value
     ) async throws(ClientError) -> Value {
-        let admin = try await Admin.open(options.client)
-        do throws(ClientError) {
-            let value = try await body(JobSetup(plan, options, admin: admin, log: log))
-            await admin.close()
-            return value
-        } catch {
-            await admin.close()
-            throw error
+        try await Admin.open(options.client).use { admin throws(ClientError) in
+            try await body(JobSetup(plan, options, admin: admin, log: log))
         }
     }
 }

@@ -19,12 +19,6 @@ struct JobReconciler {
     private let owner = randomName()
     private var job: String { setup.plan.job }
 
-    init(_ setup: JobSetup, _ ledger: JobLedger, isStopped: @escaping @Sendable () -> Bool) {
-        self.setup = setup
-        self.ledger = ledger
-        self.isStopped = isStopped
-    }
-
     /// - Parameter awaited: return as soon as this request is done.
     /// - Returns: the history at that point; nil if the process was stopped.
     /// - Throws: `.settings` if the build is refused or the awaited request fails.
@@ -149,15 +143,9 @@ struct JobReconciler {
 
 /// Tells a running process when it must stop its lanes and reconcile again.
 struct JobWatch {
-    private let setup: JobSetup
+    let setup: JobSetup
     let ledger: JobLedger
-    private let revision: Int
-
-    init(_ setup: JobSetup, _ ledger: JobLedger, _ revision: Int) {
-        self.setup = setup
-        self.ledger = ledger
-        self.revision = revision
-    }
+    let revision: Int
 
     /// Whether another process has reported that the source connectors have caught up.
     var areSourcesRead: Bool {

@@ -100,8 +100,7 @@ extension JobSetup {
         settings.reset = .earliest
         settings.maxWaitMs = 10
         settings.bufferBytes = 8 << 20
-        let consumer = try await Consumer.open(options.client, settings)
-        do throws(ClientError) {
+        try await Consumer.open(options.client, settings).use { consumer throws(ClientError) in
             try await consumer.assign([partition: .offset(start)])
             var next = start
             var limit = ContinuousClock.now + options.client.requestTimeout * 2
@@ -115,11 +114,7 @@ extension JobSetup {
                     throw await consumer.timeout(waitingFor: "the records of \(partition)")
                 }
             } while next < end && !consumer.isAtEnd
-        } catch {
-            await consumer.close()
-            throw error
         }
-        await consumer.close()
     }
 
     /// Uses the transactional ID of lane 0. The next process that runs or seals that lane fences

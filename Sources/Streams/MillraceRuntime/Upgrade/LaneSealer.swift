@@ -52,21 +52,14 @@ struct LaneSealer: Sendable {
         settings.transactionalID = "\(job)/\(partition.index)"
         settings.transactionTimeoutMs = 10_000
         try await confirmAttempt()
-        let producer = try await Producer.open(client, settings)
-        do throws(ClientError) {
+        return try await Producer.open(client, settings).use { producer throws(ClientError) in
             // An attempt that starts after this check fences this producer with its own seal.
             try await confirmAttempt()
-            var end = Offset.zero
-            if let value {
-                try await producer.beginTransaction()
-                end = try await Self.append(Array(value.utf8), to: partition, producer)
-                try await producer.commitTransaction()
-            }
-            await producer.close()
+            guard let value else { return .zero }
+            try await producer.beginTransaction()
+            let end = try await Self.append(Array(value.utf8), to: partition, producer)
+            try await producer.commitTransaction()
             return end
-        } catch {
-            await producer.close()
-            throw error
         }
     }
 
@@ -78,18 +71,13 @@ struct LaneSealer: Sendable {
         _ partitions: [NamedPartition], with value: String?
     ) async throws(ClientError) -> GenerationReader.Ends {
         guard !partitions.isEmpty else { return [:] }
-        let producer = try await Producer.open(client, Self.settings)
-        do throws(ClientError) {
+        return try await Producer.open(client, Self.settings).use { producer throws(ClientError) in
             var ends: GenerationReader.Ends = [:]
             for partition in partitions {
                 let bytes = value.map { Array($0.utf8) }
                 ends[partition] = try await Self.append(bytes, to: partition, producer)
             }
-            await producer.close()
             return ends
-        } catch {
-            await producer.close()
-            throw error
         }
     }
 

@@ -60,14 +60,7 @@ extension Sink where Element: ~Escapable {
     public static func connector(
         _ connector: some SinkConnector, name: String, as format: Format<Element>
     ) -> Sink<Element> {
-        var sink = Sink(topic: name, problem: format.writeProblem) { writer in
-            let write = format.write(to: writer)
-            return { element, key, time in
-                do {
-                    try write(element) { writer.write(key: key, value: $0, time: time) }
-                } catch { writer.reject(error, key: key) }
-            }
-        }
+        var sink = topic(name, as: format)
         sink.connector = connector
         return sink
     }

@@ -82,8 +82,6 @@ public enum DashboardRecord: Hashable, Sendable {
     private static func encode(_ value: some Encodable) -> [UInt8] {
         let writer = JSONWriter()
         try? writer.encode(value)
-        var bytes: [UInt8] = []
-        writer.withBytes { bytes = Array($0) }
-        return bytes
+        return writer.withBytes { Array($0) }
     }
 }

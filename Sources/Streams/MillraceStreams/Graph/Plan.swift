@@ -207,17 +207,13 @@ public struct Plan: Sendable {
     /// Equal for two builds of which the second can go on with the first one's state: names, kinds,
     /// parameters and types of states and topics; not the functions between them.
     public var fingerprint: String {
-        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         let lines = nodes.filter { $0.state != nil || $0.topic != nil }.map {
             // The dashboard topic is named after the job, and the fingerprint must not be.
             let isPanel = $0.kind == PlannedPanel.nodeKind
             let topic = isPanel ? "" : connectors.stableName(of: $0.topic ?? "")
             return "\($0.kind)|\($0.details)|\($0.state ?? "")|\(topic)|\($0.types)"
         }
-        for line in lines.sorted() {
-            for byte in line.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
-        }
-        return String(hash, radix: 16)
+        return Manifest.hash(lines.sorted())
     }
 }
 

@@ -205,9 +205,13 @@ extension KeyedStream where Value: Codable & Sendable {
             "reduceByKey", name: name, initial: Value?.none,
             withKey: { coding, element, body in try coding.withBytes(key(element), body) },
             add: { sum, element in sum = sum.map { combine($0, element) } ?? element },
-            merge: { sum, part in
-                guard let part else { return }
-                sum = sum.map { combine($0, part) } ?? part
-            }, present: { $0 })
+            merge: { mergeReduced(&$0, $1, combine) }, present: { $0 })
     }
+}
+
+/// Merges two states of `reduceByKey`, which are nil before their first element.
+@inlinable @inline(__always)
+func mergeReduced<Value>(_ sum: inout Value?, _ part: Value?, _ combine: (Value, Value) -> Value) {
+    guard let part else { return }
+    sum = sum.map { combine($0, part) } ?? part
 }

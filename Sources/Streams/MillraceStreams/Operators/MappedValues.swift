@@ -19,10 +19,7 @@ extension KeyedStream {
             "reduceByKey", name: name, initial: Plain?.none,
             withKey: { coding, pair, body in try coding.withBytes(pair.key, body) },
             add: { sum, pair in sum = sum.map { combine($0, pair.value) } ?? pair.value },
-            merge: { sum, part in
-                guard let part else { return }
-                sum = sum.map { combine($0, part) } ?? part
-            }, present: { $0 })
+            merge: { mergeReduced(&$0, $1, combine) }, present: { $0 })
     }
 
     /// Aggregates the values of `mapValues` for each key. `initial` must be the identity of

@@ -85,7 +85,7 @@ final class SortedRun {
                 try startBlock(with: key, after: last)
             }
             filter.insert(key)
-            if let part = RunFilter.firstPart(of: key), part.count < key.count,
+            if let part = EntryGroups.sharedName(of: key), part.count < key.count,
                 compareBytes(part, Bytes(rebasing: last.prefix(part.count))) != 0
             {
                 filter.insert(part)
@@ -145,14 +145,6 @@ final class RunFilter {
     init(in space: any SpillSpace, capacity: Int) throws {
         region = try space.makeRegion(count: (capacity * Self.bitsPerKey / 512 + 1) * 64)
         words = region.bytes.bindMemory(to: UInt64.self)
-    }
-
-    /// What `StoreKey.append(key:)` has written at the start of a key. Any bytes can be read in
-    /// this way, and all keys that start with the result have the same one.
-    @inline(__always)
-    static func firstPart(of key: Bytes) -> Bytes? {
-        guard let length = key.first, key.count > Int(length) else { return nil }
-        return Bytes(start: key.baseAddress, count: Int(length) + 1)
     }
 
     static func hash(_ key: Bytes) -> UInt64 {

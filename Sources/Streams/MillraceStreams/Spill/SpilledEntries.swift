@@ -142,7 +142,7 @@ final class SpilledEntries {
 
     /// The first part that all keys of a range have, if there is one.
     private static func commonPart(from lower: Bytes, to upper: Bytes?) -> Bytes? {
-        guard let upper, let part = RunFilter.firstPart(of: lower) else { return nil }
+        guard let upper, let part = EntryGroups.sharedName(of: lower) else { return nil }
         var isShared = false
         withSuccessor(of: part) { end in isShared = end.map { compareBytes(upper, $0) <= 0 } ?? true
         }

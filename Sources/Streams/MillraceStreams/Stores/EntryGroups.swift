@@ -98,7 +98,8 @@ struct EntryGroups: ~Copyable {
 
     // MARK: Names
 
-    /// The name that a key shares with others; nil if the key ends within it.
+    /// The name that a key shares with others: what `StoreKey.append(key:)` has written at its
+    /// start. Any bytes can be read in this way. Nil if the key ends within the name.
     @inline(__always)
     static func sharedName(of key: Bytes) -> Bytes? {
         guard let length = key.first, key.count > Int(length) else { return nil }

@@ -78,14 +78,6 @@ public final class StoreKey {
         return append(bytes: key)
     }
 
-    /// Appends a number and then a key, in one call.
-    /// - Returns: their size.
-    package func append(number: Int64, key: Bytes) -> Int {
-        let start = buffer.pointee.count
-        append(number: number).append(key: key)
-        return buffer.pointee.count - start
-    }
-
     /// Appends an origin in 20 bytes, ordered by topic, partition, offset and ordinal.
     @discardableResult @usableFromInline @inline(__always)
     package func append(origin: Origin) -> StoreKey {

@@ -85,10 +85,7 @@ extension WindowedStream where Value: Codable & Sendable {
         aggregated(
             kind, name: name, initial: Value?.none,
             add: { sum, element in sum = sum.map { combine($0, element) } ?? element },
-            merge: { sum, part in
-                guard let part else { return }
-                sum = sum.map { combine($0, part) } ?? part
-            }, present: { $0 })
+            merge: { mergeReduced(&$0, $1, combine) }, present: { $0 })
     }
 }
 
