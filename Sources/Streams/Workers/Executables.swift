@@ -80,18 +80,14 @@ package struct Executable: Sendable {
         let start = StartPosition.offset(max(first, .zero))
         let reading = try await TopicReading(PoolTopics.executables, client, from: start)
         var pieces: [Int: Int] = [:]
-        do throws(ClientError) {
+        try await reading.closing { reading async throws(ClientError) in
             try await reading.readAll(patience: client.requestTimeout) { piece in
                 guard let key = PieceKey(piece.key), key.hash == hash, key.job == job else {
                     return
                 }
                 pieces[key.position] = piece.value?.count
             }
-        } catch {
-            await reading.close()
-            throw error
         }
-        await reading.close()
         return pieces.values.reduce(0, +) == bytes.count
     }
 }
@@ -185,18 +181,14 @@ struct ExecutableFolder: Sendable {
     ) async throws(ClientError) {
         let start = first.map(StartPosition.offset) ?? .earliest
         let reading = try await TopicReading(PoolTopics.executables, client, from: start)
-        do throws(ClientError) {
+        try await reading.closing { reading async throws(ClientError) in
             while true {
                 let records = try await reading.nextUntilEnd(timeout: client.requestTimeout)
                 for record in records where record.offset <= last ?? record.offset { body(record) }
                 guard let newest = records.last?.offset else { break }
                 if let last, newest >= last { break }
             }
-        } catch {
-            await reading.close()
-            throw error
         }
-        await reading.close()
     }
 
     private static func write(_ bytes: [UInt8], at offset: Int, to descriptor: Int32) -> Bool {

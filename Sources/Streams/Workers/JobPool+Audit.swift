@@ -15,16 +15,21 @@ extension JobPool {
 
     /// Records a change of a job's state, which leaves its definition as it is.
     package func recordChange(of job: String) async throws(ClientError) {
+        guard try await admin.describeTopics([PoolTopics.jobs]).first?.partitions.isEmpty == false
+        else { return }
+
+        // No job has this key, so workers ignore its tombstone.
+        try await write(definition(nil, key: "\(job)+state"))
+    }
+
+    /// Writes one record to an existing topic, and gives up after five seconds.
+    func write(_ record: ProducerRecord) async throws(ClientError) {
         var settings = ProducerSettings()
         settings.linger = .zero
         settings.deliveryTimeout = .seconds(5)
         settings.createsTopics = false
-        guard try await admin.describeTopics([PoolTopics.jobs]).first?.partitions.isEmpty == false
-        else { return }
-
         let producer = try await Producer.open(client, settings)
-        // No job has this key, so workers ignore its tombstone.
-        _ = try? await producer.send(definition(nil, key: "\(job)+state"))
+        _ = try? await producer.send(record)
         if let error = await producer.close().firstError { throw error }
     }
 

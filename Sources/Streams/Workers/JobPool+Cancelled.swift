@@ -56,14 +56,8 @@ extension JobPool {
     }
 
     private func writeCancelled(_ name: String, _ value: [UInt8]?) async throws(ClientError) {
-        var settings = ProducerSettings()
-        settings.linger = .zero
-        settings.deliveryTimeout = .seconds(5)
-        settings.createsTopics = false
-        let producer = try await Producer.open(client, settings)
         let key = Array((name + CancelledJob.keySuffix).utf8)
-        _ = try? await producer.send(
+        try await write(
             ProducerRecord(topic: PoolTopics.status, partition: 0, key: key, value: value))
-        if let error = await producer.close().firstError { throw error }
     }
 }

@@ -197,9 +197,7 @@ package struct JobPool: Sendable {
     }
 
     static func read(_ bytes: [UInt8], _ name: String) -> Result<JobRecord, PoolError> {
-        do throws(PoolError) { return .success(try JobRecord(bytes, key: name)) } catch {
-            return .failure(error)
-        }
+        Result { () throws(PoolError) in try JobRecord(bytes, key: name) }
     }
 
     /// Gives a job to the workers, signed with the client's own key if that is certified for it.

@@ -65,7 +65,7 @@ package struct PoolCleaner: Sendable {
         var newest: [String: Offset] = [:]
         var pieces: [String: [UInt8]] = [:]
         let reading = try await TopicReading(PoolTopics.executables, client)
-        do throws(ClientError) {
+        try await reading.closing { reading async throws(ClientError) in
             try await reading.readAll(patience: client.requestTimeout) { record in
                 guard let bytes = record.key else { return }
                 let key = String(decoding: bytes, as: UTF8.self)
@@ -73,11 +73,7 @@ package struct PoolCleaner: Sendable {
                 guard record.value != nil else { return }
                 newest[String(key.prefix { $0 != "/" })] = record.offset
             }
-        } catch {
-            await reading.close()
-            throw error
         }
-        await reading.close()
         let present = Set(pieces.keys.map { String($0.prefix { $0 != "/" }) })
         newest = newest.filter { present.contains($0.key) }
         // What the worker itself has heard of jobs may be old, or nothing.

@@ -107,6 +107,20 @@ struct TopicReading {
 
     func close() async { await consumer.close() }
 
+    /// Runs `body`, and closes the reading however it ends.
+    func closing<Value>(
+        _ body: (TopicReading) async throws(ClientError) -> Value
+    ) async throws(ClientError) -> Value {
+        do throws(ClientError) {
+            let value = try await body(self)
+            await close()
+            return value
+        } catch {
+            await close()
+            throw error
+        }
+    }
+
     /// The newest value under each key of a topic; nil if there is no such topic.
     static func newest(
         of topic: String, _ client: ClientSettings, _ admin: Admin
@@ -121,16 +135,9 @@ struct TopicReading {
         }
         guard code == ErrorCode.none else { return nil }
         try await waitForEnd(of: NamedPartition(topic, 0), client, admin)
-        let reading = try await TopicReading(topic, client)
-        let values: [String: [UInt8]]
-        do throws(ClientError) {
-            values = try await reading.newestValues(timeout: client.requestTimeout)
-        } catch {
-            await reading.close()
-            throw error
+        return try await TopicReading(topic, client).closing { reading async throws(ClientError) in
+            try await reading.newestValues(timeout: client.requestTimeout)
         }
-        await reading.close()
-        return values
     }
 
     /// Waits until all that is written can be read: what follows an open transaction cannot, and a

@@ -40,7 +40,7 @@ struct TopicWatch: Sendable {
     private func follow() async throws(ClientError) {
         let client = currentClient?() ?? client
         let reading = try await TopicReading(topic, client, maxWaitMs: startsWithAll ? 500 : 5000)
-        do throws(ClientError) {
+        try await reading.closing { reading async throws(ClientError) in
             if startsWithAll {
                 tell(.all(try await reading.newestValues(timeout: client.requestTimeout)))
             }
@@ -53,10 +53,6 @@ struct TopicWatch: Sendable {
                     tell(.changed(String(decoding: key, as: UTF8.self), record.value))
                 }
             }
-        } catch {
-            await reading.close()
-            throw error
         }
-        await reading.close()
     }
 }

@@ -101,7 +101,7 @@ package struct ClusterAddition {
                 "\(last.id)\n", to: "\(directory)/\(ClusterDirectory.lastNodeIDFile)")
         }
         if addsSubmitter {
-            try issue("submitter", usage: .submitter, as: "submitter", in: directory, authority)
+            try authority.issue("submitter", usage: .submitter, as: "submitter", in: directory)
         }
         try updateExistingNodes()
         // A listed host is skipped until its directory exists.
@@ -164,9 +164,8 @@ package struct ClusterAddition {
     private func write(
         _ node: Node, to folder: String, _ authority: CertificateAuthority
     ) throws(CommandError) {
-        try issue(
-            node.host.name, names: node.host.certificateNames, usage: .both, as: "node", in: folder,
-            authority)
+        try authority.issue(
+            node.host.name, names: node.host.certificateNames, usage: .both, as: "node", in: folder)
         try LocalFiles.write(node.file.text, to: "\(folder)/server.properties", isSecret: true)
         let grants = "\(directory)/\(templateName)/\(InstallScript.grantsFile)"
         if let text = SystemFiles.text(of: grants) {
@@ -191,9 +190,9 @@ package struct ClusterAddition {
         file.set("bootstrap.servers", brokers)
         file.setDefault((PoolKeyFiles.setting, PoolKeyFiles.installedFile))
         if cluster.isSecure {
-            try issue(
-                ClusterSecurity.workerPrefix + worker.name, usage: .client, as: "worker",
-                in: folder, authority)
+            try authority.issue(
+                ClusterSecurity.workerPrefix + worker.name, usage: .client, as: "worker", in: folder
+            )
             file.set("millrace.ssl.certificate.file", "\(ClusterFolders.installed)/worker.crt")
             file.set("millrace.ssl.key.file", "\(ClusterFolders.installed)/worker.key")
             if file["millrace.worker.job.certificate.file"] == nil {
@@ -208,18 +207,6 @@ package struct ClusterAddition {
                 own.map { $0 + "\n" }.joined(), to: "\(folder)/\(Self.pendingGrantsFile)")
         }
         try LocalFiles.write(folders.script(brokers: brokers), to: "\(folder)/install.sh")
-    }
-
-    private func issue(
-        _ commonName: String, names: [String] = [], usage: CertificateAuthority.Usage,
-        as file: String, in folder: String, _ authority: CertificateAuthority
-    ) throws(CommandError) {
-        do throws(NetError) {
-            try authority.issue(commonName: commonName, names: names, usage: usage, days: 825)
-                .write(to: folder, name: file)
-        } catch {
-            throw CommandError(error.description)
-        }
     }
 }
 

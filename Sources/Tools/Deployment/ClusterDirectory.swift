@@ -89,11 +89,8 @@ struct ClusterDirectory {
 
     /// Lists the controllers of the directory and the new ones, which drops retired hosts.
     func setControllers(in file: inout PropertiesFile, adding hosts: [String]) {
-        let known = nodes.compactMap { node -> NodeSettings.Address? in
-            guard let listener = node.settings.listeners.first(where: \.isController),
-                let host = listener.advertisedHost
-            else { return nil }
-            return NodeSettings.Address(host: host, port: listener.advertisedPort ?? listener.port)
+        let known = nodes.compactMap {
+            $0.settings.listeners.first(where: \.isController)?.advertisedAddress
         }
         let all =
             (known.isEmpty ? template.settings.quorum.bootstrap : known)

@@ -68,10 +68,7 @@ extension ClusterFolders {
         brokers: String
     ) throws(CommandError) {
         guard !workers.isEmpty else { return }
-        do throws(NetError) {
-            try authority.issue(commonName: "submitter", names: [], usage: .submitter, days: 825)
-                .write(to: directory, name: "submitter")
-        } catch { throw CommandError(error.description) }
+        try authority.issue("submitter", usage: .submitter, as: "submitter", in: directory)
         let ca = String(decoding: authority.certificate, as: UTF8.self)
         for worker in workers {
             let folder = "\(directory)/\(worker.name)"

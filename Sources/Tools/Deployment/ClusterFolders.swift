@@ -279,13 +279,8 @@ package struct ClusterFolders {
                 "\(path) is not empty (it contains \(name)): use an empty or new directory")
         }
         try LocalFiles.makeDirectory("\(directory)/ca")
-        let authority: CertificateAuthority
-        do throws(NetError) {
-            authority = try CertificateAuthority(commonName: "Millrace cluster CA", days: 3650)
-            try authority.write(to: "\(directory)/ca")
-        } catch {
-            throw CommandError(error.description)
-        }
+        let authority = try CertificateAuthority.create(
+            "Millrace cluster CA", in: "\(directory)/ca")
         for index in hosts.indices { try writeHost(index, to: directory, authority) }
         let brokers = clients(hosts)
         try write(workers, to: directory, authority, brokers: brokers)
@@ -318,12 +313,7 @@ package struct ClusterFolders {
         let folder = "\(directory)/\(host.name)"
         try LocalFiles.makeDirectory(folder)
         let names = host.certificateNames
-        do throws(NetError) {
-            try authority.issue(commonName: host.name, names: names, usage: .both, days: 825)
-                .write(to: folder, name: "node")
-        } catch {
-            throw CommandError(error.description)
-        }
+        try authority.issue(host.name, names: names, usage: .both, as: "node", in: folder)
         let ca = String(decoding: authority.certificate, as: UTF8.self)
         try LocalFiles.write(ca, to: "\(folder)/ca.crt")
         let file = "\(folder)/server.properties"

@@ -26,11 +26,7 @@ extension LocalCluster {
             nodes.map(\.folder) + workers.map(\.folder)
             + ["ca", "users", "console", "registry"].map { "\(directory)/\($0)" }
         for folder in folders where access(folder, F_OK) == 0 {
-            do throws(FileFault) {
-                try PosixFileSystem().removeTree(folder)
-            } catch {
-                throw CommandError(error.description)
-            }
+            try withCommandError { try PosixFileSystem().removeTree(folder) }
         }
         let cause = logs.reduce(error.description) { $0.replacing($1, with: saved) }
         return CommandError(

@@ -65,16 +65,14 @@ extension LocalCluster {
     /// Issues the certificates of the users and the workers.
     static func makeClientCertificates(
         _ plan: LocalPlan, _ authority: CertificateAuthority
-    ) throws(NetError) {
+    ) throws(CommandError) {
         for name in userNames {
             try authority.issue(
-                commonName: name, names: [], usage: name == "admin" ? .submitter : .client,
-                days: 825
-            ).write(to: "\(plan.directory)/ca", name: name)
+                name, usage: name == "admin" ? .submitter : .client, as: name,
+                in: "\(plan.directory)/ca")
         }
         for name in plan.workerNames {
-            try authority.issue(commonName: name, names: [], usage: .client, days: 825)
-                .write(to: "\(plan.directory)/\(name)", name: "worker")
+            try authority.issue(name, usage: .client, as: "worker", in: "\(plan.directory)/\(name)")
         }
     }
 }

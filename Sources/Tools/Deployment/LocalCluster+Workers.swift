@@ -6,13 +6,8 @@ package import Server
 extension LocalCluster {
     /// In the order of their folders.
     var workers: [LocalWorker] {
-        var workers: [LocalWorker] = []
-        while true {
-            let position = workers.count + 1
-            let next = LocalWorker(folder: "\(directory)/worker-\(position)", position: position)
-            guard access(next.configFile, F_OK) == 0 else { return workers }
-            workers.append(next)
-        }
+        (1...).lazy.map { LocalWorker(directory: directory, position: $0) }
+            .prefix { access($0.configFile, F_OK) == 0 }.map(\.self)
     }
 
     /// The workers of these names; all if there are none.
@@ -27,8 +22,7 @@ extension LocalCluster {
     /// Makes the files of a worker.
     static func makeWorkers(_ plan: LocalPlan) throws(CommandError) {
         for (index, port) in try FreePorts.take(plan.workerCount).enumerated() {
-            let worker = LocalWorker(
-                folder: "\(plan.directory)/worker-\(index + 1)", position: index + 1)
+            let worker = LocalWorker(directory: plan.directory, position: index + 1)
             try LocalFiles.makeDirectory(worker.folder)
             let lines = ClusterDefaults.text(plan.settings(ofWorker: index + 1, port: port))
             try LocalFiles.write(

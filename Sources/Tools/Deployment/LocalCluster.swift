@@ -71,7 +71,7 @@ package struct LocalCluster {
             throw CommandError(
                 "cannot read \(path): only the cluster's owner and root can use it", exitCode: 4)
         }
-        guard realpathExists(path),
+        guard access(path, F_OK) == 0,
             SystemFiles.text(of: "\(path)/node-1/server.properties") != nil
         else {
             throw CommandError(
@@ -106,13 +106,8 @@ package struct LocalCluster {
 
     /// In the order of their folders.
     var nodes: [LocalNode] {
-        var nodes: [LocalNode] = []
-        while true {
-            let position = nodes.count + 1
-            let next = LocalNode(folder: "\(directory)/node-\(position)", position: position)
-            guard access(next.configFile, F_OK) == 0 else { return nodes }
-            nodes.append(next)
-        }
+        (1...).lazy.map { LocalNode(directory: directory, position: $0) }
+            .prefix { access($0.configFile, F_OK) == 0 }.map(\.self)
     }
 
     /// The nodes of these ids; all if there are none.
@@ -164,5 +159,3 @@ package struct LocalCluster {
             tls: settings.port(.ssl).map { "\(LocalPlan.host):\($0)" })
     }
 }
-
-private func realpathExists(_ path: String) -> Bool { access(path, F_OK) == 0 }

@@ -17,7 +17,7 @@ package struct LocalExpansion {
 
     package init(_ cluster: LocalCluster) {
         self.cluster = cluster
-        first = LocalNode(folder: "\(cluster.directory)/node-1", position: 1)
+        first = LocalNode(directory: cluster.directory, position: 1)
     }
 
     private var ca: String { "\(cluster.directory)/ca" }
@@ -89,7 +89,7 @@ package struct LocalExpansion {
         let nodes = cluster.nodes
         if let last = nodes.last, Self.isPending(last.folder) { return last.id }
         let position = nodes.count + 1
-        let node = LocalNode(folder: "\(cluster.directory)/node-\(position)", position: position)
+        let node = LocalNode(directory: cluster.directory, position: position)
         let (id, overflow) = (nodes.map(\.id).max() ?? 0).addingReportingOverflow(1)
         if overflow { throw CommandError("no node id is left above \(Int32.max)") }
         let isController = isController || position <= 3
@@ -152,8 +152,7 @@ package struct LocalExpansion {
     package func makeWorker() throws(CommandError) -> String {
         if let last = cluster.workers.last, Self.isPending(last.folder) { return last.name }
         let position = cluster.workers.count + 1
-        let worker = LocalWorker(
-            folder: "\(cluster.directory)/worker-\(position)", position: position)
+        let worker = LocalWorker(directory: cluster.directory, position: position)
         let lines = ClusterDefaults.text(try settings(of: worker, port: try freePorts(1)[0]))
         try LocalFiles.makeDirectory(worker.folder)
         if try cluster.describeSecurity() != nil {
@@ -168,7 +167,7 @@ package struct LocalExpansion {
     private func settings(of worker: LocalWorker, port: UInt16) throws(CommandError) -> [Setting] {
         let found = try cluster.describe()
         return worker.settings(
-            in: cluster.directory, port: port,
+            port: port,
             servers: found.security?.mtls ?? found.tls ?? found.plaintext ?? "",
             hasTLS: found.tls != nil, jobServers: found.security.map { $0.saslSSL ?? "" })
     }
@@ -191,11 +190,8 @@ package struct LocalExpansion {
     ) throws(CommandError) {
         let folder = "\(cluster.directory)/\(owner)"
         for suffix in ["crt", "key"] { unlink("\(folder)/\(file).\(suffix)") }
-        do throws(NetError) {
-            try CertificateAuthority(directory: ca)
-                .issue(commonName: owner, names: names, usage: usage, days: 825)
-                .write(to: folder, name: file)
-        } catch { throw CommandError(error.description) }
+        try withCommandError { try CertificateAuthority(directory: ca) }
+            .issue(owner, names: names, usage: usage, as: file, in: folder)
     }
 
     /// Throws if a node would reject these settings.

@@ -8,10 +8,11 @@ internal import Synchronization
 /// One node of a local cluster: its files and its process.
 struct LocalNode {
     /// Absolute.
-    let folder: String
+    let directory: String
     /// From 1.
     let position: Int
 
+    var folder: String { "\(directory)/node-\(position)" }
     var configFile: String { "\(folder)/server.properties" }
     var pidFile: String { "\(folder)/node.pid" }
     var logFile: String { "\(folder)/node.log" }

@@ -4,11 +4,12 @@ internal import Server
 /// One worker of a local cluster: its files and its process.
 struct LocalWorker {
     /// Absolute.
-    let folder: String
+    let directory: String
     /// From 1.
     let position: Int
 
     var name: String { "worker-\(position)" }
+    var folder: String { "\(directory)/worker-\(position)" }
     var configFile: String { "\(folder)/worker.properties" }
     var pidFile: String { "\(folder)/worker.pid" }
     var logFile: String { "\(folder)/worker.log" }
@@ -30,7 +31,7 @@ struct LocalWorker {
     ///   - hasTLS: whether those addresses use TLS.
     ///   - jobServers: the addresses that its jobs connect to; nil unless the cluster is secure.
     func settings(
-        in directory: String, port: UInt16, servers: String, hasTLS: Bool, jobServers: String?
+        port: UInt16, servers: String, hasTLS: Bool, jobServers: String?
     ) -> [Setting] {
         var settings: [Setting] = [
             ("bootstrap.servers", servers), ("millrace.worker.name", name),
@@ -58,8 +59,8 @@ extension LocalPlan {
         func addresses(_ port: KeyPath<Ports, UInt16>) -> String {
             ports.map { "\(Self.host):\($0[keyPath: port])" }.joined(separator: ",")
         }
-        return LocalWorker(folder: "\(directory)/worker-\(number)", position: number).settings(
-            in: directory, port: port,
+        return LocalWorker(directory: directory, position: number).settings(
+            port: port,
             servers: addresses(isSecure ? \.mtls : hasTLS ? \.tls : \.plaintext), hasTLS: hasTLS,
             jobServers: isSecure ? addresses(\.saslSSL) : nil)
     }

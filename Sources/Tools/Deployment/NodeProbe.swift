@@ -18,16 +18,7 @@ enum NodeProbe {
         let size = socklen_t(MemoryLayout<timeval>.size)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, size)
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, size)
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = port.bigEndian
-        address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-        let connected = withUnsafePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                connect(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in>.size))
-            }
-        }
-        guard connected == 0 else {
+        guard withLoopbackAddress(port: port, { connect(descriptor, $0, $1) }) == 0 else {
             close(descriptor)
             return nil
         }
@@ -46,12 +37,12 @@ enum NodeProbe {
         }
         let bytes = writer.array()
         guard send(descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count,
-            let size = receive(descriptor, 4), size.count == 4
+            let size = SystemFiles.read(from: descriptor, limit: 4), size.count == 4
         else { return [] }
         let length = size.reduce(0) { $0 << 8 | Int($1) }
-        guard (8...1 << 20).contains(length), let frame = receive(descriptor, length) else {
-            return []
-        }
+        guard (8...1 << 20).contains(length),
+            let frame = SystemFiles.read(from: descriptor, limit: length), frame.count == length
+        else { return [] }
         return frame.withUnsafeBytes { bytes -> [Int32] in
             var reader = ByteReader(bytes)
             do throws(CodecError) {
@@ -61,18 +52,5 @@ enum NodeProbe {
                 return []
             }
         }
-    }
-
-    private static func receive(_ descriptor: Int32, _ count: Int) -> [UInt8]? {
-        var bytes = [UInt8](repeating: 0, count: count)
-        var done = 0
-        while done < count {
-            let received = bytes.withUnsafeMutableBytes {
-                recv(descriptor, $0.baseAddress.map { $0 + done }, count - done, 0)
-            }
-            guard received > 0 else { return nil }
-            done += received
-        }
-        return bytes
     }
 }

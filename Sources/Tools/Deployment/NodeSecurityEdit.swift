@@ -61,9 +61,7 @@ struct NodeSecurityEdit {
 
     private mutating func readPrivateAddresses(from settings: NodeSettings) {
         for listener in settings.listeners {
-            guard let host = listener.advertisedHost else { continue }
-            let address = NodeSettings.Address(
-                host: host, port: listener.advertisedPort ?? listener.port)
+            guard let address = listener.advertisedAddress else { continue }
             if listener.name == PrivateListeners.ssl { workerAddress = address }
             if listener.name == PrivateListeners.sasl { jobAddress = address }
         }
@@ -185,5 +183,11 @@ struct NodeSecurityEdit {
             let text = error.description
             throw CommandError(text.hasPrefix(file.path) ? text : "\(file.path): \(text)")
         }
+    }
+}
+
+extension ListenerSettings {
+    var advertisedAddress: NodeSettings.Address? {
+        advertisedHost.map { NodeSettings.Address(host: $0, port: advertisedPort ?? port) }
     }
 }

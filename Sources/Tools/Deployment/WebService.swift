@@ -68,12 +68,9 @@ package enum WebService: String, CaseIterable, Sendable {
         if !node.has("web.crt") {
             let names = ClusterFolders.Host(
                 name: name, rack: "", inside: inside.host, outside: host)
-            do throws(NetError) {
-                try authority.issue(
-                    commonName: WebCertificate.commonName(String(name.prefix(60))),
-                    names: names.certificateNames, usage: .server, days: 825
-                ).write(to: folder, name: "web")
-            } catch { throw CommandError(error.description) }
+            try authority.issue(
+                WebCertificate.commonName(String(name.prefix(60))), names: names.certificateNames,
+                usage: .server, as: "web", in: folder)
         }
         var flags = [
             "--listen=:\(defaultPort)", "--http-cert=\(credential("web.crt"))",

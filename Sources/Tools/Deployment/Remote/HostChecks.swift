@@ -279,11 +279,8 @@ struct HostChecks {
 extension ClusterInventory.Host {
     /// The advertised addresses of a node's listeners with these names.
     func addresses(of names: [String]) -> [NodeSettings.Address] {
-        (settings?.listeners ?? []).filter { names.contains($0.name) }.compactMap { listener in
-            listener.advertisedHost.map {
-                NodeSettings.Address(host: $0, port: listener.advertisedPort ?? listener.port)
-            }
-        }
+        (settings?.listeners ?? []).filter { names.contains($0.name) }
+            .compactMap(\.advertisedAddress)
     }
 
     var brokerAddress: NodeSettings.Address? { addresses(of: ["INTERNAL"]).first }

@@ -95,21 +95,21 @@ package struct AdoptionFacts: Sendable {
         var warnings: [String] = []
         if !hasWayBack {
             warnings.append(
-                "Kafka cannot read the remote records of \(Self.list(tieredTopics)), so no node "
+                "Kafka cannot read the remote records of \(abbreviated(tieredTopics)), so no node "
                     + "may run it: replace any Kafka nodes now, and finalize")
         } else if !tieredTopics.isEmpty {
             let other =
                 "; if Millrace uploaded them, delete Kafka's topic \(Self.remoteMetadataTopic)"
             let text =
-                "Millrace cannot read Kafka's remote segments of \(Self.list(tieredTopics)): copy "
-                + "the records to a topic without remote.storage.enable, and delete the tiered "
-                + "topic"
+                "Millrace cannot read Kafka's remote segments of \(abbreviated(tieredTopics)): "
+                + "copy the records to a topic without remote.storage.enable, and delete the "
+                + "tiered topic"
             let isAmbiguous = hasRemoteMetadataTopic && nodes.contains(where: \.hasRemoteStore)
             found.append(Finding(.tieredStorage, text + (isAmbiguous ? other : "")))
         }
         if !shareGroups.isEmpty {
             warnings.append(
-                "share groups cannot return to Kafka (\(Self.list(shareGroups))): finalize, or "
+                "share groups cannot return to Kafka (\(abbreviated(shareGroups))): finalize, or "
                     + "delete them before you go back")
         }
         for node in nodes where node.hasRemoteStore && node.settings[Self.remoteStorage] == "true" {
@@ -143,14 +143,14 @@ package struct AdoptionFacts: Sendable {
         found += wayBackFindings
         for (type, groups) in unsupportedGroups.sorted(by: { $0.key < $1.key }) {
             let text =
-                "\(type) groups cannot be adopted (\(Self.list(groups))): move the applications "
+                "\(type) groups cannot be adopted (\(abbreviated(groups))): move the applications "
                 + "to consumer groups, and delete these groups"
             found.append(Finding(.groupType, text))
         }
         if !singleReplicaPartitions.isEmpty {
             let text =
                 "partitions with one replica are offline while their node is stopped: "
-                + Self.list(singleReplicaPartitions)
+                + abbreviated(singleReplicaPartitions)
             found.append(Finding(.availability, text, blocks: false))
         }
         return found
@@ -163,7 +163,7 @@ package struct AdoptionFacts: Sendable {
     package var minimumISRConflict: String? {
         guard features[Self.eligibleLeaders] ?? 0 == 0, minimumISRs.count > 1 else { return nil }
         return "the brokers have different values of min.insync.replicas "
-            + "(\(Self.list(minimumISRs.sorted()))): make them equal before you finalize"
+            + "(\(abbreviated(minimumISRs.sorted()))): make them equal before you finalize"
     }
 
     private var versionFindings: [Finding] {
@@ -209,7 +209,7 @@ package struct AdoptionFacts: Sendable {
                 .filter { !builtInClasses.contains(String($0.split(separator: ".").last ?? "")) }
             guard !classes.isEmpty else { continue }
             let text =
-                "\(source) loads \(list(classes)) through \(key), and Millrace runs no Java "
+                "\(source) loads \(abbreviated(classes)) through \(key), and Millrace runs no Java "
                 + "plug-ins: " + (isReporter ? "use its Prometheus metrics" : "remove the setting")
             found.append(Finding(.plugIn, text, blocks: !isReporter))
         }
@@ -237,10 +237,5 @@ package struct AdoptionFacts: Sendable {
     /// The changes that `--finalize` makes.
     package var finalLevels: [(name: String, level: Int16)] {
         Self.defaultLevels.filter { features[$0.0] ?? 0 != $0.1 }
-    }
-
-    private static func list(_ names: [String]) -> String {
-        names.prefix(10).joined(separator: ", ")
-            + (names.count > 10 ? " and \(names.count - 10) more" : "")
     }
 }

@@ -119,7 +119,7 @@ extension ClusterOperations {
         plan.factors = raised.filter { $0.0.hasSuffix(".factor") }
         plan.minimums = raised.filter { !$0.0.hasSuffix(".factor") }
         let topics = Set(layout.partitions.map(\.name.topic))
-        var growing = topics.filter(Self.isInternal)
+        var growing = topics.filter(HealthFindings.isInternal)
         for id in plan.brokers {
             let names = try await retrying("topics") { () async throws(ClientError) in
                 try await admin.growingTopics(knownTo: id)
@@ -139,11 +139,6 @@ extension ClusterOperations {
         let pairs = layout.partitions.filter { $0.replicas.count == 2 && plan.brokers.count > 2 }
         plan.twoReplicaTopics = Set(pairs.map(\.name.topic)).subtracting(growing).sorted()
         return plan
-    }
-
-    private static func isInternal(_ topic: String) -> Bool {
-        topic == "__consumer_offsets" || topic == transactionTopic || topic.hasPrefix("__millrace_")
-            || topic == "__share_group_state"
     }
 
     /// The numeric settings of a broker or topic.

@@ -111,7 +111,7 @@ package struct HealthFindings: Sendable {
         }
     }
 
-    private static func isInternal(_ topic: String) -> Bool {
+    static func isInternal(_ topic: String) -> Bool {
         ["__consumer_offsets", "__transaction_state", "__share_group_state"].contains(topic)
             || topic.hasPrefix("__millrace_")
     }

@@ -135,9 +135,7 @@ extension ClusterOperations {
     ) async throws(ClientError) -> (
         found: [(partition: NamedPartition, producerID: Int64)], isDenied: Bool
     ) {
-        let partitions = state.topics.flatMap { topic in
-            topic.partitions.map { NamedPartition(topic.name ?? "", $0.partitionIndex) }
-        }
+        let partitions = state.topics.namedPartitions
         guard !partitions.isEmpty else { return ([], false) }
         var open: [(NamedPartition, Admin.PartitionProducer)] = []
         var isDenied: Bool = false

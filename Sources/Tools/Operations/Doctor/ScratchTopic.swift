@@ -72,15 +72,7 @@ final class ScratchTopic {
             name, partitions: isPlaced ? -1 : Int32(clamping: brokers.count), configs: configs)
         var request = CreateTopicsRequest([topic])
         request.timeoutMs = log.budget.brokerTimeoutMs
-        guard isPlaced else { return request }
-        request.topics[0].assignments = brokers.indices.map { index in
-            var assignment = CreateTopicsRequest.Topic.Assignment()
-            assignment.partitionIndex = Int32(index)
-            assignment.brokerIds = (0..<min(3, brokers.count)).map {
-                brokers[(index + $0) % brokers.count]
-            }
-            return assignment
-        }
+        if isPlaced { request.topics[0].place(partitions: brokers.count, on: brokers) }
         return request
     }
 
@@ -122,5 +114,19 @@ final class ScratchTopic {
             DoctorFailure(
                 .cleanup, "the scratch topic \(name) may still exist: \(cause)",
                 fix: "run millrace topic delete \(name)"))
+    }
+}
+
+extension CreateTopicsRequest.Topic {
+    /// Lets the brokers lead in turn, each with up to two of the next brokers as followers.
+    mutating func place(partitions: Int, on brokers: [Int32]) {
+        assignments = (0..<partitions).map { index in
+            var assignment = Assignment()
+            assignment.partitionIndex = Int32(index)
+            assignment.brokerIds = (0..<min(3, brokers.count)).map {
+                brokers[(index + $0) % brokers.count]
+            }
+            return assignment
+        }
     }
 }

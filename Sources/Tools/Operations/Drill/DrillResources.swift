@@ -36,7 +36,6 @@ extension ClusterOperations {
     private func createDrillTopic(
         _ name: String, _ layout: DrillLayout, isPlaced: Bool
     ) async throws(ClientError) {
-        let brokers = layout.brokers
         let replicas = min(3, layout.brokers.count)
         let configs: [(name: String, value: String?)] = [
             ("min.insync.replicas", "\(max(1, replicas - 1))"), ("cleanup.policy", "delete"),
@@ -50,12 +49,7 @@ extension ClusterOperations {
         }
         var creation = CreateTopicsRequest([topic])
         creation.timeoutMs = 20_000
-        creation.topics[0].assignments = (0..<layout.partitionCount).map { index in
-            var assignment = CreateTopicsRequest.Topic.Assignment()
-            assignment.partitionIndex = Int32(index)
-            assignment.brokerIds = (0..<replicas).map { brokers[(index + $0) % brokers.count] }
-            return assignment
-        }
+        creation.topics[0].place(partitions: layout.partitionCount, on: layout.brokers)
         let response: CreateTopicsResponse = try await admin.ask(creation, .createTopics)
         for topic in response.topics where topic.errorCode != 0 {
             throw .refused(ErrorCode(rawValue: topic.errorCode), topic.errorMessage ?? "")

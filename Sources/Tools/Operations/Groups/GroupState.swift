@@ -27,8 +27,8 @@ package struct GroupState: Sendable {
             .object([
                 ("id", .text(id)), ("instance_id", JSONValue(instance)),
                 ("client_id", .text(client)), ("host", .text(host)),
-                ("assignment", Self.json(partitions)),
-                ("target_assignment", targetPartitions.map(Self.json) ?? .null),
+                ("assignment", .list(partitions.map(\.json))),
+                ("target_assignment", targetPartitions.map { .list($0.map(\.json)) } ?? .null),
                 ("group_protocol", JSONValue(groupProtocol)), ("epoch", JSONValue(epoch)),
                 ("rack", JSONValue(rack)),
                 (
@@ -37,13 +37,6 @@ package struct GroupState: Sendable {
                 ),
                 ("subscribed_regex", JSONValue(subscribedRegex)),
             ])
-        }
-
-        private static func json(_ partitions: [NamedPartition]) -> JSONValue {
-            .list(
-                partitions.map {
-                    .object([("topic", .text($0.topic)), ("partition", JSONValue($0.index))])
-                })
         }
     }
 

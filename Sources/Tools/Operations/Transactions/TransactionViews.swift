@@ -42,14 +42,12 @@ package struct TransactionDescriptions: Sendable {
         package let partitions: [NamedPartition]
 
         fileprivate var json: JSONValue {
-            let partitions = partitions.map {
-                JSONValue.object([("topic", .text($0.topic)), ("partition", JSONValue($0.index))])
-            }
-            return .object([
+            .object([
                 ("transactional_id", .text(id)), ("state", .text(state)),
                 ("producer_id", JSONValue(producerID)),
                 ("producer_epoch", JSONValue(producerEpoch)), ("timeout_ms", JSONValue(timeoutMs)),
-                ("start_time_ms", JSONValue(startTimeMs)), ("partitions", .list(partitions)),
+                ("start_time_ms", JSONValue(startTimeMs)),
+                ("partitions", .list(partitions.map(\.json))),
             ])
         }
     }
@@ -99,5 +97,11 @@ extension ClusterOperations {
                     startTimeMs: start < 0 ? nil : start, partitions: partitions.sorted()))
         }
         return TransactionDescriptions(entries: entries)
+    }
+}
+
+extension NamedPartition {
+    package var json: JSONValue {
+        .object([("topic", .text(topic)), ("partition", JSONValue(index))])
     }
 }
