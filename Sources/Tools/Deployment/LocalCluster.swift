@@ -94,16 +94,6 @@ package struct LocalCluster {
 
     init(directory: String) { self.directory = directory }
 
-    /// Makes a directory with its parents; one that is there is no error.
-    package static func makeDirectory(_ path: String) throws(CommandError) {
-        try LocalFiles.makeDirectory(path)
-    }
-
-    /// Writes a file whole or not at all.
-    package static func write(_ text: String, to path: String) throws(CommandError) {
-        try LocalFiles.write(text, to: path)
-    }
-
     /// In the order of their folders.
     var nodes: [LocalNode] {
         (1...).lazy.map { LocalNode(directory: directory, position: $0) }

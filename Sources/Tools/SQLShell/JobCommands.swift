@@ -14,7 +14,7 @@ extension JobMode {
         guard words.count >= 2, commands.contains(words[0]) else { return }
         let path = words[1]
         let rest = Array(words.dropFirst(2))
-        do throws(HostError) {
+        runAndExit { () throws(HostError) in
             if words[0] == "job-compare" {
                 let comparison = try BundleComparison(old: path, new: rest.first ?? "")
                 if rest.contains("--check-order") { try comparison.checkOrderOfStates() }
@@ -38,10 +38,6 @@ extension JobMode {
             try writeBundle(
                 of: path, name: name, dependencies: dependencies,
                 cluster: Cluster(settings: ShellOptions(Array(connection)).clientSettings))
-            _exit(0)
-        } catch {
-            Console.report(error)
-            _exit(error.exitCode)
         }
     }
 }

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import QueryHost
 internal import SQLLanguage
 internal import SQLRuntime
@@ -9,16 +8,12 @@ enum ReferenceMode {
     static func runIfRequested(_ words: [String]) {
         let isOptions = words == ["option-reference"]
         guard isOptions || words.count == 2 && words[0] == "function-reference" else { return }
-        do throws(HostError) {
+        runAndExit { () throws(HostError) in
             let page =
                 isOptions
                 ? OptionReference.page
                 : FunctionReference.updated(page: try Script(path: words[1]).text)
             try Console.write(text: page, asJSON: false)
-        } catch {
-            Console.report(error)
-            _exit(error.exitCode)
         }
-        _exit(0)
     }
 }

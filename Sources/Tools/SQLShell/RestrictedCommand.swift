@@ -13,7 +13,7 @@ extension RestrictedMode {
             let rows = Int(words[2])
         else { return }
         signal(SIGPIPE, SIG_IGN)
-        do throws(HostError) {
+        runAndExit { () throws(HostError) in
             var options = try ShellOptions(Array(words.dropFirst(3)))
             options.login = environmentVariable("MILLRACE_QUERY_USER").map {
                 ($0, environmentVariable("MILLRACE_QUERY_PASSWORD") ?? "")
@@ -23,10 +23,6 @@ extension RestrictedMode {
                 cluster: Cluster(settings: options.clientSettings), options: options.query,
                 rowsMax: rows
             ).run(isBounded: options.isBounded)
-            _exit(0)
-        } catch {
-            Console.report(error)
-            _exit(error.exitCode)
         }
     }
 }

@@ -48,15 +48,11 @@ extension SparkMode {
     }
 
     private static func runSavepoint(_ words: [String]) -> Never {
-        do throws(HostError) {
+        runAndExit { () throws(HostError) in
             let shell = try ShellOptions(Array(words.dropFirst(4)))
             try copySavepoint(
                 words[3], of: words[2], restores: words[1] == "restore",
                 servers: shell.bootstrapServers, client: try shell.clientSettings())
-            _exit(0)
-        } catch {
-            Console.report(error)
-            _exit(error.exitCode)
         }
     }
 }

@@ -74,9 +74,7 @@ enum CertCommand {
         in directory: String, _ invocation: Invocation
     ) throws(CLIError) -> CertificateAuthority {
         let password = try invocation.password(in: "key-password-file")
-        return try tls { () throws(NetError) in
-            try CertificateAuthority(directory: directory, password: password)
-        }
+        return try attempt { try CertificateAuthority(directory: directory, password: password) }
     }
 
     private static func directory(_ doc: String) -> Flag {
@@ -97,8 +95,8 @@ enum CertCommand {
         guard invocation.text("name") != "" else {
             throw .usage("--name must not be empty")
         }
-        try LocalCommand.makeDirectory(directory)
-        try tls { () throws(NetError) in
+        try attempt { try LocalFiles.makeDirectory(directory) }
+        try attempt {
             let authority = try CertificateAuthority(
                 commonName: invocation.text("name") ?? "Millrace development CA",
                 days: invocation.integer("days") ?? 3650)
@@ -141,7 +139,7 @@ enum CertCommand {
             throw .usage("\"\(name)\" is reserved for the CA's files; choose another name")
         }
         let authority = try authority(in: directory, invocation)
-        try tls { () throws(NetError) in
+        try attempt {
             let issued = try authority.issue(
                 commonName: usage == .server ? WebCertificate.commonName(name) : name, names: names,
                 usage: usage,
@@ -161,9 +159,7 @@ enum CertCommand {
     private static func show(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.argument(0) ?? ""
         let password = try invocation.password(in: "key-password-file")
-        let found = try tls { () throws(NetError) in
-            try CertificateDescription.read(path: path, password: password)
-        }
+        let found = try attempt { try CertificateDescription.read(path: path, password: password) }
         invocation.show(
             Listing(
                 columns: [
@@ -193,10 +189,6 @@ enum CertCommand {
             ("key_algorithm", .text(certificate.keyAlgorithm)),
             ("serial_number", .text(certificate.serialNumber)),
         ])
-    }
-
-    static func tls<Value>(_ body: () throws(NetError) -> Value) throws(CLIError) -> Value {
-        do throws(NetError) { return try body() } catch { throw CLIError(error.description) }
     }
 }
 

@@ -46,7 +46,7 @@ enum CertRenewCommand {
         var renewals: [CertificateRenewal] = []
         var skipped: [String] = []
         let paths = try certificateFiles(in: directory, depth: 0)
-        try CertCommand.tls { () throws(NetError) in
+        try attempt {
             for path in paths {
                 switch try CertificateRenewal.prepare(path, by: authority, options) {
                 case .success(let renewal): renewals.append(renewal)
@@ -66,15 +66,13 @@ enum CertRenewCommand {
                 "the CA expires first, at \(expiry.validUntil); replace it before then")
         }
         if !invocation.has("dry-run") {
-            try CertCommand.tls { () throws(NetError) in try CertificateRenewal.write(renewals) }
+            try attempt { try CertificateRenewal.write(renewals) }
         }
 
         var signed: [String] = []
         var subjects: Set<String> = []
         for renewal in renewals where !invocation.has("dry-run") && !invocation.has("no-jobs") {
-            let isSubmitter = try CertCommand.tls { () throws(NetError) in
-                try CodeSignature.isCertified(renewal.path)
-            }
+            let isSubmitter = try attempt { try CodeSignature.isCertified(renewal.path) }
             guard isSubmitter, subjects.insert(renewal.old.subject).inserted else { continue }
             signed += JobSignCommand.signJobs(of: renewal, in: directory, invocation)
         }

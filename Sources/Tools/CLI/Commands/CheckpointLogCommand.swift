@@ -73,7 +73,7 @@ enum CheckpointLogCommand {
     private static func enter(_ directory: String) throws(CommandError) {
         func failure() -> CommandError {
             CommandError(
-                "cannot write \(directory): \(String(cString: strerror(errno))); check its owner, "
+                "cannot write \(directory): \(errorText(errno)); check its owner, "
                     + "and the free space of its disk")
         }
 

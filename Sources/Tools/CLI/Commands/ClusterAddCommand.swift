@@ -55,7 +55,7 @@ enum ClusterAddCommand {
         if hosts.isEmpty, invocation.has("controller") {
             throw .usage("--controller requires --host")
         }
-        let addition = try LocalCommand.command { () throws(CommandError) in
+        let addition = try attempt {
             var addition = try ClusterAddition(
                 directory: invocation.text("dir") ?? "", hosts: hosts,
                 areControllers: invocation.has("controller"), workers: workers)
@@ -66,9 +66,7 @@ enum ClusterAddCommand {
         }
         let authority = try CertCommand.authority(in: "\(addition.directory)/ca", invocation)
         if !invocation.has("dry-run") {
-            try LocalCommand.command { () throws(CommandError) in
-                try addition.write(signedBy: authority)
-            }
+            try attempt { try addition.write(signedBy: authority) }
         }
         report(addition, invocation)
         return .done
@@ -77,9 +75,7 @@ enum ClusterAddCommand {
     private static func addPrivateListeners(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let directory = invocation.text("dir") ?? ""
         let isDry = invocation.has("dry-run")
-        let files = try LocalCommand.command { () throws(CommandError) in
-            try PrivateListeners.add(in: directory, isDryRun: isDry)
-        }
+        let files = try attempt { try PrivateListeners.add(in: directory, isDryRun: isDry) }
 
         var lines = files.map { "\(isDry ? "Would change" : "Changed") \($0)." }
         if files.isEmpty {

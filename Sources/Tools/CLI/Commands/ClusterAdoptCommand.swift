@@ -34,10 +34,9 @@ enum ClusterAdoptCommand {
             throw .usage("pass either --check or --finalize")
         }
         _ = try invocation.pairs("override")
-        var file: TakeoverSettings?
-        if let path = invocation.text("config") {
-            file = try LocalCommand.command { () throws(CommandError) in
-                try TakeoverSettings(path: path, overrides: invocation.all("override"))
+        let file = try attempt {
+            try invocation.text("config").map {
+                try TakeoverSettings(path: $0, overrides: invocation.all("override"))
             }
         }
         let cluster = try invocation.operations()

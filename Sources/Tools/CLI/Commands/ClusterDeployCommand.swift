@@ -50,19 +50,13 @@ enum ClusterDeployCommand {
         let cluster = try ClusterTarget.inventory(invocation)
         let hosts = try hosts(of: cluster, invocation)
         try prepare(cluster, invocation)
-        let package = try LocalCommand.command { () throws(CommandError) in
-            try invocation.text("package").map { path throws(CommandError) in
-                try PackageFile(path: path)
-            }
-        }
+        let package = try attempt { try invocation.text("package").map(PackageFile.init) }
         var rollout = Rollout(cluster, shell: try ClusterTarget.shell(invocation), package: package)
         rollout.allowsDowngrade = invocation.has("allow-downgrade")
         rollout.isForced = invocation.has("force")
         rollout.nodeTimeout = invocation.duration("node-timeout") ?? rollout.nodeTimeout
         Terminal.note("Checking \(counted(hosts.count, "host")).")
-        let survey = try LocalCommand.command { () throws(CommandError) in
-            try HostSurvey(rollout, hosts: hosts)
-        }
+        let survey = try attempt { try HostSurvey(rollout, hosts: hosts) }
         let report = DeployReport(survey: survey, cluster: cluster, invocation: invocation)
         report.showChecksAndPlan()
         report.warnAboutDatabaseJobs()
@@ -94,7 +88,7 @@ enum ClusterDeployCommand {
                     + "with millrace cluster secure prepare --dir \(path), or keep it open with "
                     + "millrace cluster deploy \(path) --insecure")
         }
-        try LocalCommand.command { () throws(CommandError) in
+        try attempt {
             if !invocation.has("dry-run") { try cluster.acceptOpenAccess() }
             try MonitoringFiles.update(cluster)
         }
@@ -130,7 +124,7 @@ enum ClusterDeployCommand {
         timer.resume()
         defer { timer.cancel() }
         do throws(CLIError) {
-            try LocalCommand.command { () throws(CommandError) in try rollout.run(plan) }
+            try attempt { try rollout.run(plan) }
         } catch {
             Terminal.error(error.message)
             throw CLIError(

@@ -91,8 +91,7 @@ enum ClusterGrowCommand {
     private static func advise(raising topics: [String], _ title: String, _ plan: GrowthPlan) {
         guard !topics.isEmpty else { return }
         Terminal.note(
-            "\(title): \(topics.prefix(10).joined(separator: ", "))"
-                + (topics.count > 10 ? " and \(topics.count - 10) more" : "")
+            "\(title): \(abbreviated(topics))"
                 + ". To add replicas, run: millrace topic alter NAME --replication-factor "
                 + "\(min(plan.brokers.count, 3))")
     }

@@ -142,7 +142,7 @@ enum ClusterInitCommand {
             throw .usage("--\(flag) requires --remote")
         }
         let zones = invocation.text("zones")?.split(separator: ",").map(String.init)
-        let directory = try LocalCommand.command { () throws(CommandError) in
+        let directory = try attempt {
             var cloud: GoogleCloud?
             if invocation.has("gcp") {
                 cloud = try GoogleCloud(zones: zones ?? GoogleCloud.defaultZones)
@@ -152,7 +152,7 @@ enum ClusterInitCommand {
                 hosts[index].rack = zone ?? (host.rack.isEmpty ? host.name : host.rack)
             }
             for worker in workers { _ = try cloud?.add(worker) }
-            let remote = try url.map { url throws(CommandError) in
+            let remote = try url.map { url in
                 try RemoteStoreOptions(
                     url: url, region: invocation.text("remote-region"),
                     endpoint: invocation.text("remote-endpoint"), isOnGoogleCloud: cloud != nil)

@@ -25,7 +25,7 @@ enum ClusterPoolKeyCommand {
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.text("dir") ?? ""
-        let files = try LocalCommand.command { () throws(CommandError) in
+        let files = try attempt {
             try PoolKeyFiles.share(in: path, rotates: invocation.has("rotate"))
         }
         guard !files.workers.isEmpty else {

@@ -33,7 +33,7 @@ enum ClusterSecureCommand {
         guard steps.contains(step) else {
             throw .usage("\"\(step)\" is not a valid step; use prepare or enforce")
         }
-        let cluster = try LocalCommand.command { () throws(CommandError) in
+        let cluster = try attempt {
             var cluster = try ClusterSecurity(directory: invocation.text("dir") ?? "")
             if step == "prepare" { try cluster.prepare() } else { try cluster.enforce() }
             return cluster

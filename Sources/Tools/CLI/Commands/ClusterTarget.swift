@@ -1,6 +1,7 @@
 internal import CommandIO
 internal import Deployment
 internal import Glibc
+internal import MillraceBase
 internal import Server
 
 /// What the commands that take a directory from `cluster init` have in common.
@@ -16,9 +17,7 @@ enum ClusterTarget {
     ]
 
     static func inventory(_ invocation: Invocation) throws(CLIError) -> ClusterInventory {
-        try LocalCommand.command { () throws(CommandError) in
-            try ClusterInventory(directory: invocation.argument(0) ?? "")
-        }
+        try attempt { try ClusterInventory(directory: invocation.argument(0) ?? "") }
     }
 
     /// Nil unless the directory is from `local up`.
@@ -32,7 +31,7 @@ enum ClusterTarget {
         // The directory names the cluster; a profile would add another cluster's credentials.
         unsetenv("MILLRACE_PROFILE")
 
-        return try LocalCommand.command { () throws(CommandError) in
+        return try attempt {
             guard let found = try localCluster(at: path)?.describe() else {
                 let cluster = try ClusterInventory(directory: path)
                 return ["bootstrap-server": [cluster.bootstrap], "ca": [cluster.caFile]]
@@ -51,11 +50,11 @@ enum ClusterTarget {
         }
         let identity = invocation.text("identity")
         if let identity, access(identity, R_OK) != 0 {
-            let cause = String(cString: strerror(errno))
+            let cause = errorText(errno)
             throw .usage("cannot read the SSH key \(identity): \(cause)")
         }
 
-        return try LocalCommand.command { () throws(CommandError) in
+        return try attempt {
             try RemoteShell(
                 user: invocation.text("user"), identity: identity, program: invocation.text("ssh"))
         }

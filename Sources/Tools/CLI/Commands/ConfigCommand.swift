@@ -30,11 +30,8 @@ enum ConfigCommand {
     ]
 
     private static func target(_ invocation: Invocation) throws(CLIError) -> ConfigTarget {
-        do throws(OperationError) {
-            return try ConfigTarget(
-                kind: invocation.argument(0) ?? "", name: invocation.argument(1) ?? "")
-        } catch {
-            throw CLIError(error)
+        try attempt {
+            try ConfigTarget(kind: invocation.argument(0) ?? "", name: invocation.argument(1) ?? "")
         }
     }
 
@@ -60,12 +57,8 @@ enum ConfigCommand {
     }
 
     private static func set(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        var changes: [(key: String, value: String?)] = []
-        for text in invocation.arguments.dropFirst(2) {
-            let (key, value) = try Invocation.pair(text, what: "setting \(changes.count + 1)")
-            changes.append((key, value))
-        }
-        return try change(invocation, changes)
+        let changes = try Invocation.pairs(Array(invocation.arguments[2...]), what: "setting")
+        return try change(invocation, changes.map { ($0.key, $0.value) })
     }
 
     private static func unset(_ invocation: Invocation) throws(CLIError) -> ExitCode {

@@ -72,7 +72,7 @@ enum ConsumeCommand {
         let format = try RecordFormat(
             invocation.text("format") ?? "%v\\n", null: invocation.text("null-text"))
         let offset = invocation.text("offset") ?? defaultOffset(invocation)
-        let range = try perform { () throws(OperationError) in try OffsetRange(offset) }
+        let range = try attempt { try OffsetRange(offset) }
         if invocation.has("committed"), invocation.has("uncommitted") {
             throw .usage("--committed cannot be used with --uncommitted; omit one")
         }
@@ -97,7 +97,8 @@ enum ConsumeCommand {
             printer.decoding = RecordDecoding(
                 try invocation.registry(), timeout: invocation.timeout)
         }
-        let run = ConsumeRun(invocation, cluster, printer, range)
+        let run = ConsumeRun(
+            invocation: invocation, cluster: cluster, printer: printer, range: range)
         if let group = invocation.text("group") {
             try run.follow(group: group)
         } else if let group = invocation.text("share-group") {
@@ -181,18 +182,10 @@ extension Consumer {
 struct ConsumeRun {
     private static let commitInterval: Duration = .seconds(5)
     private static let pollMax = 2000
-    private let invocation: Invocation
-    private let cluster: ClusterOperations
-    private let printer: RecordPrinter
-    private let range: OffsetRange
-
-    init(
-        _ invocation: Invocation, _ cluster: ClusterOperations, _ printer: RecordPrinter,
-        _ range: OffsetRange
-    ) {
-        (self.invocation, self.cluster, self.printer) = (invocation, cluster, printer)
-        self.range = range
-    }
+    let invocation: Invocation
+    let cluster: ClusterOperations
+    let printer: RecordPrinter
+    let range: OffsetRange
 
     private var topics: [String] { invocation.arguments }
     private var isolation: IsolationLevel {

@@ -89,9 +89,7 @@ struct DeployReport {
         writeJSON(doctor: report.json)
         if report.failureKind == .unreachable, let node {
             Terminal.note("Running millrace doctor on \(node.name).")
-            try LocalCommand.command { () throws(CommandError) in
-                _ = try rollout.client(["doctor", "--timeout", "40s"], node)
-            }
+            try attempt { _ = try rollout.client(["doctor", "--timeout", "40s"], node) }
             Terminal.warning(
                 "the cluster works, but this machine cannot reach \(cluster.bootstrap): open these "
                     + "ports in the firewall, or run clients inside the cluster's network")

@@ -14,15 +14,13 @@ enum DocsCommand {
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let directory = invocation.text("dir") ?? "."
-        try LocalCommand.makeDirectory(directory)
+        try attempt { try LocalFiles.makeDirectory(directory) }
         let pages =
             invocation.has("man")
             ? ManualPages.all(nouns: Millrace.nouns, topLevel: Millrace.topLevel)
             : ReferencePages.all(nouns: Millrace.nouns, topLevel: Millrace.topLevel)
         for page in pages {
-            try LocalCommand.command { () throws(CommandError) in
-                try LocalCluster.write(page.text, to: "\(directory)/\(page.name)")
-            }
+            try attempt { try LocalFiles.write(page.text, to: "\(directory)/\(page.name)") }
         }
         Terminal.note("Wrote \(pages.map(\.name).joined(separator: ", ")) to \(directory).")
         return .done

@@ -30,7 +30,7 @@ struct JobDownloads {
 
     func executable(of record: JobRecord) throws(CLIError) -> Executable {
         let path = try path(of: record)
-        do { return try Executable(path: path) } catch { throw CLIError(error.description) }
+        return try attempt { try Executable(path: path) }
     }
 
     /// Writes a file, and returns its path.
@@ -42,5 +42,5 @@ struct JobDownloads {
         return path
     }
 
-    func remove() { JobPool.removeDownloads(in: directory) }
+    func remove() { SystemFiles.remove(directory) }
 }

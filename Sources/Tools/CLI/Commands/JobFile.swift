@@ -73,9 +73,7 @@ struct JobFile {
             if let flag = dependencies.first {
                 throw .usage("\(flag) applies only to a PySpark program or a SQL script")
             }
-            do throws(PoolError) { executable = try Executable(path: path) } catch {
-                throw CLIError(error.description)
-            }
+            executable = try attempt { try Executable(path: path) }
             defaultName = file
             // Only a job with MillraceSchemaFormats has this text. An older one rejects the flag.
             if let client = try invocation.registryIfConfigured(),

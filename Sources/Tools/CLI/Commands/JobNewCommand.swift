@@ -50,10 +50,10 @@ enum JobNewCommand {
             ("/Tests/\(type)Tests", "\(type)Tests.swift", test(type)),
             ("", ".gitignore", ".build/\n"),
         ]
-        try LocalCommand.command { () throws(CommandError) in
+        try attempt {
             for (folder, file, text) in files {
-                try LocalCluster.makeDirectory(name + folder)
-                try LocalCluster.write(text, to: "\(name)\(folder)/\(file)")
+                try LocalFiles.makeDirectory(name + folder)
+                try LocalFiles.write(text, to: "\(name)\(folder)/\(file)")
             }
         }
         invocation.report(

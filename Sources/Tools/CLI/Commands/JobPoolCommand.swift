@@ -106,9 +106,7 @@ enum JobPoolCommand {
     static func submit(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let path = invocation.argument(0) ?? ""
         let arguments = Array(invocation.arguments.dropFirst())
-        do throws(PoolError) { try JobRecord.refusePasswords(in: arguments) } catch {
-            throw CLIError(error.description)
-        }
+        try attempt { try JobRecord.refusePasswords(in: arguments) }
         let file = try JobFile(
             path, invocation, arguments: arguments, name: invocation.text("name"))
         let record = file.record(

@@ -72,9 +72,7 @@ enum JobUpgradeCommand {
         defer { change.downloads.remove() }
 
         let given = Array(invocation.arguments.dropFirst(2))
-        do throws(PoolError) { try JobRecord.refusePasswords(in: given) } catch {
-            throw CLIError(error.description)
-        }
+        try attempt { try JobRecord.refusePasswords(in: given) }
         if !change.current.isProgram { try refuseOwnOptions(in: given) }
 
         let old = invocation.has("reset") ? nil : change.current

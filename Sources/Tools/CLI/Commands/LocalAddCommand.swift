@@ -34,7 +34,7 @@ enum LocalAddCommand {
             throw .usage("--controller cannot be combined with --worker: run local add twice")
         }
         let local = try LocalCommand.open(invocation)
-        let found = try LocalCommand.command { () throws(CommandError) in try local.describe() }
+        let found = try attempt { try local.describe() }
         guard found.nodes.contains(where: \.isServing) else {
             throw CLIError(
                 "no node is running: start the cluster with millrace local start --dir "
@@ -54,16 +54,14 @@ enum LocalAddCommand {
     ) throws(CLIError) -> Int32 {
         let expansion = LocalExpansion(local)
         let timeout = LocalCommand.timeout(invocation)
-        if try LocalCommand.command({ () throws(CommandError) in try expansion.isStandalone() }) {
+        if try attempt({ try expansion.isStandalone() }) {
             let single = try connect(to: found, invocation)
             try perform { () async throws(OperationError) in try await single.makeVotersDynamic() }
             invocation.disconnect()
             Terminal.note("restarting node \(found.nodes[0].id) to open it to other nodes")
-            try LocalCommand.command { () throws(CommandError) in
-                try expansion.openToPeers(timeout: timeout)
-            }
+            try attempt { try expansion.openToPeers(timeout: timeout) }
         }
-        let (id, isController) = try LocalCommand.command { () throws(CommandError) in
+        let (id, isController) = try attempt {
             let id = try expansion.makeNode(isController: invocation.has("controller"))
             try expansion.updateBootstrapServers()
             try local.start(only: [id], timeout: timeout)
@@ -98,7 +96,7 @@ enum LocalAddCommand {
         guard before.nodes.count(where: { !$0.isDecommissioned }) < 3 else { return }
         for worker in before.workers where worker.processID != nil {
             Terminal.note("restarting \(worker.name) with the new bootstrap addresses")
-            try LocalCommand.command { () throws(CommandError) in
+            try attempt {
                 try local.stopWorkers(only: [worker.name], graceful: true, timeout: timeout)
                 try local.startWorkers(only: [worker.name], timeout: timeout)
             }
@@ -108,9 +106,7 @@ enum LocalAddCommand {
     private static func addWorker(
         to local: LocalCluster, _ found: LocalCluster.Description, _ invocation: Invocation
     ) throws(CLIError) -> String {
-        let name = try LocalCommand.command { () throws(CommandError) in
-            try LocalExpansion(local).makeWorker()
-        }
+        let name = try attempt { try LocalExpansion(local).makeWorker() }
         if found.security != nil {
             let admin = try connect(to: found, invocation).admin
             let isFirst = name == "worker-1"
@@ -119,7 +115,7 @@ enum LocalAddCommand {
                 + (isFirst ? Grants.submitter(Principal(user: "submitter")) : [])
             try blocking("acl") { () async throws(ClientError) in try await admin.createAcls(acls) }
         }
-        try LocalCommand.command { () throws(CommandError) in
+        try attempt {
             try local.startWorkers(only: [name], timeout: LocalCommand.timeout(invocation))
         }
         return name

@@ -94,57 +94,46 @@ enum LocalCommand {
         Command(
             path: ["local", "stop"], summary: "Stop nodes gracefully (SIGTERM)",
             details: "The exit code is 1 if a node had already crashed or does not stop cleanly.",
-            arguments: [nodes], flags: [directory, node, wait], run: stop),
+            arguments: [nodes], flags: [directory, node, wait],
+            run: { invocation throws(CLIError) in try end(invocation, graceful: true) }),
         Command(
             path: ["local", "kill"], summary: "Kill nodes immediately (SIGKILL)",
-            arguments: [nodes], flags: [directory, node, wait], run: kill),
+            arguments: [nodes], flags: [directory, node, wait],
+            run: { invocation throws(CLIError) in try end(invocation, graceful: false) }),
         Command(
             path: ["local", "pause"], summary: "Suspend nodes or workers (SIGSTOP)",
             details: """
                 Simulates an unresponsive host until local resume or local kill. A worker is
                 suspended with its jobs. Without an ID, the command suspends all nodes.
                 """,
-            arguments: [pausable], flags: [directory, node], run: pause),
+            arguments: [pausable], flags: [directory, node],
+            run: { invocation throws(CLIError) in try halt(invocation, resuming: false) }),
         Command(
             path: ["local", "resume"], summary: "Resume suspended nodes or workers (SIGCONT)",
             details: "Without an ID, the command resumes all nodes and workers.",
-            arguments: [pausable], flags: [directory, node], run: resume),
+            arguments: [pausable], flags: [directory, node],
+            run: { invocation throws(CLIError) in try halt(invocation, resuming: true) }),
     ]
-
-    static func makeDirectory(_ path: String) throws(CLIError) {
-        try command { () throws(CommandError) in try LocalCluster.makeDirectory(path) }
-    }
-
-    /// Runs what throws errors of a node's commands.
-    static func command<R>(_ body: () throws(CommandError) -> R) throws(CLIError) -> R {
-        do throws(CommandError) {
-            return try body()
-        } catch {
-            throw CLIError(error.description, ExitCode(rawValue: error.exitCode) ?? .failed)
-        }
-    }
 
     static func timeout(_ invocation: Invocation) -> Duration {
         invocation.duration("timeout") ?? .seconds(60)
     }
 
     static func open(_ invocation: Invocation) throws(CLIError) -> LocalCluster {
-        try command { () throws(CommandError) in
-            try LocalCluster(existing: invocation.text("dir") ?? "")
-        }
+        try attempt { try LocalCluster(existing: invocation.text("dir") ?? "") }
     }
 
     private static func up(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let config = try invocation.pairs("config")
         let existing = clusterForServices(invocation)
-        let cluster = try command { () throws(CommandError) in
+        let cluster = try attempt {
             if let existing { return existing }
             return try LocalCluster.make(
                 directory: invocation.text("dir") ?? "", nodes: invocation.integer("nodes") ?? 1,
                 workers: invocation.integer("workers") ?? 0, tls: invocation.has("tls"),
                 secure: invocation.has("secure"), config: config)
         }
-        let before = try command { () throws(CommandError) in try existing?.describe() }
+        let before = try attempt { try existing?.describe() }
         let directory = quoted(invocation.text("dir") ?? "")
         do throws(CommandError) {
             try cluster.start(timeout: timeout(invocation))
@@ -187,7 +176,7 @@ enum LocalCommand {
 
     private static func env(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try open(invocation)
-        let found = try command { () throws(CommandError) in try cluster.describe() }
+        let found = try attempt { try cluster.describe() }
         let bootstrap = found.security?.mtls ?? found.tls ?? found.plaintext ?? ""
         Terminal.write("export MILLRACE_BOOTSTRAP_SERVER=\(quoted(bootstrap))\n")
         let ca = found.tls == nil ? nil : found.ca
@@ -217,7 +206,7 @@ enum LocalCommand {
     private static func down(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try open(invocation)
         let removing = invocation.has("delete")
-        let problems = try command { () throws(CommandError) in
+        let problems = try attempt {
             // They need the nodes to hand over.
             try cluster.stopWorkers(graceful: true, timeout: timeout(invocation))
             for service in LocalCluster.Service.allCases {
@@ -240,7 +229,7 @@ enum LocalCommand {
     private static func status(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let cluster = try open(invocation)
         try show(cluster, invocation)
-        let description = try command { () throws(CommandError) in try cluster.describe() }
+        let description = try attempt { try cluster.describe() }
         let isWhole =
             description.nodes.allSatisfy { $0.isServing || $0.isDecommissioned }
             && description.workers.allSatisfy { $0.processID != nil && !$0.isPaused }
@@ -250,7 +239,7 @@ enum LocalCommand {
 
     private static func start(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let (cluster, chosen) = (try open(invocation), try chosen(invocation))
-        let running = try command { () throws(CommandError) in
+        let running = try attempt {
             let running =
                 try chosen.nodes.map { nodes throws(CommandError) in
                     try cluster.start(only: nodes, timeout: timeout(invocation))
@@ -270,22 +259,6 @@ enum LocalCommand {
         return .done
     }
 
-    private static func stop(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try end(invocation, graceful: true)
-    }
-
-    private static func kill(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try end(invocation, graceful: false)
-    }
-
-    private static func pause(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try halt(invocation, resuming: false)
-    }
-
-    private static func resume(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        try halt(invocation, resuming: true)
-    }
-
     private static func halt(
         _ invocation: Invocation, resuming: Bool
     ) throws(CLIError) -> ExitCode {
@@ -293,7 +266,7 @@ enum LocalCommand {
         if let service = chosen.services.first {
             throw .usage("the \(service) cannot be paused or resumed: specify nodes or workers")
         }
-        try command { () throws(CommandError) in
+        try attempt {
             if let workers = chosen.workers, resuming || !workers.isEmpty {
                 try cluster.pauseWorkers(only: workers, resuming: resuming)
             }
@@ -337,8 +310,7 @@ enum LocalCommand {
         _ invocation: Invocation, graceful: Bool
     ) throws(CLIError) -> ExitCode {
         let (cluster, chosen) = (try open(invocation), try chosen(invocation))
-        let problems = try command {
-            () throws(CommandError) -> (died: [String], unclean: [String]) in
+        let problems = try attempt { () -> (died: [String], unclean: [String]) in
             for service in chosen.services {
                 try cluster.stop(service, graceful: graceful, timeout: timeout(invocation))
             }
@@ -356,7 +328,7 @@ enum LocalCommand {
     static func show(
         _ cluster: LocalCluster, _ invocation: Invocation, members: [(String, JSONValue)] = []
     ) throws(CLIError) {
-        let found = try command { () throws(CommandError) in try cluster.describe() }
+        let found = try attempt { try cluster.describe() }
         let nodes = found.nodes
         invocation.show(
             Listing(

@@ -37,12 +37,7 @@ enum LogCommand {
     private static func dropDamaged(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         var path = invocation.argument(0) ?? ""
         while path.count > 1, path.hasSuffix("/") { path.removeLast() }
-        let found: DamageRemoval?
-        do {
-            found = try DamageRemoval(of: path, fileSystem: PosixFileSystem())
-        } catch {
-            throw CLIError("\(error)")
-        }
+        let found = try attempt { try DamageRemoval(of: path, fileSystem: PosixFileSystem()) }
         guard let removal = found else {
             throw CLIError(
                 "\(path) is not a partition directory of a node that has stopped cleanly: "
@@ -57,7 +52,7 @@ enum LogCommand {
             return .done
         }
         try invocation.confirm("Give up the records at offsets \(offsets)?")
-        do throws(FileFault) { try removal.perform() } catch { throw CLIError(error.description) }
+        try attempt { try removal.perform() }
         Terminal.note("dropped the records at offsets \(offsets)")
         return .done
     }
@@ -100,13 +95,8 @@ enum LogCommand {
             throw .usage("\(path) is not a log segment: the file name must be a base offset")
         }
         var partition = LogDump.Partition(name: folder)
-        do throws(FileFault) {
-            partition.segments = [
-                try LogDump.segment(
-                    Offset(base), in: folder, fileSystem: files, records: records)
-            ]
-        } catch {
-            throw CLIError(error.description)
+        partition.segments = try attempt {
+            [try LogDump.segment(Offset(base), in: folder, fileSystem: files, records: records)]
         }
         return partition
     }
@@ -115,7 +105,7 @@ enum LogCommand {
         in path: String, records: Bool
     ) throws(CLIError) -> LogDump.Partition {
         let files = PosixFileSystem()
-        let partition = try storage { () throws(StorageError) -> LogDump.Partition? in
+        let partition = try attempt { () throws(StorageError) -> LogDump.Partition? in
             do throws(FileFault) {
                 guard try files.attributes(path)?.isDirectory ?? true else { return nil }
             } catch {
@@ -133,14 +123,10 @@ enum LogCommand {
         return partition
     }
 
-    private static func storage<R>(_ body: () throws(StorageError) -> R) throws(CLIError) -> R {
-        do throws(StorageError) { return try body() } catch { throw CLIError(error.description) }
-    }
-
     private static func checkpoint(
         _ path: String, _ invocation: Invocation
     ) throws(CLIError) -> ExitCode {
-        let found = try storage { () throws(StorageError) in
+        let found = try attempt {
             try LogDump.checkpoint(path, fileSystem: PosixFileSystem())
         }.sorted { $0.key < $1.key }
         invocation.show(

@@ -207,7 +207,9 @@ enum ProduceCommand {
             }
         }
         // A new topic may have no leaders yet; the producer waits for them.
-        if error != .leaderNotAvailable { try check(topic.errorCode, "topic \(name)") }
+        if error != .leaderNotAvailable {
+            try attempt { try OperationError.check(topic.errorCode, about: "topic \(name)") }
+        }
         let count = topic.partitions.count
         guard let partition, count > 0, partition >= count else { return count }
         throw .usage("topic \(name) has no partition \(partition); use 0 to \(count - 1)")

@@ -99,12 +99,11 @@ struct ProgramSavepointCommand {
                     + "it with `millrace job scale \(job) \(record.processes)`")
         }
         let timeout = JobStateCommands.timeout(invocation)
-        let refusal = try blocking { [pool, job] () async throws(ClientError) -> PoolError? in
+        try JobPoolCommand.change { [pool, job] () async throws(ClientError) in
             if isRunning, let refusal = try await pool.scale(job, to: 0) { return refusal }
             try await pool.awaitExit(of: job, within: timeout)
             return nil
         }
-        if let refusal { throw CLIError(refusal.description) }
         return isRunning ? record?.processes : nil
     }
 

@@ -41,18 +41,8 @@ enum QuotaCommand {
             ip: invocation.text("ip"))
     }
 
-    private static func validated<Value>(
-        _ body: () throws(OperationError) -> Value
-    ) throws(CLIError) -> Value {
-        do throws(OperationError) {
-            return try body()
-        } catch {
-            throw CLIError(error)
-        }
-    }
-
     private static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        let target = try validated { () throws(OperationError) in try Self.target(invocation) }
+        let target = try attempt { try Self.target(invocation) }
         let cluster = try invocation.operations()
         let found = try perform { () async throws(OperationError) in
             try await cluster.listQuotas(matching: target)
@@ -71,12 +61,8 @@ enum QuotaCommand {
     }
 
     private static func set(_ invocation: Invocation) throws(CLIError) -> ExitCode {
-        var settings: [(key: String, value: String?)] = []
-        for text in invocation.arguments {
-            let (key, value) = try Invocation.pair(text, what: "quota \(settings.count + 1)")
-            settings.append((key, value))
-        }
-        return try change(invocation, settings)
+        let settings = try Invocation.pairs(invocation.arguments, what: "quota")
+        return try change(invocation, settings.map { ($0.key, $0.value) })
     }
 
     private static func unset(_ invocation: Invocation) throws(CLIError) -> ExitCode {
@@ -89,9 +75,7 @@ enum QuotaCommand {
     private static func change(
         _ invocation: Invocation, _ settings: [(key: String, value: String?)]
     ) throws(CLIError) -> ExitCode {
-        let change = try validated { () throws(OperationError) in
-            try QuotaChange(try target(invocation), settings)
-        }
+        let change = try attempt { try QuotaChange(try target(invocation), settings) }
         if let warning = change.warning { Terminal.warning(warning.escapedForDisplay()) }
         let cluster = try invocation.operations()
         let isDry = invocation.has("dry-run")

@@ -37,10 +37,10 @@ enum RegistryCommand {
         guard let address = Authority(listen), address.port != nil else {
             throw .usage("--listen \(listen) is not valid; use HOST:PORT, such as 127.0.0.1:8081")
         }
-        do throws(OperationError) {
-            _ = try ConsoleOptions(
+        _ = try attempt {
+            try ConsoleOptions(
                 certificate: invocation.text("http-cert"), key: invocation.text("http-key"))
-        } catch { throw CLIError(error) }
+        }
         let hasLogin = invocation.has("sasl-login")
         let isOpen = invocation.has("allow-anonymous")
         guard !hasLogin || !isOpen else {

@@ -8,7 +8,7 @@ enum ResetOffsets {
     static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let name = invocation.argument(0) ?? ""
         let (target, topics) = (invocation.text("to") ?? "", invocation.all("topic"))
-        let position = try perform { () throws(OperationError) in try OffsetPosition(target) }
+        let position = try attempt { try OffsetPosition(target) }
         let isShare = invocation.has("share")
         let cluster = try invocation.operations()
         let plan = try perform { () async throws(OperationError) in
@@ -41,5 +41,5 @@ enum ResetOffsets {
 
 /// Parses arguments of the form `TOPIC[:PARTITION,...]`; see `PartitionSelection.parse`.
 func chosenPartitions(_ texts: [String]) throws(CLIError) -> [String: [Int32]?] {
-    try perform { () throws(OperationError) in try PartitionSelection.parse(texts) }
+    try attempt { try PartitionSelection.parse(texts) }
 }

@@ -62,7 +62,7 @@ enum SQLCommand {
         let program = SystemFiles.executableDirectory + "/" + name
         execv(program, ([program] + arguments).map { strdup($0) } + [nil])
         throw CLIError(
-            "cannot start \(program): \(String(cString: strerror(errno))); install \(name) "
+            "cannot start \(program): \(errorText(errno)); install \(name) "
                 + "in the same directory as millrace, or run make build in a source checkout")
     }
 }

@@ -8,10 +8,7 @@ extension SQLProgram {
     /// Runs `millrace-sql`, which prints its own errors and warnings.
     /// - Parameter failure: The message if it exits with an error.
     static func output(of arguments: [String], failure: String) throws(CLIError) -> [UInt8] {
-        let program: String
-        do throws(PoolError) { program = try path() } catch {
-            throw CLIError(error.description)
-        }
+        let program = try attempt(path)
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else {
             throw CLIError("cannot create a pipe: \(errorText(errno))")

@@ -92,9 +92,7 @@ enum SchemaCommand {
 
     private static func schema(_ invocation: Invocation) throws(CLIError) -> NewSchema {
         let path = invocation.arguments[1]
-        let text = try LocalCommand.command { () throws(CommandError) in
-            try SettingsLoader.file(at: path, kind: "schema").text
-        }
+        let text = try attempt { try SettingsLoader.file(at: path, kind: "schema").text }
         let isAvro = JSONTree(Array(text.utf8)[...], depthMax: 310)?["type"]?.text == "record"
         let types = [".avsc": "avro", ".proto": "protobuf", ".json": isAvro ? "avro" : "json"]
         let implied = types.first { path.lowercased().hasSuffix($0.key) }?.value

@@ -32,7 +32,7 @@ enum ServerCommand {
     /// The settings that the flags and the environment say.
     static func load(_ invocation: Invocation) throws(CLIError) -> NodeSettings {
         _ = try invocation.pairs("override")
-        return try LocalCommand.command { () throws(CommandError) in
+        return try attempt {
             try SettingsLoader.load(
                 path: invocation.text("config"), environment: SettingsLoader.environment(),
                 overrides: invocation.all("override"))
@@ -49,7 +49,7 @@ enum ServerCommand {
         }
         let (path, overrides) = (invocation.text("config"), invocation.all("override"))
         let environment = SettingsLoader.environment()
-        let status = try LocalCommand.command { () throws(CommandError) in
+        let status = try attempt {
             try Server.ServerCommand.run(settings, version: Millrace.version) {
                 try SettingsLoader.reload(
                     path: path, environment: environment, overrides: overrides)

@@ -22,7 +22,7 @@ enum SetVotersCommand {
 
     private static func run(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let settings = try ServerCommand.load(invocation)
-        let voters = try LocalCommand.command { () throws(CommandError) in
+        let voters = try attempt {
             try VoterOverride.apply(invocation.argument(0) ?? "", to: settings)
         }
         invocation.show(

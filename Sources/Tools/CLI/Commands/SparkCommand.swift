@@ -160,8 +160,7 @@ enum SparkCommand {
     private static func programArguments(
         of invocation: Invocation, settings: [(key: String, value: String)]
     ) throws(CLIError) -> [String] {
-        let variable = getenv("PYSPARK_PYTHON").map { String(cString: $0) } ?? ""
-        let python = invocation.text("python") ?? (variable.isEmpty ? "python3" : variable)
+        let python = invocation.text("python") ?? environmentVariable("PYSPARK_PYTHON") ?? "python3"
         if let path = invocation.text("secrets-dir") { setenv("MILLRACE_SECRETS_DIR", path, 1) }
         var words = ["--python", python]
         for setting in settings {
@@ -185,7 +184,7 @@ enum SparkCommand {
 
     private static func checkReadable(_ path: String) throws(CLIError) {
         guard access(path, R_OK) != 0 else { return }
-        throw .usage("cannot read \(path): \(String(cString: strerror(errno)))")
+        throw .usage("cannot read \(path): \(errorText(errno))")
     }
 
     /// Spark allows any application name, so other characters than a topic's become dashes.

@@ -1,5 +1,6 @@
 internal import CommandIO
 internal import Glibc
+internal import MillraceBase
 
 /// `millrace spark export-state`: runs `Assets/export_state.py` on the user's Apache Spark.
 enum StateExportCommand {
@@ -63,7 +64,7 @@ enum StateExportCommand {
         }
         guard file >= 0, write(file, script, script.utf8.count) == script.utf8.count else {
             throw CLIError(
-                "cannot write to \(directory): \(String(cString: strerror(errno))); set TMPDIR")
+                "cannot write to \(directory): \(errorText(errno)); set TMPDIR")
         }
 
         // Ctrl-C ends Spark, and this process then removes the file.

@@ -70,12 +70,10 @@ enum StorageCommands {
             controllers: try controllers(invocation, settings),
             ignoreFormatted: invocation.has("ignore-formatted"), users: try users(invocation))
         let features = try invocation.pairs("feature")
-        format.features = try LocalCommand.command { () throws(CommandError) in
+        format.features = try attempt {
             try InitialFeatures(release: invocation.text("release-version"), features: features)
         }
-        let made = try LocalCommand.command { () throws(CommandError) in
-            try StorageCommand.format(settings, format)
-        }
+        let made = try attempt { try StorageCommand.format(settings, format) }
         if !format.users.isEmpty, !made.contains(where: { $0.path == settings.metadataDirectory }) {
             Terminal.error(
                 "warning: no users were added, because the directory is already formatted; "
@@ -147,9 +145,7 @@ enum StorageCommands {
         if invocation.has("no-initial-controllers") { return .nobody }
         guard let text = invocation.text("initial-controllers") else { return nil }
         let listener = settings.controller?.listener ?? "CONTROLLER"
-        return try LocalCommand.command { () throws(CommandError) in
-            .voters(try InitialVoter.list(text, listener: listener))
-        }
+        return try attempt { .voters(try InitialVoter.list(text, listener: listener)) }
     }
 
     private static func joining(_ invocation: Invocation) throws(CLIError) -> [NodeID] {

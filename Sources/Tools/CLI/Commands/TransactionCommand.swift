@@ -163,7 +163,7 @@ enum TransactionCommand {
         }
         var results = Results(invocation, done: isDry ? "would abort" : "aborted")
         let what = "the transaction of producer \(id) in \(partition)"
-        let members = [("producer_id", JSONValue(id)), ("partition", json(partition))]
+        let members = [("producer_id", JSONValue(id)), ("partition", partition.json)]
         if isDry {
             results.add(what, .none, nil, members)
         } else {
@@ -182,9 +182,5 @@ enum TransactionCommand {
             throw .usage("--older-than \(text) is not a valid duration; use a form such as 15m")
         }
         return age
-    }
-
-    private static func json(_ partition: NamedPartition) -> JSONValue {
-        .object([("topic", .text(partition.topic)), ("partition", JSONValue(partition.index))])
     }
 }

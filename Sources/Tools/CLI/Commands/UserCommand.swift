@@ -72,12 +72,8 @@ enum UserCommand {
     {
         let name = invocation.argument(0) ?? ""
         try check(name)
-        let password: String
-        do throws(ClientError) {
-            password = try ClientFiles.password(at: invocation.text("password-file") ?? "")
-        } catch {
-            throw CLIError(error.description)
-        }
+        let path = invocation.text("password-file") ?? ""
+        let password = try attempt { try ClientFiles.password(at: path) }
         let admin = try invocation.connect()
         let exists = try find(invocation, admin) != nil
         if isNew, exists {

@@ -52,7 +52,7 @@ struct VersionChange {
     private var refusal: String { "job \(current.name) was not \(kind.rawValue)" }
 
     func maySign(partsOf record: JobRecord) throws(CLIError) -> Bool {
-        do { return try pool.maySign(partsOf: record) } catch { throw CLIError(error.description) }
+        try attempt { try pool.maySign(partsOf: record) }
     }
 
     /// The path of the running version's bundle; nil if it has none, or nothing of it is kept.
@@ -68,11 +68,10 @@ struct VersionChange {
     func run(
         to version: JobRecord, _ executable: Executable, signs: Bool
     ) throws(CLIError) -> ExitCode {
-        var next: JobRecord
-        do throws(PoolError) {
-            next = try pool.successor(
+        var next = try attempt {
+            try pool.successor(
                 of: current, running: version, signs: signs, at: SystemClock.milliseconds())
-        } catch { throw CLIError(error.description) }
+        }
 
         let changes = try compareBundles(&next, executable) + differences(from: next)
         show(changes)

@@ -29,10 +29,7 @@ enum WorkerCommand {
         let systemd = SystemdNotifier()
         let sink = LogSink(level: settings.logLevel, format: settings.logFormat)
         sink.logger("worker").warn(settings: settings.warnings)
-        let worker: WorkerProcess
-        do throws(PoolError) {
-            worker = try WorkerProcess(settings, log: sink.logger("worker"))
-        } catch { throw CLIError(error.description) }
+        let worker = try attempt { try WorkerProcess(settings, log: sink.logger("worker")) }
         // The worker may start before its cluster, so readiness does not wait for a connection.
         systemd?.send("READY=1")
         let ended = Task.detached { () -> PoolError? in
@@ -53,16 +50,10 @@ enum WorkerCommand {
     }
 
     private static func load(_ invocation: Invocation) throws(CLIError) -> WorkerSettings {
-        var file: (name: String, text: String)?
-        if let path = invocation.text("config") {
-            file = try LocalCommand.command { () throws(CommandError) in
-                try SettingsLoader.file(at: path)
-            }
+        try attempt {
+            try WorkerSettings(
+                file: invocation.text("config").map { try SettingsLoader.file(at: $0) },
+                overrides: invocation.all("override"), environment: SettingsLoader.environment())
         }
-        do throws(ConfigError) {
-            return try WorkerSettings(
-                file: file, overrides: invocation.all("override"),
-                environment: SettingsLoader.environment())
-        } catch { throw CLIError(error.description) }
     }
 }

@@ -120,19 +120,6 @@ extension Invocation {
     }
 }
 
-/// Throws if an answer says that a thing was refused.
-func check(_ code: Int16, _ what: String) throws(CLIError) { try check(code, nil, what) }
-
-/// The same with the broker's words.
-func check(_ code: Int16, _ message: String?, _ what: String) throws(CLIError) {
-    let error = ErrorCode(rawValue: code)
-    guard error != .none else { return }
-    throw CLIError(refusal(what, error, message), exitCode(of: error))
-}
-
-/// The exit code for a broker's error.
-func exitCode(of error: ErrorCode) -> ExitCode { ExitCode(OperationError.Kind(error)) }
-
 /// Settings of a connection by name: `NAME.bootstrap.server=…` in profiles.properties.
 enum Profile {
     /// The profile's settings; none if no profile is asked for.

@@ -61,6 +61,11 @@ struct Flag: Equatable, Sendable {
         if value == .optionalDuration { return "\(short)--\(name)[=\(place)]" }
         return "\(short)--\(name)" + (place.isEmpty ? "" : " \(place)")
     }
+
+    var spellings: [String] { ["--\(name)"] + (short.map { ["-\($0)"] } ?? []) }
+
+    /// The sentences that follow `doc` in the reference pages.
+    var notes: String { (isRequired ? " Required." : "") + (isRepeated ? " Repeatable." : "") }
 }
 
 /// One positional argument.
@@ -125,7 +130,6 @@ struct Command: Sendable {
     }
 
     func flag(named name: String) -> Flag? { allFlags.first { $0.name == name } }
-    func flag(short: Character) -> Flag? { allFlags.first { $0.short == short } }
 
     /// `millrace topic create NAME [flags]`.
     var usage: String {

@@ -16,9 +16,7 @@ enum CompletionScript {
     }
 
     private static func flags(_ command: Command) -> String {
-        command.allFlags.flatMap { flag in
-            ["--\(flag.name)"] + (flag.short.map { ["-\($0)"] } ?? [])
-        }.joined(separator: " ")
+        command.allFlags.flatMap(\.spellings).joined(separator: " ")
     }
 
     private static func commands(_ nouns: [Noun], _ topLevel: [Command]) -> [Command] {
@@ -30,9 +28,7 @@ enum CompletionScript {
         _ commands: [Command], _ wanted: (FlagValue) -> Bool
     ) -> String {
         let names = Set(
-            commands.flatMap(\.allFlags).filter { wanted($0.value) }.flatMap { flag in
-                ["--\(flag.name)"] + (flag.short.map { ["-\($0)"] } ?? [])
-            })
+            commands.flatMap(\.allFlags).filter { wanted($0.value) }.flatMap(\.spellings))
         return names.sorted().joined(separator: "|")
     }
 

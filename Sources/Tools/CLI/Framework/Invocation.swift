@@ -3,28 +3,22 @@ internal import CommandIO
 /// A command line that was read and checked: the command with its values.
 struct Invocation {
     let command: Command
-    private let values: [String: [String]]
+    let values: [String: [String]]
     let arguments: [String]
-    private(set) var connected = ConnectedClients()
-
-    init(command: Command, values: [String: [String]], arguments: [String]) {
-        (self.command, self.values, self.arguments) = (command, values, arguments)
-    }
+    var connected = ConnectedClients()
 
     /// Omits a flag that has another meaning in the command that this one runs.
     func without(flag name: String) -> Invocation {
-        var other = Invocation(
-            command: command, values: values.filter { $0.key != name }, arguments: arguments)
-        other.connected = connected
-        return other
+        Invocation(
+            command: command, values: values.filter { $0.key != name }, arguments: arguments,
+            connected: connected)
     }
 
     /// The same flags and connections, for another command that this one runs.
     func with(arguments: [String], flags: [String: [String]] = [:]) -> Invocation {
-        var other = Invocation(
-            command: command, values: values.merging(flags) { $1 }, arguments: arguments)
-        other.connected = connected
-        return other
+        Invocation(
+            command: command, values: values.merging(flags) { $1 }, arguments: arguments,
+            connected: connected)
     }
 
     /// Whether the flag stands there.
@@ -51,22 +45,21 @@ struct Invocation {
 
     /// `key=value` flags, in their order.
     func pairs(_ name: String) throws(CLIError) -> [(key: String, value: String)] {
-        var pairs: [(key: String, value: String)] = []
-        for text in all(name) {
-            pairs.append(try Self.pair(text, what: "--\(name) number \(pairs.count + 1)"))
-        }
-        return pairs
+        try Self.pairs(all(name), what: "--\(name) number")
     }
 
-    /// Parses `key=value`. The error names the argument as `what` and never quotes it.
-    static func pair(
-        _ text: String, what: String
-    ) throws(CLIError) -> (key: String, value: String) {
-        let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        guard parts.count == 2, !parts[0].isEmpty else {
-            throw .usage("\(what) is not KEY=VALUE (not shown: it may contain a secret)")
+    /// Splits each KEY=VALUE. An error names the text by `what` and its position.
+    static func pairs(
+        _ texts: [String], what: String
+    ) throws(CLIError) -> [(key: String, value: String)] {
+        try zip(1..., texts).map { number, text throws(CLIError) in
+            let parts = text.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            guard parts.count == 2, !parts[0].isEmpty else {
+                throw .usage(
+                    "\(what) \(number) is not KEY=VALUE (not shown: it may contain a secret)")
+            }
+            return (String(parts[0]), String(parts[1]))
         }
-        return (String(parts[0]), String(parts[1]))
     }
 
     /// Reads a duration; nil if it is none.

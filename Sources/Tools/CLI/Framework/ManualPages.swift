@@ -84,9 +84,8 @@ enum ManualPages {
     }
 
     private static func entry(_ flag: Flag) -> String {
-        let notes = (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeatable." : "")
-        return ".TP\n.B \(line(String(flag.usage.drop { $0 == " " })))\n"
-            + "\(line(flag.doc)).\(notes)\n"
+        ".TP\n.B \(line(String(flag.usage.drop { $0 == " " })))\n"
+            + "\(line(flag.doc)).\(flag.notes)\n"
     }
 
     private static func lines(_ text: String) -> String {

@@ -53,9 +53,7 @@ enum ReferencePages {
         var text = "\n| Flag | Description |\n| --- | --- |\n"
         for flag in flags {
             let usage = flag.usage.drop { $0 == " " }
-            let notes =
-                (flag.isRequired ? " Required." : "") + (flag.isRepeated ? " Repeatable." : "")
-            text += "| `\(usage.replacing("|", with: "\\|"))` | \(cell(flag.doc)).\(notes) |\n"
+            text += "| `\(usage.replacing("|", with: "\\|"))` | \(cell(flag.doc)).\(flag.notes) |\n"
         }
         return text
     }

@@ -1,5 +1,6 @@
 internal import MillraceBase
 package import MillraceClientCore
+internal import MillraceStreams
 
 /// A position in a partition, as `--offset` and `--to` specify it.
 package enum OffsetPosition: Equatable, Sendable {
@@ -48,7 +49,8 @@ package enum OffsetPosition: Equatable, Sendable {
     /// Milliseconds since 1970 from a number of them or a time in RFC 3339's form.
     package static func milliseconds(at text: String) throws(OperationError) -> Int64 {
         if let number = Int64(text), number >= 0 { return number }
-        if let time = CivilTime.milliseconds(text) { return time }
+        let time = Timestamp(rfc3339: text) ?? Timestamp(rfc3339: text + "T00:00")
+        if let time, time.rawValue >= 0 { return time.rawValue }
         throw OperationError(
             "\"\(text)\" is not a valid time; use milliseconds since 1970, 2026-01-31, "
                 + "2026-01-31T12:00:00Z or 2026-01-31T12:00:00.5+01:00", .invalid)

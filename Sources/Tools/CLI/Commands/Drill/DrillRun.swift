@@ -89,9 +89,7 @@ struct DrillRun {
     private func submitJob() throws(CLIError) {
         let directory = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         let path = "\(directory)/\(layout.name).sql"
-        try LocalCommand.command { () throws(CommandError) in
-            try LocalCluster.write(layout.script, to: path)
-        }
+        try attempt { try LocalFiles.write(layout.script, to: path) }
         defer { unlink(path) }
         let file = try JobFile(path, target.administrator)
         let record = file.record(
@@ -159,9 +157,7 @@ struct DrillRun {
     private func inject(_ step: DrillStep, restoringAfter seconds: Int) throws(CLIError) {
         switch step.fault {
         case .process(let fault):
-            try LocalCommand.command { () throws(CommandError) in
-                try step.host.inject(fault, restoringAfter: seconds)
-            }
+            try attempt { try step.host.inject(fault, restoringAfter: seconds) }
         case .disk(let broker):
             try reserveDisk(of: broker, untilMs: Int64(time(nil) + seconds) * 1000)
         }

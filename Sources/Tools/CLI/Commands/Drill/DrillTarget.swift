@@ -22,7 +22,7 @@ struct DrillTarget {
             if let flag = ClusterTarget.sshFlags.first(where: { invocation.has($0.name) }) {
                 throw .usage("--\(flag.name) does not apply to the local cluster \(path)")
             }
-            let found = try LocalCommand.command { () throws(CommandError) in try local.describe() }
+            let found = try attempt { try local.describe() }
             let secured = found.security?.mtls ?? found.tls
             let flags = try ClusterTarget.connectionFlags(of: path)
             hosts = LocalDrillHost.all(of: local)
@@ -59,7 +59,7 @@ struct DrillTarget {
         var failures: [CLIError] = []
         for host in hosts {
             do throws(CLIError) {
-                try LocalCommand.command { () throws(CommandError) in try host.check() }
+                try attempt { try host.check() }
             } catch {
                 if !failures.contains(where: { $0.message == error.message }) {
                     failures.append(error)

@@ -43,7 +43,7 @@ enum BrokerCommand {
         if invocation.has("undo") { return try uncordon(id, cluster, invocation) }
         func plan() throws(CLIError) -> MovePlan {
             let layout = try MoveFlow.layout(cluster)
-            return try MoveFlow.planning { () throws(OperationError) in try layout.planDrain(id) }
+            return try attempt { try layout.planDrain(id) }
         }
         let first = try plan()
         MoveFlow.show(first, invocation)

@@ -23,11 +23,6 @@ enum MoveFlow {
         try perform { () async throws(OperationError) in try await cluster.layout() }
     }
 
-    /// Runs the planner and maps its refusal to an exit code.
-    static func planning<Plan>(_ body: () throws(OperationError) -> Plan) throws(CLIError) -> Plan {
-        do throws(OperationError) { return try body() } catch { throw CLIError(error) }
-    }
-
     /// Performs all steps for a command that consists of one plan.
     static func run(
         _ plan: MovePlan, _ cluster: ClusterOperations, _ invocation: Invocation,

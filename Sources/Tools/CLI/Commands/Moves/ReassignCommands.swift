@@ -53,9 +53,7 @@ enum ReassignCommands {
         let cluster = try invocation.operations()
         _ = try TopicCommand.describe([topic], cluster)
         let layout = try MoveFlow.layout(cluster)
-        let plan = try MoveFlow.planning { () throws(OperationError) in
-            try layout.planReplicationFactor(factor, topics: [topic])
-        }
+        let plan = try attempt { try layout.planReplicationFactor(factor, topics: [topic]) }
         return try MoveFlow.run(plan, cluster, invocation)
     }
 
@@ -78,7 +76,7 @@ enum ReassignCommands {
         }
         let cluster = try invocation.operations()
         let layout = try MoveFlow.layout(cluster)
-        let plan = try MoveFlow.planning { () throws(OperationError) in
+        let plan = try attempt {
             try layout.planReassignment(of: layout.partitions(in: selection), to: replicas)
         }
         return try MoveFlow.run(plan, cluster, invocation)
@@ -101,12 +99,10 @@ enum ReassignCommands {
     private static func reassign(
         file path: String, _ invocation: Invocation
     ) throws(CLIError) -> ExitCode {
-        let text = try LocalCommand.command { () throws(CommandError) in
+        let text = try attempt {
             try SettingsLoader.file(at: path, kind: "reassignment plan", mebibytesMax: 32).text
         }
-        let file = try MoveFlow.planning { () throws(OperationError) in
-            try ReassignmentFile(text, name: path)
-        }
+        let file = try attempt { try ReassignmentFile(text, name: path) }
         if invocation.has("cancel") {
             let topics = Dictionary(grouping: file.targets.keys, by: \.topic)
             return try cancel(topics.mapValues { $0.map(\.index) }, invocation)
@@ -116,9 +112,7 @@ enum ReassignCommands {
         }
         let cluster = try invocation.operations()
         let layout = try MoveFlow.layout(cluster)
-        let plan = try MoveFlow.planning { () throws(OperationError) in
-            try layout.planReassignment(file.targets)
-        }
+        let plan = try attempt { try layout.planReassignment(file.targets) }
         return try MoveFlow.run(plan, cluster, invocation)
     }
 
@@ -127,7 +121,7 @@ enum ReassignCommands {
     ) throws(CLIError) -> ExitCode {
         let cluster = try invocation.operations()
         let layout = try MoveFlow.layout(cluster)
-        let moves = try MoveFlow.planning { () throws(OperationError) in
+        let moves = try attempt {
             try layout.runningMoves(of: selection.isEmpty ? nil : layout.partitions(in: selection))
         }
         let isDry = invocation.has("dry-run")
@@ -147,7 +141,7 @@ enum ReassignCommands {
 
     private static func list(_ invocation: Invocation) throws(CLIError) -> ExitCode {
         let layout = try MoveFlow.layout(try invocation.operations())
-        let moves = try MoveFlow.planning { () throws(OperationError) in try layout.runningMoves() }
+        let moves = try attempt { try layout.runningMoves() }
         invocation.show(MoveFlow.listing(moves))
         return .done
     }
@@ -160,7 +154,7 @@ enum ReassignCommands {
                 "broker \(broker.id) is \(broker.isLive ? "cordoned" : "down") and is left out")
         }
         let start = ContinuousClock.now
-        let plan = try MoveFlow.planning { () throws(OperationError) in try layout.planRebalance() }
+        let plan = try attempt { try layout.planRebalance() }
         let elapsed = ContinuousClock.now - start
         return try MoveFlow.run(
             plan, cluster, invocation,

@@ -46,9 +46,7 @@ struct ClusterRollCommand {
 
     private init(_ invocation: Invocation) throws(CLIError) {
         self.invocation = invocation
-        do throws(OperationError) {
-            restart = try RestartCommand(invocation.text("exec") ?? "")
-        } catch { throw CLIError(error) }
+        restart = try attempt { try RestartCommand(invocation.text("exec") ?? "") }
         let cluster = try invocation.operations()
         self.cluster = cluster
         let id = try perform { () async throws(OperationError) in
@@ -119,9 +117,7 @@ struct ClusterRollCommand {
     }
 
     private func command(for node: RollCheck.Node) throws(CLIError) -> String {
-        do throws(OperationError) {
-            return try restart.text(id: node.id, host: node.host)
-        } catch { throw CLIError(error) }
+        try attempt { try restart.text(id: node.id, host: node.host) }
     }
 
     private func showPlan(_ nodes: [RollCheck.Node], unavailable: [NamedPartition]) {
