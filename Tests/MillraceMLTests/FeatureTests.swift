@@ -1,4 +1,5 @@
 import Millrace
+import MillraceBase
 import MillraceML
 import MillraceTestKit
 import Testing
@@ -13,7 +14,7 @@ import Testing
         ("日本語", -1_515_949_417), ("The quick brown fox", 1_621_279_277),
     ])
     func hashMatchesScikitLearn(_ text: String, _ expected: Int) {
-        #expect(Int(Array(text.utf8).withUnsafeBytes { FeatureHasher.murmurHash3($0) }) == expected)
+        #expect(Int(Array(text.utf8).withUnsafeBytes { Murmur3.hash($0) }) == expected)
     }
 
     @Test func tokensMatchScikitLearn() throws {

@@ -52,7 +52,7 @@ struct HyperLogLogTests {
             "The quick brown fox jumps over the lazy dog": 0x0b24_2d36_1fda_71bc,
         ]
         for (text, hash) in expected {
-            #expect(Array(text.utf8).withUnsafeBytes(XXH64.hash) == hash, "\(text)")
+            #expect(Array(text.utf8).withUnsafeBytes { XXH64.hash($0) } == hash, "\(text)")
         }
     }
 

@@ -6,7 +6,4 @@ extension JobPool {
         var index = PieceIndex()
         return await ExecutableFolder(path: directory).fetch(record, client, index: &index)
     }
-
-    /// Deletes a directory of downloads.
-    package static func removeDownloads(in directory: String) { SystemFiles.remove(directory) }
 }

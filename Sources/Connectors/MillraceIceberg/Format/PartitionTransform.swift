@@ -148,20 +148,6 @@ struct PartitionFunction {
 
     /// The specification's hash is the 32-bit MurmurHash3 with the seed 0.
     private static func bucket(of bytes: UnsafeRawBufferPointer, count: Int) -> PartitionValue {
-        func rotated(_ word: UInt32, _ bits: UInt32) -> UInt32 {
-            word << bits | word >> (32 - bits)
-        }
-        var sum: UInt32 = 0
-        for start in stride(from: 0, to: bytes.count, by: 4) {
-            let part = bytes[start...].prefix(4)
-            let word = part.reversed().reduce(0 as UInt32) { $0 << 8 | UInt32($1) }
-            sum ^= rotated(word &* 0xCC9E_2D51, 15) &* 0x1B87_3593
-            if part.count == 4 { sum = rotated(sum, 13) &* 5 &+ 0xE654_6B64 }
-        }
-        sum ^= UInt32(truncatingIfNeeded: bytes.count)
-        sum = (sum ^ sum >> 16) &* 0x85EB_CA6B
-        sum = (sum ^ sum >> 13) &* 0xC2B2_AE35
-        sum ^= sum >> 16
-        return .integer(Int128(Int(sum & 0x7FFF_FFFF) % count))
+        .integer(Int128(Int(Murmur3.hash(bytes) & .max) % count))
     }
 }

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import MillraceBase
 internal import MillraceStreams
 internal import SQLValues
 
@@ -160,8 +161,8 @@ private struct XORShift {
     init(seed: Int64) {
         state = withUnsafeBytes(of: seed.bigEndian) { raw in
             let bytes = raw.assumingMemoryBound(to: UInt8.self)
-            let low = Murmur3.hash(bytes, seed: 0x3C07_4A61)
-            return UInt64(Murmur3.hash(bytes, seed: low)) << 32 | UInt64(low)
+            let low = Murmur3.sparkHash(bytes, seed: 0x3C07_4A61)
+            return UInt64(Murmur3.sparkHash(bytes, seed: low)) << 32 | UInt64(low)
         }
     }
 

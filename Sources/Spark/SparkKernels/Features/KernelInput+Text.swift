@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceML
 internal import MillraceStreams
 package import SQLEngine
@@ -123,7 +124,7 @@ extension KernelInput {
         return counts(size: size, isBinary: isBinary, least: 0) { reader in
             func hash(_ bits: UInt64) -> Int32 {
                 withUnsafeBytes(of: bits.littleEndian) {
-                    FeatureHasher.murmurHash3(.init(rebasing: $0[..<(isWide ? 8 : 4)]), seed: 42)
+                    Murmur3.hash(.init(rebasing: $0[..<(isWide ? 8 : 4)]), seed: 42)
                 }
             }
             let code =
@@ -132,8 +133,8 @@ extension KernelInput {
                 case .real:
                     reader.real().map { hash(isWide ? $0.bitPattern : .init(Float($0).bitPattern)) }
                 case _ where asSpark2:
-                    reader.bytes().map { Int32(bitPattern: Murmur3.hash($0, seed: 42)) }
-                default: reader.bytes().map { FeatureHasher.murmurHash3(.init($0), seed: 42) }
+                    reader.bytes().map { Int32(bitPattern: Murmur3.sparkHash($0, seed: 42)) }
+                default: reader.bytes().map { Murmur3.hash(.init($0), seed: 42) }
                 }
             let remainder = Int(code ?? 42) % size
             return remainder < 0 ? remainder + size : remainder

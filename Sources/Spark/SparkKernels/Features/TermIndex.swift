@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import MillraceML
 internal import MillraceStreams
 internal import SQLEngine
@@ -55,7 +56,7 @@ package struct TermIndex: Sendable {
 
     private func slot(of term: Bytes) -> Int {
         let mask = slots.count - 1
-        var place = Int(FeatureHasher.murmurHash3(UnsafeRawBufferPointer(term))) & mask
+        var place = Int(Murmur3.hash(UnsafeRawBufferPointer(term))) & mask
         while slots[place] >= 0,
             !withTerm(Int(slots[place]), { $0.count == term.count && compareBytes($0, term) == 0 })
         {

@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Converts named features to a sparse vector of a fixed size, without a vocabulary.
 ///
 /// A feature's index is derived from the 32-bit MurmurHash3 of its name in UTF-8. The result is the
@@ -42,7 +44,7 @@ public struct FeatureHasher: Sendable, Hashable {
 
     private func entry(_ name: String, _ value: Double) -> Entry {
         var name = name
-        let hash = name.withUTF8 { Self.murmurHash3(UnsafeRawBufferPointer($0)) }
+        let hash = name.withUTF8 { Murmur3.hash(UnsafeRawBufferPointer($0)) }
         return (
             Int32(hash.magnitude % UInt32(dimensions)), alternateSign && hash < 0 ? -value : value
         )
@@ -67,24 +69,5 @@ public struct FeatureHasher: Sendable, Hashable {
             sum = 0
         }
         return Vector(size: dimensions, checked: indices, values: values)
-    }
-
-    /// MurmurHash3_x86_32.
-    package static func murmurHash3(_ bytes: UnsafeRawBufferPointer, seed: UInt32 = 0) -> Int32 {
-        func rotated(_ word: UInt32, by bits: UInt32) -> UInt32 {
-            word << bits | word >> (32 - bits)
-        }
-        func mixed(_ word: UInt32) -> UInt32 { rotated(word &* 0xCC9E_2D51, by: 15) &* 0x1B87_3593 }
-        var hash = seed
-        let wholeWords = bytes.count & ~3
-        for offset in stride(from: 0, to: wholeWords, by: 4) {
-            let word = bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self).littleEndian
-            hash = rotated(hash ^ mixed(word), by: 13) &* 5 &+ 0xE654_6B64
-        }
-        let tail = bytes[wholeWords...].reversed().reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
-        hash ^= mixed(tail) ^ UInt32(truncatingIfNeeded: bytes.count)
-        hash = (hash ^ hash >> 16) &* 0x85EB_CA6B
-        hash = (hash ^ hash >> 13) &* 0xC2B2_AE35
-        return Int32(bitPattern: hash ^ hash >> 16)
     }
 }

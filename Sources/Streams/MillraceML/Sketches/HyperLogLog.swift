@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// Estimates the number of distinct items in bounded memory.
 ///
 /// The sketch depends only on the set of items, not on their order or on how they were merged.

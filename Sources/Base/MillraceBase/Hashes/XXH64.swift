@@ -1,4 +1,4 @@
-/// The XXH64 hash with seed 0. Stored sketches depend on its values, so it must never change.
+/// The 64-bit xxHash. Stored sketches depend on its values, so it must never change.
 @usableFromInline
 package enum XXH64 {
     private static var prime1: UInt64 { 0x9e37_79b1_85eb_ca87 }
@@ -8,18 +8,18 @@ package enum XXH64 {
     private static var prime5: UInt64 { 0x27d4_eb2f_1656_67c5 }
 
     @usableFromInline
-    package static func hash(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
+    package static func hash(_ bytes: UnsafeRawBufferPointer, seed: UInt64 = 0) -> UInt64 {
         var offset = 0
         func next<Word: FixedWidthInteger & BitwiseCopyable>(_: Word.Type) -> UInt64 {
             defer { offset += MemoryLayout<Word>.size }
             return UInt64(bytes.loadUnaligned(fromByteOffset: offset, as: Word.self).littleEndian)
         }
-        var hash = prime5
+        var hash = seed &+ prime5
         if bytes.count >= 32 {
-            var a = prime1 &+ prime2
-            var b = prime2
-            var c = UInt64(0)
-            var d = 0 &- prime1
+            var a = seed &+ prime1 &+ prime2
+            var b = seed &+ prime2
+            var c = seed
+            var d = seed &- prime1
             while bytes.count - offset >= 32 {
                 a = round(a, next(UInt64.self))
                 b = round(b, next(UInt64.self))
