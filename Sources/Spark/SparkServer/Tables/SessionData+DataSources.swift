@@ -1,3 +1,4 @@
+internal import MillraceBase
 internal import SQLLanguage
 internal import SQLPython
 internal import SparkConnectors
