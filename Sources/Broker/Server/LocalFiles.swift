@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// File operations that report a failure as a `CommandError`.
 package enum LocalFiles {

@@ -1,4 +1,3 @@
-internal import Glibc
 public import MillraceAWS
 internal import MillraceBase
 internal import MillraceConnectors

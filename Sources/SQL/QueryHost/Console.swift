@@ -1,5 +1,4 @@
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
 package import MillraceStreams
 internal import SQLEngine

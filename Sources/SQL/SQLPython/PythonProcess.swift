@@ -1,7 +1,6 @@
 internal import CMillrace
 @preconcurrency internal import Glibc
 internal import MillraceBase
-internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
 

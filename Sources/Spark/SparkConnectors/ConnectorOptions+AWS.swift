@@ -1,8 +1,6 @@
-internal import LaneHost
 internal import MillraceAWS
 internal import MillraceBase
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLConnectors
 internal import SparkRuntime
 internal import SparkWire

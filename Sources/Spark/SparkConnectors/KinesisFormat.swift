@@ -1,7 +1,6 @@
 internal import MillraceAWS
 internal import MillraceStreams
 internal import SQLConnectors
-internal import SQLEngine
 package import SQLLanguage
 internal import SQLValues
 package import SparkRuntime

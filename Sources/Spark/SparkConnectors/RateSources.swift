@@ -1,9 +1,6 @@
-internal import LaneHost
 internal import MillraceBase
-internal import QueryHost
 internal import SQLConnectors
 internal import SQLEngine
-internal import SQLValues
 internal import SparkRuntime
 internal import SparkWire
 

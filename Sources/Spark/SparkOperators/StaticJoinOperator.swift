@@ -1,5 +1,4 @@
 internal import MillraceStreams
-internal import SQLValues
 
 /// Joins a stream with static rows, without a shuffle and without state in the changelog. The first
 /// lane of each process builds the table between triggers, and all its lanes read it.

@@ -1,5 +1,4 @@
 internal import SQLLanguage
-internal import SparkWire
 
 // Keeps long chains of `withColumn` fast. This module is not optimized, so the work for each
 // existing column is one plain loop.

@@ -1,5 +1,4 @@
 internal import SQLLanguage
-internal import SparkWire
 
 /// Finds Spark's nullable flags and metadata for the columns of relations.
 struct NullabilityAnalysis {

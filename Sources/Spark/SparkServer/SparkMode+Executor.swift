@@ -2,11 +2,9 @@
 internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
-internal import SQLLanguage
 internal import SQLPython
 internal import SparkPlans
 internal import SparkRuntime
-internal import SparkWire
 
 /// The processes of a job that has more than one.
 extension SparkMode {

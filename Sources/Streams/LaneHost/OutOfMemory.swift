@@ -1,8 +1,6 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceGraph
 internal import MillraceRuntime
-internal import SQLValues
 internal import Synchronization
 
 /// Ends a process whose allocation has failed with an error that names its queries and its limit.

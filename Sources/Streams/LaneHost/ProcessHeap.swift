@@ -1,7 +1,6 @@
 internal import Dispatch
 internal import Glibc
 internal import MillraceBase
-internal import MillraceGraph
 
 /// Keeps free memory in glibc's heaps small. Each thread has its own heap, and all of them count
 /// towards the process's limit. The Glibc module does not declare the functions of malloc.h.

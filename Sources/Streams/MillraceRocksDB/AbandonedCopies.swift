@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceStreams
 
 /// Removes the copies of jobs and checkpoints that no longer run on this host.
 package enum AbandonedCopies {

@@ -1,8 +1,6 @@
 internal import MillraceBase
 public import MillraceClient
 internal import MillraceClientCore
-internal import MillraceNet
-internal import MillraceProtocol
 internal import MillraceStreamCore
 package import MillraceStreams
 internal import Synchronization

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore

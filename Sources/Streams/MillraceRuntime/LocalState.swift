@@ -1,7 +1,6 @@
 internal import MillraceBase
 package import MillraceClient
 internal import MillraceClientCore
-internal import MillraceStreamCore
 package import MillraceStreams
 
 /// A process's local copies of its job's state.

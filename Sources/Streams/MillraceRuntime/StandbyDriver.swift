@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceClient
-internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceStreamCore
 

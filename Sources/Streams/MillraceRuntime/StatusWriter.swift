@@ -2,7 +2,6 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import MillraceStreamCore
 
 /// Writes what lanes do to the job's status topic, from where tools read it.

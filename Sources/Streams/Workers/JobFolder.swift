@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// The folder of one process of a job: where it begins, and may leave what it likes.
 struct JobFolder: Sendable {

@@ -1,5 +1,3 @@
-internal import MillraceBase
-
 extension JobPool {
     /// Stores a job's executable in a directory, in a file that is named after its hash.
     package func download(_ record: JobRecord, into directory: String) async -> PoolError? {

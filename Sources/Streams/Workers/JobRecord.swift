@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceNet
 internal import MillraceStreams
 
 /// A job as the pool knows it: what its submitter wrote to `__millrace_jobs` under its name.

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 
 /// Tells job processes which directories the worker deletes. `OutputPlace` applies the rules.

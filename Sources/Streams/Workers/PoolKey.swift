@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceAuth
 internal import MillraceBase
-internal import MillraceNet
 
 /// The secret that all workers share. Each job gets a key that is derived from it.
 package struct PoolKey: Sendable {

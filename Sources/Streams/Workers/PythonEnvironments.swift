@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// The virtual environments of `--requirements`, each named by its job and a hash of its inputs.
 /// Jobs share none, because a build runs the job's code and can contain its private packages.

@@ -2,7 +2,6 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceNet
 
 /// What a worker holds while it works; used by one task.
 struct RunningWorker {

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// The `millrace-sql` executable, which creates and runs the bundles of SQL jobs.
 package enum SQLProgram {

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Synchronization
 
 /// The copies of a job's secrets in the directory of one of its processes.

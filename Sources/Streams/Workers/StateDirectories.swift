@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// The directories in which jobs keep local copies of their state, one per job. They survive
 /// restarts of processes and of the worker.

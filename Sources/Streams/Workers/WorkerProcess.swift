@@ -2,7 +2,6 @@ internal import Glibc
 package import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceNet
 internal import Synchronization
 
 /// A worker of the pool: runs what `WorkerCore` decides, and tells it what happens.

@@ -1,4 +1,3 @@
-internal import Glibc
 package import MillraceBase
 package import MillraceClient
 package import MillraceNet

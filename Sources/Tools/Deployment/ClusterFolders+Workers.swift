@@ -1,6 +1,5 @@
 internal import MillraceNet
 internal import Server
-internal import Settings
 
 /// The folders of hosts that run jobs.
 extension ClusterFolders {

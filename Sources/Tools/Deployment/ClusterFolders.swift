@@ -1,8 +1,6 @@
-internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Settings
-internal import Storage
 
 /// `millrace cluster init`: a folder for each host of a new cluster, with all that it needs to be
 /// installed beside the package.

@@ -2,7 +2,6 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceNet
 package import Server
-internal import Settings
 
 /// Secures the directory that `cluster init` wrote: `cluster secure` and `cluster init`.
 ///

@@ -1,7 +1,6 @@
 internal import CMillrace
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Server
 
 /// A process that goes on without its parent, and what can be learnt of it by its id.

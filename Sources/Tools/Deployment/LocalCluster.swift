@@ -1,8 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 package import Server
-internal import Storage
-internal import MillraceNet
 internal import Settings
 
 /// `millrace local`: a cluster for development on this machine, in one directory.

@@ -1,5 +1,4 @@
 internal import Glibc
-internal import MillraceBase
 internal import MillraceNet
 package import Server
 internal import Settings

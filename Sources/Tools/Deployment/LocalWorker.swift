@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import Server
 
 /// One worker of a local cluster: its files and its process.
 struct LocalWorker {

@@ -1,4 +1,3 @@
-internal import MillraceBase
 internal import Server
 internal import Settings
 

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import Server
 
 /// A process whose id stands in a file.
 struct NotedProcess {

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Server
 
 /// Receives the `READY=1` that one child process sends, as it would to systemd.

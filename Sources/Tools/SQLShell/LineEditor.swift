@@ -1,9 +1,7 @@
 internal import CMillraceEdit
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
 internal import QueryHost
-internal import SQLRuntime
 
 /// Line editing and history with libedit.
 final class LineEditor {

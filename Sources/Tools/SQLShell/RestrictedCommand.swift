@@ -1,5 +1,4 @@
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
 internal import QueryHost
 internal import SQLRuntime

@@ -1,7 +1,5 @@
-internal import LaneHost
 internal import MillraceAuth
 internal import MillraceClient
-internal import MillraceClientCore
 internal import QueryHost
 internal import SQLRuntime
 

@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 
 /// The Unix user ids that a worker gives to jobs. No account has them.

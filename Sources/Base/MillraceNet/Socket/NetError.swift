@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 
 /// Faults of sockets, TLS and the HTTP server.

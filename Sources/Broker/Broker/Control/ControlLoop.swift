@@ -1,7 +1,6 @@
 internal import BrokerProtocol
 internal import Metadata
 package import MillraceBase
-internal import MillraceProtocol
 internal import Raft
 package import Settings
 package import Storage

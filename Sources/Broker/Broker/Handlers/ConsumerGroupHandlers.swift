@@ -1,6 +1,5 @@
 internal import Coordinators
 internal import MillraceAuth
-internal import MillraceBase
 internal import MillraceProtocol
 
 // The APIs of the consumer protocol (KIP-848).

@@ -1,7 +1,6 @@
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
-internal import Settings
 
 /// Answers FindCoordinator, from the published image.
 enum FindCoordinatorHandler {

@@ -1,4 +1,3 @@
-internal import BrokerProtocol
 internal import Coordinators
 internal import MillraceAuth
 internal import MillraceBase

@@ -1,4 +1,3 @@
-internal import BrokerProtocol
 internal import MillraceBase
 package import MillraceProtocol
 

@@ -2,7 +2,6 @@ internal import Coordinators
 internal import Metadata
 internal import MillraceBase
 internal import MillraceProtocol
-internal import MillraceRecords
 internal import Replication
 internal import Storage
 

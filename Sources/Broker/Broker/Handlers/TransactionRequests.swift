@@ -1,7 +1,6 @@
 internal import Coordinators
 internal import MillraceAuth
 internal import Metadata
-internal import MillraceBase
 internal import MillraceProtocol
 internal import MillraceRegex
 

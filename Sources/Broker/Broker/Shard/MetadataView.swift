@@ -2,7 +2,6 @@ internal import BrokerProtocol
 package import MillraceAuth
 package import MillraceBase
 package import Metadata
-internal import MillraceProtocol
 package import Settings
 
 /// The published metadata as a shard holds it: the image, and the settings of brokers that it

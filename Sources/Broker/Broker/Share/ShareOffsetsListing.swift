@@ -2,7 +2,6 @@ internal import Coordinators
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceProtocol
-internal import Settings
 
 /// Serves DescribeShareGroupOffsets for one group. The partitions come from the group coordinator,
 /// their start offsets from the share coordinators, and their ends from the leaders.

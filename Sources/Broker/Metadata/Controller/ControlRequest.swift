@@ -1,5 +1,4 @@
 package import BrokerProtocol
-internal import MillraceBase
 package import MillraceProtocol
 
 /// Something that the controller decides.

@@ -1,4 +1,3 @@
-internal import MillraceAuth
 package import MillraceBase
 
 /// What happened to one topic.

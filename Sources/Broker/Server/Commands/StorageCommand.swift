@@ -2,7 +2,6 @@ internal import Broker
 package import MillraceAuth
 package import MillraceBase
 package import Metadata
-internal import Raft
 package import Settings
 package import Storage
 

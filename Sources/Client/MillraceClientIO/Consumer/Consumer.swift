@@ -1,6 +1,5 @@
 public import MillraceBase
 public import MillraceClientCore
-internal import MillraceNet
 internal import MillraceRecords
 internal import Synchronization
 

@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 package import MillraceClientCore
-internal import MillraceConfig
 internal import MillraceNet
 
 /// Reads a client's text files.

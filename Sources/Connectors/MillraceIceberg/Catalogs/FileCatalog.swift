@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams

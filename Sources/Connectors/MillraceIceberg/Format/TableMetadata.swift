@@ -1,5 +1,4 @@
 package import MillraceBase
-internal import MillraceStreams
 
 /// One version of a table. Members that Millrace does not know are kept.
 package struct TableMetadata {

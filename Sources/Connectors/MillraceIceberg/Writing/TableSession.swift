@@ -1,6 +1,5 @@
 internal import MillraceAWS
 internal import MillraceBase
-internal import MillraceConnectors
 internal import MillraceStreams
 
 /// Follows one table, and commits a sink's snapshots to it.

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 package import MillraceStreams
 
 /// The Python files that ship with a job, by their paths inside its bundle.

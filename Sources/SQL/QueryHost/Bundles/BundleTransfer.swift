@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 package import SQLEngine
 internal import SQLPython
 

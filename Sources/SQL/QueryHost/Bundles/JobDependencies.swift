@@ -1,8 +1,5 @@
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceNet
-internal import MillraceStreams
 package import SQLEngine
 package import SQLPython
 

@@ -1,5 +1,4 @@
 internal import Glibc
-internal import LaneHost
 package import MillraceClient
 internal import MillraceRuntime
 internal import MillraceStreams

@@ -1,4 +1,3 @@
-internal import MillraceBase
 package import MillraceClientCore
 internal import MillraceRecords
 

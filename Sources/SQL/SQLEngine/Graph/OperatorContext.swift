@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceGraph
 package import MillraceStreams
 package import SQLValues
 

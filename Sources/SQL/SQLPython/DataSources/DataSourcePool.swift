@@ -1,4 +1,3 @@
-internal import MillraceStreams
 package import SQLEngine
 internal import SQLValues
 internal import Synchronization

@@ -1,7 +1,6 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceRecords
 internal import MillraceStreams
 internal import QueryHost
 

@@ -1,7 +1,6 @@
 internal import Dispatch
 internal import MillraceBase
 internal import MillraceClientCore
-internal import MillraceRecords
 internal import MillraceStreamCore
 internal import QueryHost
 internal import Synchronization

@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceStreams
 package import QueryHost
 internal import SQLEngine
 

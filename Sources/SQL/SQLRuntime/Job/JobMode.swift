@@ -3,7 +3,6 @@ internal import Glibc
 internal import LaneHost
 internal import Millrace
 internal import MillraceBase
-internal import MillraceNet
 package import QueryHost
 internal import SQLConnectors
 internal import SQLEngine

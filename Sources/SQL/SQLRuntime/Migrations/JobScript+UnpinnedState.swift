@@ -2,7 +2,6 @@ internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams
 internal import QueryHost
-internal import SQLEngine
 internal import SQLValues
 
 extension JobScript {

@@ -1,6 +1,4 @@
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceNet
 internal import MillraceRuntime
 package import QueryHost
 internal import SQLEngine

@@ -1,4 +1,3 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore

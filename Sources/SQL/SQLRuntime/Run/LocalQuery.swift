@@ -1,9 +1,7 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceNet
-internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams
 package import QueryHost

@@ -1,7 +1,5 @@
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
-internal import MillraceRecords
 internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams

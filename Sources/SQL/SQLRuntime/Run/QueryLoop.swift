@@ -1,8 +1,6 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
-internal import MillraceStreams
 internal import QueryHost
 
 /// Feeds the lanes and runs their rounds, until the input ends or an error or Ctrl-C stops the

@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceClientCore
-internal import MillraceStreamCore
 internal import MillraceStreams
 internal import QueryHost
 

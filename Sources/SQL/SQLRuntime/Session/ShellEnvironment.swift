@@ -1,7 +1,5 @@
-internal import LaneHost
 internal import MillraceClient
 internal import MillraceProtocol
-internal import MillraceRuntime
 internal import MillraceStreams
 package import QueryHost
 internal import SQLConnectors

@@ -3,7 +3,6 @@ internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLConnectors
-internal import SQLPython
 internal import SparkRuntime
 internal import SparkWire
 

@@ -6,7 +6,6 @@ internal import QueryHost
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLValues
-internal import SparkRuntime
 internal import SparkWire
 
 /// Encodes rows as the contents of files, one piece at a time. Pieces are joined to a file.

@@ -2,7 +2,6 @@ internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
-internal import SparkRuntime
 
 extension FileOptions {
     /// Says which option is missing if the start of a file shows that Spark's rules misread it.

@@ -1,8 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceConnectors
-internal import MillraceStreams
-internal import SQLEngine
 internal import SparkRuntime
 internal import SparkWire
 

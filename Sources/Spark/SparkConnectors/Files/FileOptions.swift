@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceConnectors
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLValues

@@ -1,5 +1,4 @@
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLEngine
 internal import SQLValues
 internal import SparkRuntime

@@ -1,8 +1,6 @@
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceConnectors
-internal import QueryHost
 internal import SparkRuntime
 internal import SparkWire
 

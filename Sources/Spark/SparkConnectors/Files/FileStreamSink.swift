@@ -1,9 +1,6 @@
 internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreamCore
-internal import MillraceStreams
-internal import QueryHost
-internal import SQLEngine
 package import SparkRuntime
 package import SparkWire
 internal import Synchronization

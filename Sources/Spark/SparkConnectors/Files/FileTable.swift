@@ -1,5 +1,4 @@
 internal import MillraceConnectors
-internal import SQLEngine
 internal import SQLLanguage
 package import SQLValues
 package import SparkPlans

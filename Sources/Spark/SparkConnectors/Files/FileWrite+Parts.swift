@@ -1,6 +1,5 @@
 internal import LaneHost
 internal import MillraceConnectors
-internal import MillraceStreams
 internal import QueryHost
 internal import SQLEngine
 internal import SQLValues

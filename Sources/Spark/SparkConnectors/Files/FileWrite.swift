@@ -1,8 +1,6 @@
 internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
-internal import QueryHost
-internal import SQLEngine
 package import SQLValues
 internal import SparkRuntime
 package import SparkWire

@@ -1,4 +1,3 @@
-internal import SparkRuntime
 internal import Synchronization
 
 /// Reports the warnings of a scan's pieces in the order of the input, whichever lane is faster.

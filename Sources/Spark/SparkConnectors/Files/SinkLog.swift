@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceConnectors
-internal import MillraceStreams
 internal import SparkRuntime
 internal import SparkWire
 

@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceConnectors
-internal import SparkRuntime
 internal import SparkWire
 
 /// Applies the option `cleanSource` to the files of a committed trigger.

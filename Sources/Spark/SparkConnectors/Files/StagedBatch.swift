@@ -1,11 +1,6 @@
 internal import LaneHost
 internal import MillraceConnectors
 internal import MillraceStreamCore
-internal import MillraceStreams
-internal import QueryHost
-internal import SQLEngine
-internal import SparkRuntime
-internal import SparkWire
 internal import Synchronization
 
 /// The files that one attempt at a batch has written under hidden names. The batch's commit stores

@@ -1,5 +1,4 @@
 internal import MillraceConnectors
-internal import QueryHost
 internal import SQLEngine
 internal import SQLLanguage
 internal import SQLValues

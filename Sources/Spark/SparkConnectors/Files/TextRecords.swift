@@ -2,8 +2,6 @@ internal import MillraceBase
 internal import MillraceConnectors
 internal import MillraceStreams
 internal import SQLEngine
-internal import SparkRuntime
-internal import SparkWire
 
 /// The records of a text, JSON or CSV file, with Spark's rules for blank lines, comments and
 /// invalid characters.

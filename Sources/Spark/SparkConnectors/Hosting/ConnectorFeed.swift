@@ -2,8 +2,6 @@ internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import QueryHost
-internal import SQLEngine
 internal import SQLValues
 internal import SparkRuntime
 internal import SparkWire

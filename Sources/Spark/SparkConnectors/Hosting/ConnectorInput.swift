@@ -1,4 +1,3 @@
-internal import MillraceBase
 internal import MillraceStreams
 internal import SQLConnectors
 internal import SparkRuntime

@@ -1,7 +1,6 @@
 internal import MillraceBase
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import SQLEngine
 package import SparkRuntime
 package import SparkWire
 

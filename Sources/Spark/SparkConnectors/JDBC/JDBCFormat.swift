@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceStreams
-internal import SQLEngine
 package import SQLLanguage
 internal import SQLValues
 package import SparkRuntime

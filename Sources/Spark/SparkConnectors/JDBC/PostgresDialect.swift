@@ -1,14 +1,10 @@
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceConnectors
 internal import MillracePostgres
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLLanguage
 internal import SQLValues
-internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire
 internal import Synchronization

@@ -1,13 +1,9 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceSQLite
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLConnectors
-internal import SQLEngine
 internal import SQLLanguage
 internal import SQLValues
-internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire
 

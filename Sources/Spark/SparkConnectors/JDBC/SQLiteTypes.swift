@@ -4,7 +4,6 @@ internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
 internal import SparkRuntime
-internal import SparkWire
 
 /// Converts between Spark's values and SQLite's.
 ///

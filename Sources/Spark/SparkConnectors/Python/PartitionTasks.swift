@@ -1,6 +1,5 @@
 internal import LaneHost
 internal import QueryHost
-internal import SQLEngine
 internal import SQLPython
 internal import SQLValues
 internal import SparkRuntime

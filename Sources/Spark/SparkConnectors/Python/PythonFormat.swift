@@ -1,6 +1,5 @@
 internal import MillraceConnectors
 internal import MillraceStreams
-internal import SQLEngine
 package import SQLPython
 package import SQLValues
 package import SparkRuntime

@@ -2,7 +2,6 @@ internal import SQLEngine
 internal import SQLLanguage
 package import SQLPython
 internal import SQLValues
-internal import SparkPlans
 package import SparkRuntime
 package import SparkWire
 

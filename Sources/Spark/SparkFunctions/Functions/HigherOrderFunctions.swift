@@ -1,4 +1,3 @@
-internal import MillraceStreams
 package import SQLValues
 
 /// Spark's functions that take lambda functions, such as `transform` and `aggregate`.

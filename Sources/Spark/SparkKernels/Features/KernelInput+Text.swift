@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceML
 internal import MillraceStreams
 package import SQLEngine
 internal import SQLValues

@@ -1,7 +1,5 @@
 internal import MillraceBase
-internal import MillraceML
 internal import MillraceStreams
-internal import SQLEngine
 
 /// Numbers strings in the order of their insertion. It compares bytes, because Swift's strings
 /// equate different Unicode spellings.

@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceKernels
-internal import SQLEngine
 
 /// Lloyd's algorithm from the centers of greedy k-means++.
 package struct KMeansFit {

@@ -1,5 +1,4 @@
 internal import SparkPlans
-internal import SparkWire
 internal import Synchronization
 
 /// The result of an estimator. Its parameters are separate, because the program can change them.

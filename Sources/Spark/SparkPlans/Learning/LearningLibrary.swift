@@ -1,4 +1,3 @@
-internal import SQLLanguage
 package import SparkWire
 
 /// A fitted model of pyspark.ml, which never changes.

@@ -1,9 +1,7 @@
-internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceStreamCore
-internal import MillraceStreams
 internal import QueryHost
 internal import SparkWire
 

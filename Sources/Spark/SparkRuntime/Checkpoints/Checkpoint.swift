@@ -2,10 +2,8 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceRecords
 internal import MillraceRuntime
 internal import MillraceStreamCore
-internal import MillraceStreams
 internal import QueryHost
 internal import SQLEngine
 internal import SQLValues

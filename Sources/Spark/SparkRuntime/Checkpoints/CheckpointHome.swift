@@ -1,7 +1,5 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import QueryHost
 
 /// This host's record of the cluster that holds the checkpoint of a URL. Nothing is written at the
 /// URL, and a cluster that is down cannot report what it holds.

@@ -1,5 +1,4 @@
 @preconcurrency internal import Glibc
-internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceClient
 internal import SQLValues

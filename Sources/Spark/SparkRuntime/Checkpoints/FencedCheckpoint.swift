@@ -1,11 +1,8 @@
-internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import QueryHost
-internal import SQLEngine
 internal import SQLValues
 internal import SparkWire
 

@@ -1,4 +1,3 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
@@ -6,7 +5,6 @@ internal import MillraceProtocol
 internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import QueryHost
 internal import SparkWire
 
 /// Creates and restores the savepoints of a PySpark job that is halted.

@@ -1,8 +1,5 @@
-internal import LaneHost
-internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
-internal import MillraceStreams
 internal import QueryHost
 package import SQLEngine
 internal import SQLLanguage

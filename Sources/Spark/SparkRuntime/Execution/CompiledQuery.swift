@@ -1,4 +1,3 @@
-internal import MillraceStreamCore
 internal import MillraceStreams
 internal import QueryHost
 internal import SQLConnectors

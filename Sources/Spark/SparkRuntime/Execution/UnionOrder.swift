@@ -1,5 +1,4 @@
 internal import SQLEngine
-internal import SQLValues
 internal import SparkPlans
 internal import SparkWire
 

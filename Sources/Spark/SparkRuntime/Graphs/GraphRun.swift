@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceGraph
-internal import MillraceStreams
 internal import SQLEngine
 internal import SQLValues
 package import SparkPlans

@@ -1,9 +1,6 @@
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceRuntime
 internal import MillraceStreams
-internal import QueryHost
 
 /// Prepares a query's texts for the status topic: it hides credentials, and limits their size.
 /// A program computes its literals when it runs, so a plan can hold what its source code does not.

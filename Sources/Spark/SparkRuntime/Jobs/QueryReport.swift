@@ -3,7 +3,6 @@ internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import QueryHost
 internal import SparkWire
 
 /// What one run of a job's query has done, collected from its events.

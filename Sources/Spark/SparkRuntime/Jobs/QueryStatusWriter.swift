@@ -2,7 +2,6 @@ internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import MillraceRuntime
 internal import MillraceStreamCore
 internal import QueryHost

@@ -2,8 +2,6 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceStreamCore
-internal import QueryHost
 internal import Synchronization
 
 /// Copies a query's positions in one cluster to a consumer group, so that retention keeps the

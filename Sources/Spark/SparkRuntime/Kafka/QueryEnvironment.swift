@@ -2,7 +2,6 @@ internal import MillraceBase
 package import MillraceClient
 package import QueryHost
 package import SQLPython
-internal import SparkWire
 
 /// What the queries of one session read and write.
 package final class QueryEnvironment: Sendable {

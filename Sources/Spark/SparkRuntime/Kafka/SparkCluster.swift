@@ -1,6 +1,5 @@
 package import MillraceClient
 internal import MillraceClientCore
-internal import MillraceNet
 internal import QueryHost
 internal import SQLPython
 internal import SparkWire

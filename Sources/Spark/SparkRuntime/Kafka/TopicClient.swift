@@ -2,7 +2,6 @@ internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol
-internal import MillraceStreamCore
 internal import QueryHost
 internal import SparkWire
 

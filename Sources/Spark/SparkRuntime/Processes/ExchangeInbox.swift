@@ -1,7 +1,6 @@
 internal import LaneHost
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import QueryHost
 internal import SparkWire
 internal import Synchronization
 

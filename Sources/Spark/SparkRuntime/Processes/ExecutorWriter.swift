@@ -1,9 +1,7 @@
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceStreamCore
-internal import QueryHost
 internal import SQLValues
-internal import SparkWire
 
 /// Writes an executor's part of each trigger in the driver's transaction: the changelogs of its
 /// lanes, and its partitions of the Kafka sink.

@@ -5,7 +5,6 @@ internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceRuntime
 package import MillraceStreamCore
-internal import QueryHost
 internal import SQLEngine
 internal import SQLValues
 internal import SparkWire

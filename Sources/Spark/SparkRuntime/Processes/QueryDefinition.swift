@@ -1,4 +1,3 @@
-internal import MillraceClientCore
 internal import MillraceNet
 internal import MillraceStreamCore
 internal import MillraceStreams

@@ -1,8 +1,6 @@
-internal import MillraceBase
 internal import MillraceClientCore
 internal import MillraceStreamCore
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLConnectors
 internal import SQLEngine
 internal import SQLLanguage

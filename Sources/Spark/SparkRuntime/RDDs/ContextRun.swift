@@ -1,7 +1,5 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import QueryHost
 
 /// What one run of a context adds to the loop of triggers.
 final class ContextRun {

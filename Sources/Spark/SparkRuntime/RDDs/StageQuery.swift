@@ -1,12 +1,9 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import QueryHost
 internal import SQLEngine
 package import SQLPython
 package import SQLValues
 package import SparkPlans
-internal import SparkWire
 
 /// One stage of an RDD: a Python task for each partition.
 package struct Stage {

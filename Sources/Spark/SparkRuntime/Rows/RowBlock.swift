@@ -1,7 +1,6 @@
 internal import Glibc
 package import LaneHost
 package import MillraceStreams
-internal import QueryHost
 
 /// Encoded rows that never change, on the heap or in a mapping of a temporary file.
 package final class RowBlock: Sendable {

@@ -1,5 +1,4 @@
 package import SQLEngine
-internal import SQLValues
 
 /// Reads columns of `StoredRows`.
 package final class StoredRowReader: RowReader {

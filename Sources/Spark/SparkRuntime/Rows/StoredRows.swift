@@ -1,6 +1,5 @@
 internal import LaneHost
 package import MillraceStreams
-internal import QueryHost
 package import SQLEngine
 package import SQLValues
 package import SparkWire

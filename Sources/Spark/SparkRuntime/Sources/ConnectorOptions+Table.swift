@@ -1,8 +1,5 @@
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceRuntime
 package import MillraceStreams
-internal import QueryHost
 package import SQLConnectors
 internal import SQLLanguage
 package import SparkWire

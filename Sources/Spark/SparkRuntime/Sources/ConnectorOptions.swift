@@ -1,9 +1,5 @@
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceRuntime
 internal import MillraceStreams
-internal import QueryHost
-internal import SQLEngine
 package import SQLLanguage
 package import SparkWire
 

@@ -1,9 +1,6 @@
-internal import LaneHost
 internal import MillraceBase
 package import MillraceConnectors
-internal import SQLEngine
 package import SQLValues
-internal import SparkPlans
 package import SparkWire
 
 /// What a source needs from its query.

@@ -1,7 +1,5 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import QueryHost
 internal import SQLEngine
 internal import SQLLanguage
 internal import SQLValues

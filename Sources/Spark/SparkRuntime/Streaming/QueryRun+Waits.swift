@@ -1,6 +1,4 @@
-internal import LaneHost
 internal import MillraceBase
-internal import QueryHost
 internal import SparkWire
 
 // The waits between the triggers of a query.

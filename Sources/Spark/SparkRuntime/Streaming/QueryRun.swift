@@ -1,13 +1,8 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import MillraceStreams
-internal import QueryHost
-internal import SQLConnectors
 internal import SQLEngine
 internal import SQLLanguage
 internal import SQLValues
-internal import SparkPlans
 internal import SparkWire
 internal import Synchronization
 

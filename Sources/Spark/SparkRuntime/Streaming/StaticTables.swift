@@ -1,11 +1,8 @@
-internal import LaneHost
 internal import MillraceBase
 internal import MillraceConnectors
-internal import QueryHost
 internal import SQLEngine
 internal import SQLValues
 internal import SparkPlans
-internal import SparkWire
 
 /// Keeps the static sides of a streaming query's joins current. Spark computes them in every
 /// trigger. Here, a side is computed again only if its result can have changed.

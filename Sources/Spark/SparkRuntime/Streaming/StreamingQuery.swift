@@ -3,7 +3,6 @@ internal import LaneHost
 internal import MillraceBase
 package import MillraceConnectors
 internal import MillraceStreamCore
-internal import QueryHost
 package import SQLEngine
 package import SQLValues
 package import SparkPlans

@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceRuntime
 internal import MillraceStreamCore
 
 /// Applies a `CommitPacer` to the triggers of a query. Only the query's thread uses it.

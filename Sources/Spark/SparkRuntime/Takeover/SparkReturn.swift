@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceConnectors
-internal import MillraceStreams
 internal import SparkWire
 
 /// Adds the position of a query without state to the checkpoint that it has taken over, so that

@@ -1,4 +1,3 @@
-internal import MillraceBase
 internal import MillraceProtocol
 internal import MillraceStreamCore
 internal import QueryHost

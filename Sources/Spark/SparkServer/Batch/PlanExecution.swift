@@ -1,5 +1,4 @@
 internal import LaneHost
-internal import QueryHost
 internal import SQLLanguage
 internal import SparkConnectors
 internal import SparkML

@@ -1,7 +1,6 @@
 internal import LaneHost
 internal import MillraceBase
 internal import MillraceStreamCore
-internal import QueryHost
 internal import SQLLanguage
 internal import SparkPlans
 internal import SparkRuntime

@@ -1,8 +1,6 @@
 internal import CMillraceCodecs
 internal import Glibc
-internal import LaneHost
 internal import MillraceBase
-internal import QueryHost
 internal import SparkPlans
 internal import SparkWire
 internal import Synchronization

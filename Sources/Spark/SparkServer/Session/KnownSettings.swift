@@ -1,6 +1,4 @@
-internal import LaneHost
 internal import MillraceBase
-internal import MillraceStreams
 internal import SparkConnectors
 internal import SparkRuntime
 

@@ -173,7 +173,10 @@ final class RequestScope: Sendable {
     @TaskLocal static var current: RequestScope?
 
     /// Tells on any thread whether the current request was canceled.
-    static var cancellation: @Sendable () -> Bool { current?.isCancelled ?? { false } }
+    static var cancellation: @Sendable () -> Bool {
+        guard let current else { return { false } }
+        return current.isCancelled
+    }
 
     let function: FunctionRequest?
     let isCancelled: @Sendable () -> Bool

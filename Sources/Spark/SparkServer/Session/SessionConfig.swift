@@ -1,6 +1,4 @@
-internal import LaneHost
 internal import MillraceStreams
-internal import QueryHost
 internal import SQLLanguage
 internal import SparkPlans
 internal import SparkRuntime

@@ -1,6 +1,5 @@
 internal import SQLLanguage
 internal import SQLPython
-internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 internal import SparkWire

@@ -1,5 +1,4 @@
 internal import Glibc
-internal import MillraceKernels
 
 /// One lane's part of k-means++, which draws one center per step.
 ///

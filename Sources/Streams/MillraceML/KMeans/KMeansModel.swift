@@ -1,5 +1,4 @@
 internal import Glibc
-internal import MillraceKernels
 
 /// Cluster centers and their weights.
 public struct KMeansModel: PredictiveModel, Equatable {

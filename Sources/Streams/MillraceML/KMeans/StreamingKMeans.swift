@@ -1,5 +1,4 @@
 internal import Glibc
-internal import MillraceKernels
 
 /// Mini-batch k-means with decay, using the update rule of Spark's `StreamingKMeans`.
 ///

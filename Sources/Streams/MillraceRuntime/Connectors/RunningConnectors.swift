@@ -1,7 +1,6 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceNet
 internal import MillraceStreamCore
 internal import MillraceStreams
 internal import Synchronization

@@ -1,4 +1,3 @@
-internal import MillraceBase
 package import MillraceClient
 package import MillraceClientCore
 package import MillraceStreamCore

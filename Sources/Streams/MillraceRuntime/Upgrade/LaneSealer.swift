@@ -1,7 +1,6 @@
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import MillraceStreamCore
 
 /// Stops a job's lanes wherever they run.

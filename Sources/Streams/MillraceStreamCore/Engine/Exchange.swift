@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import MillraceClientCore
 internal import MillraceProtocol
 internal import MillraceStreams
 

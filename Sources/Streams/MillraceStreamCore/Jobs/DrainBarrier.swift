@@ -1,5 +1,3 @@
-internal import MillraceBase
-internal import MillraceClientCore
 internal import MillraceStreams
 
 /// Detects that all lanes have stopped reading their sources and have processed everything that

@@ -1,6 +1,5 @@
 package import MillraceBase
 internal import MillraceClientCore
-internal import MillraceProtocol
 package import MillraceStreams
 
 /// The life cycle of one lane of a job. Each batch commits its results, state changes and positions

@@ -1,5 +1,3 @@
-internal import MillraceBase
-
 /// Parses the records of a `Sink.rows` outbox into typed values. Create one for each writer.
 ///
 /// Fields can be in any order. Missing fields are null, and unknown fields are ignored.

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// Confines a job that runs as its worker's user, with the kernel's Landlock module.
 ///

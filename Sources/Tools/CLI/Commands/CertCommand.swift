@@ -1,6 +1,5 @@
 internal import CommandIO
 internal import MillraceClient
-internal import MillraceClientCore
 internal import MillraceNet
 internal import Operations
 internal import Server

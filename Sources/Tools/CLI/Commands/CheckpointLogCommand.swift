@@ -3,7 +3,6 @@ internal import Glibc
 internal import MillraceAuth
 internal import MillraceBase
 internal import Server
-internal import Settings
 internal import Synchronization
 
 /// `millrace checkpoint-log`: the one-node log inside a PySpark checkpoint, for `EmbeddedLog`.

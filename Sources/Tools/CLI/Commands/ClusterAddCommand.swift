@@ -1,8 +1,6 @@
 internal import CommandIO
 internal import Deployment
-internal import MillraceNet
 internal import Operations
-internal import Server
 
 /// `millrace cluster add`: the files of new hosts for an existing cluster.
 enum ClusterAddCommand {

@@ -2,8 +2,6 @@ internal import CommandIO
 internal import Deployment
 internal import Dispatch
 internal import Glibc
-internal import Operations
-internal import Server
 internal import Synchronization
 
 /// `millrace cluster deploy`: installs, repairs and upgrades the hosts of a cluster over SSH.

@@ -1,6 +1,5 @@
 internal import CommandIO
 internal import Deployment
-internal import MillraceClientCore
 internal import Operations
 
 /// `millrace cluster grow`: uses new nodes for the controller quorum and the internal topics.

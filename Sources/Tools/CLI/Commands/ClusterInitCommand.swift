@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Deployment
 internal import Operations
-internal import Server
 
 /// `millrace cluster init`: what the hosts of a new cluster need.
 enum ClusterInitCommand {

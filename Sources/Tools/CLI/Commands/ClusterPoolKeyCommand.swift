@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Deployment
 internal import Operations
-internal import Server
 
 /// `millrace cluster pool-key`: gives the workers of an existing cluster their shared key.
 enum ClusterPoolKeyCommand {

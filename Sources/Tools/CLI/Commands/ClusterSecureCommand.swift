@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Deployment
 internal import Operations
-internal import Server
 
 /// `millrace cluster secure`: closes an open cluster in two rolling restarts.
 enum ClusterSecureCommand {

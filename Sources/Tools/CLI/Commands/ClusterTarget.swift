@@ -2,7 +2,6 @@ internal import CommandIO
 internal import Deployment
 internal import Glibc
 internal import MillraceBase
-internal import Server
 
 /// What the commands that take a directory from `cluster init` have in common.
 enum ClusterTarget {

@@ -2,7 +2,6 @@ internal import CommandIO
 internal import Deployment
 internal import MillraceClient
 internal import Operations
-internal import Server
 
 /// The output of `cluster deploy`, and its final check.
 struct DeployReport {

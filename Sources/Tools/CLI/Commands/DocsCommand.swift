@@ -1,5 +1,4 @@
 internal import CommandIO
-internal import Deployment
 internal import Server
 
 /// `millrace docs`: the reference pages, from the program's own tables.

@@ -1,5 +1,4 @@
 internal import CommandIO
-internal import Deployment
 internal import Glibc
 internal import Operations
 internal import Server

@@ -1,5 +1,4 @@
 internal import CommandIO
-internal import Glibc
 internal import MillraceBase
 internal import MillraceClient
 internal import Operations

@@ -1,5 +1,4 @@
 internal import CommandIO
-internal import MillraceBase
 internal import MillraceClient
 internal import Workers
 

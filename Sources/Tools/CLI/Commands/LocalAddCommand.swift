@@ -5,7 +5,6 @@ internal import MillraceAuth
 internal import MillraceClient
 internal import MillraceClientCore
 internal import Operations
-internal import Server
 
 /// `millrace local add`: adds a node or a worker to a running local cluster.
 enum LocalAddCommand {

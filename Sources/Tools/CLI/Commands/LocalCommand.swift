@@ -1,6 +1,5 @@
 internal import CommandIO
 internal import Deployment
-internal import MillraceBase
 internal import Operations
 internal import Server
 

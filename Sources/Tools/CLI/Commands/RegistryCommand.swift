@@ -2,7 +2,6 @@ internal import CommandIO
 internal import Console
 internal import MillraceAuth
 internal import MillraceClient
-internal import Operations
 
 /// `millrace registry`: replaces this process with `millrace-registry`, so that brokers do not
 /// link libprotobuf.

@@ -1,6 +1,5 @@
 internal import CommandIO
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import Operations
 
 /// `millrace group reset-offsets`.

@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Workers
 
 extension SQLProgram {

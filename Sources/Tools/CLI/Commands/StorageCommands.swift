@@ -2,7 +2,6 @@ internal import CommandIO
 internal import Metadata
 internal import MillraceBase
 internal import MillraceClient
-internal import MillraceClientCore
 internal import Operations
 internal import Server
 internal import Settings

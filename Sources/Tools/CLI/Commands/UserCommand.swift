@@ -1,6 +1,5 @@
 internal import CommandIO
 internal import MillraceAuth
-internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import Operations

@@ -2,7 +2,6 @@ internal import CommandIO
 internal import MillraceBase
 internal import MillraceClient
 internal import MillraceRuntime
-internal import MillraceStreamCore
 internal import Workers
 
 /// Switches the workers to a checked version, and back if it fails.

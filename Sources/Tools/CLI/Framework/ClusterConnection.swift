@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import MillraceClient
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import Operations
 internal import Server
 internal import Settings

@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// One input of `millrace produce`: a file, or standard input for `-`.
 package struct ProduceSource {

@@ -1,7 +1,6 @@
 internal import Glibc
 internal import MillraceBase
 internal import MillraceClientCore
-internal import MillraceNet
 
 /// How the input of `millrace produce` is divided into records.
 package enum RecordFraming: Equatable {

@@ -1,7 +1,6 @@
 internal import MillraceAuth
 internal import MillraceBase
 internal import MillraceClient
-internal import MillraceNet
 internal import Operations
 internal import Workers
 

@@ -1,7 +1,6 @@
 internal import CMillrace
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 package import Server
 
 /// Runs a program of this machine with given input, and collects its output.

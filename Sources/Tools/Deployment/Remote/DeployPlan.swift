@@ -1,5 +1,4 @@
 internal import MillraceBase
-internal import Server
 internal import Settings
 
 /// What `cluster deploy` does on each host. It follows from the hosts' facts alone, so a run

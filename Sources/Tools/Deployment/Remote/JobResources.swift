@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Server
 
 /// The secrets and writable directories of a worker's jobs. Those in the cluster's directory are

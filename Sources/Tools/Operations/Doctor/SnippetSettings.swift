@@ -1,4 +1,3 @@
-internal import Glibc
 internal import MillraceAuth
 internal import MillraceClient
 internal import MillraceNet

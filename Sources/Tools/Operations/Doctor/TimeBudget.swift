@@ -1,4 +1,3 @@
-internal import Glibc
 internal import Synchronization
 
 /// The result of work that continues in the background if its caller stops waiting.

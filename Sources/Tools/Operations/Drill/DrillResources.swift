@@ -1,5 +1,4 @@
 internal import MillraceAuth
-internal import MillraceBase
 internal import MillraceClient
 internal import MillraceClientCore
 internal import MillraceProtocol

@@ -1,7 +1,6 @@
 internal import MillraceBase
 internal import MillraceClient
 package import MillraceClientCore
-internal import MillraceProtocol
 
 /// A consumer group's members, committed offsets and lag.
 package struct GroupState: Sendable {

@@ -1,7 +1,5 @@
-internal import BrokerProtocol
 internal import Metadata
 internal import MillraceAuth
-internal import MillraceBase
 internal import MillraceProtocol
 
 /// The APIs with which operators administer the cluster.

@@ -2,7 +2,6 @@ internal import BrokerProtocol
 internal import Metadata
 internal import MillraceAuth
 internal import MillraceProtocol
-internal import Settings
 
 /// The APIs that change settings.
 enum ConfigAPIs {

@@ -1,4 +1,3 @@
-internal import BrokerProtocol
 internal import Metadata
 internal import MillraceAuth
 internal import MillraceBase

@@ -1,9 +1,6 @@
 internal import BrokerProtocol
-internal import Metadata
 internal import MillraceAuth
-internal import MillraceBase
 internal import MillraceProtocol
-internal import Settings
 
 // Authorization rules of the APIs for partitions, configuration and the cluster.
 

@@ -1,6 +1,5 @@
 internal import MillraceBase
 internal import MillraceClientCore
-internal import MillraceProtocol
 internal import MillraceStreams
 
 /// Fetches the committed records of an outbox partition into a buffer of bounded size.

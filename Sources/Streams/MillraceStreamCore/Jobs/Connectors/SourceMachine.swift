@@ -1,5 +1,4 @@
 package import MillraceBase
-internal import MillraceClientCore
 internal import MillraceRecords
 package import MillraceStreams
 

@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Deployment
 internal import Glibc
-internal import Server
 
 /// The hosts and credentials in the DIR of `cluster drill`.
 struct DrillTarget {

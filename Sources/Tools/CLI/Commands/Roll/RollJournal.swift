@@ -1,7 +1,6 @@
 internal import CommandIO
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 internal import Server
 
 /// The nodes that an unfinished `cluster roll` has restarted, one ID per line of a local file.

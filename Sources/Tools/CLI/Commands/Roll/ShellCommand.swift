@@ -1,6 +1,5 @@
 internal import Glibc
 internal import MillraceBase
-internal import MillraceNet
 
 /// Runs an operator's command with `/bin/sh`.
 enum ShellCommand {
