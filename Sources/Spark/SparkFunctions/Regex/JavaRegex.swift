@@ -7,6 +7,9 @@ internal import SQLValues
 /// RE2 matches it in linear time where RE2 agrees with Java. PCRE2 matches the other patterns and
 /// texts by backtracking, within limits. Every text must be valid UTF-8.
 final class JavaRegex {
+    /// What is known about a byte as a text of its own.
+    private enum Verdict { case differs, matches, unknown }
+
     let source: String
     private let tree: JavaRegexNode
     private let limits: JavaRegexParser.Limits
@@ -16,6 +19,9 @@ final class JavaRegex {
     /// Compiled when it is first needed.
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
+    /// The results for each byte, if the pattern is one character or class. Such a pattern often
+    /// matches many times in a text, and each search by a library is slow to start.
+    private let verdicts: UnsafeMutablePointer<Verdict>?
     /// Whether the latest `forEachMatch` can have a match in the middle of a character.
     private(set) var hasDividedPair = false
     /// Whether a search can stop there by itself, which takes a negated assertion. Java skips those
@@ -36,6 +42,8 @@ final class JavaRegex {
         groupCount = parser.groupCount
         groupNames = parser.groupNames
         spans = .allocate(capacity: 2 * parser.groupCount + 2)
+        verdicts = tree.isOneCharacter ? .allocate(capacity: 256) : nil
+        verdicts?.initialize(repeating: .unknown, count: 256)
         let text = Array(tree.text(isLinear: true).utf8)
         linear = text.withUnsafeBufferPointer { try? RegexMatcher($0) }
         if linear == nil { _ = try backtrackingProgram() }
@@ -44,6 +52,7 @@ final class JavaRegex {
     deinit {
         if let backtracker { millrace_backtracker_free(backtracker) }
         spans.deallocate()
+        verdicts?.deallocate()
     }
 
     /// A pattern in an error message.
@@ -154,6 +163,22 @@ final class JavaRegex {
         _ text: Bytes, from start: Int, count: Int32, isLinear: Bool, skipsEmpty: Bool = false
     ) throws -> Bool {
         if isLinear, let linear {
+            var start = start
+            while let verdicts {
+                while start < text.count, verdicts[Int(text[start])] == .differs { start &+= 1 }
+                guard start < text.count else { return false }
+
+                if verdicts[Int(text[start])] == .matches {
+                    spans[0] = start
+                    spans[1] = start &+ 1
+                    return true
+                }
+                guard text[start] < 0x80 else { break }
+
+                let one = text.extracting(start..<start + 1)
+                let isMatch = linear.find(in: one, isUTF8: true, from: 0, spans: nil, count: 0)
+                verdicts[Int(one[0])] = isMatch ? .matches : .differs
+            }
             return linear.find(in: text, isUTF8: true, from: start, spans: spans, count: Int(count))
         }
         return try backtrack(text, from: start, count: count, skipsEmpty: skipsEmpty)

@@ -36,6 +36,15 @@ indirect enum JavaRegexNode {
         }
     }
 
+    /// Whether it is one character or one class, so that the text around a match does not matter.
+    var isOneCharacter: Bool {
+        switch self {
+        case .character: true
+        case .sequence(let nodes), .choice(let nodes): nodes.count == 1 && nodes[0].isOneCharacter
+        default: false
+        }
+    }
+
     var canBeEmpty: Bool {
         switch self {
         case .character: false
