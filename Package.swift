@@ -37,6 +37,9 @@ let targets: [Target] = [
     library("Base/MillraceConfig", "MillraceRegex", .unoptimized),
     library("Base/MillraceNet", "CMillrace CMillraceTLS"),
     library("Base/MillraceHTTP", "CMillraceTLS CMillraceHTTP MillraceNet"),
+    library("Formats/MillraceColumns", "CMillrace", .alwaysOptimized, .uncheckedExclusivity),
+    library("Formats/MillraceFormats", "MillraceColumns", .alwaysOptimized),
+    library("Formats/MillraceSchemas", "MillraceRegex MillraceFormats"),
     library("Base/MillraceCurl", "CMillraceCurl CMillraceTLS MillraceNet"),
     library("Base/AWSWire", "CMillraceCurl CMillraceTLS MillraceCurl MillraceFormats"),
     library("Protocol/MillraceCoreProtocol", "", .schemas),
@@ -52,9 +55,6 @@ let targets: [Target] = [
     library("Client/MillraceClient", "@wire MillraceAuth MillraceConfig MillraceNet MillraceClientCore MillraceClientIO", .unoptimized),
 
     // Formats, streams and connectors
-    library("Formats/MillraceColumns", "CMillrace", .alwaysOptimized, .uncheckedExclusivity),
-    library("Formats/MillraceFormats", "MillraceColumns", .alwaysOptimized),
-    library("Formats/MillraceSchemas", "MillraceRegex MillraceFormats"),
     library("Client/MillraceSchemaClient", "MillraceNet MillraceCurl MillraceFormats MillraceSchemas"),
     library("Streams/MillraceStreams", "CMillrace MillraceFormats"),
     library("Streams/MillraceStreamCore", "@wire MillraceClientCore MillraceStreams"),
