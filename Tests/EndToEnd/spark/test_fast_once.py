@@ -145,6 +145,18 @@ def test_regular_expressions_against_python(table: Table) -> None:
             assert found == [*groups, *replaced, json.dumps(bool(match))], (pattern, text)
 
 
+def test_patterns_of_one_class_against_python(table: Table) -> None:
+    chance = random.Random(5)
+    texts = ["".join(chance.choices("ab, 1K\t.é😀"[:chance.choice([8, 10])], k=chance.randrange(12))) for _ in range(400)]
+    patterns = [r"[ ,]+", r"\s+", r"[^a-z]", r"[^a]+", r"(?i)k", r"[aé]+", r"\d+?", r"b{2,}"]
+    calls = [F.array(F.regexp_replace("s", pattern, "<$0>"), F.array_join(F.split("s", pattern), "|")) for pattern in patterns]
+
+    for text, row in zip(texts, rows(table({"s": texts}).select("id", *calls)), strict=True):
+        for pattern, found in zip(patterns, row, strict=True):
+            plain = re.compile(pattern, re.ASCII)
+            assert found == [plain.sub(r"<\g<0>>", text), plain.sub("|", text)], (pattern, text)
+
+
 def test_patterns_in_sql_against_pyarrow(flink: FlinkSelect) -> None:
     patterns, texts = patterns_and_texts(80)
     patterns += [r"(\b\w+)(\B.)", r"([]a-])([\d-b]*)", r"(?i)(A+)(É)", r"(\pL)(a*)*", r"(a{01}|b)([[:digit:]])"]

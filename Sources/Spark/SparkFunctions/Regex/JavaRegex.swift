@@ -7,9 +7,6 @@ internal import SQLValues
 /// RE2 matches it in linear time where RE2 agrees with Java. PCRE2 matches the other patterns and
 /// texts by backtracking, within limits. Every text must be valid UTF-8.
 final class JavaRegex {
-    /// What is known about a byte as a text of its own.
-    private enum Verdict { case differs, matches, unknown }
-
     let source: String
     private let tree: JavaRegexNode
     private let limits: JavaRegexParser.Limits
@@ -19,9 +16,7 @@ final class JavaRegex {
     /// Compiled when it is first needed.
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
-    /// The results for each byte, if the pattern is one character or class. Such a pattern often
-    /// matches many times in a text, and each search by a library is slow to start.
-    private let verdicts: UnsafeMutablePointer<Verdict>?
+    private let verdicts: ByteVerdicts?
     /// Whether the latest `forEachMatch` can have a match in the middle of a character.
     private(set) var hasDividedPair = false
     /// Whether a search can stop there by itself, which takes a negated assertion. Java skips those
@@ -42,8 +37,7 @@ final class JavaRegex {
         groupCount = parser.groupCount
         groupNames = parser.groupNames
         spans = .allocate(capacity: 2 * parser.groupCount + 2)
-        verdicts = tree.isOneCharacter ? .allocate(capacity: 256) : nil
-        verdicts?.initialize(repeating: .unknown, count: 256)
+        verdicts = ByteVerdicts(tree)
         let text = Array(tree.text(isLinear: true).utf8)
         linear = text.withUnsafeBufferPointer { try? RegexMatcher($0) }
         if linear == nil { _ = try backtrackingProgram() }
@@ -162,26 +156,26 @@ final class JavaRegex {
     private func search(
         _ text: Bytes, from start: Int, count: Int32, isLinear: Bool, skipsEmpty: Bool = false
     ) throws -> Bool {
-        if isLinear, let linear {
-            var start = start
-            while let verdicts {
-                while start < text.count, verdicts[Int(text[start])] == .differs { start &+= 1 }
-                guard start < text.count else { return false }
-
-                if verdicts[Int(text[start])] == .matches {
-                    spans[0] = start
-                    spans[1] = start &+ 1
-                    return true
-                }
-                guard text[start] < 0x80 else { break }
-
-                let one = text.extracting(start..<start + 1)
-                let isMatch = linear.find(in: one, isUTF8: true, from: 0, spans: nil, count: 0)
-                verdicts[Int(one[0])] = isMatch ? .matches : .differs
-            }
-            return linear.find(in: text, isUTF8: true, from: start, spans: spans, count: Int(count))
+        guard isLinear else {
+            return try backtrack(text, from: start, count: count, skipsEmpty: skipsEmpty)
         }
-        return try backtrack(text, from: start, count: count, skipsEmpty: skipsEmpty)
+        guard let verdicts else {
+            return linear?.find(
+                in: text, isUTF8: true, from: start, spans: spans, count: Int(count)) ?? false
+        }
+        guard let match = verdicts.find(in: text, from: start) else {
+            return searchAndLearn(text, from: start)
+        }
+        spans[0] = match.lowerBound
+        spans[1] = match.upperBound
+        return !match.isEmpty
+    }
+
+    @inline(never)
+    private func searchAndLearn(_ text: Bytes, from start: Int) -> Bool {
+        guard let linear else { return false }
+        verdicts?.learn(text, from: start, by: linear)
+        return linear.find(in: text, isUTF8: true, from: start, spans: spans, count: 1)
     }
 
     @inline(never)

@@ -36,12 +36,11 @@ indirect enum JavaRegexNode {
         }
     }
 
-    /// Whether it is one character or one class, so that the text around a match does not matter.
-    var isOneCharacter: Bool {
+    /// The node without the sequences and choices of one part around it.
+    var unwrapped: JavaRegexNode {
         switch self {
-        case .character: true
-        case .sequence(let nodes), .choice(let nodes): nodes.count == 1 && nodes[0].isOneCharacter
-        default: false
+        case .sequence(let nodes), .choice(let nodes): nodes.count == 1 ? nodes[0].unwrapped : self
+        default: self
         }
     }
 
