@@ -115,14 +115,14 @@ struct LocalClusterTests {
             #expect(
                 node.quorum.bootstrap.map(\.description)
                     == ["a", "b", "c"].map { "\($0).lan:9094" })
-            let script = try #require(LocalCluster.text(of: "\(path)/install.sh"))
+            let script = try #require(SystemFiles.text(of: "\(path)/install.sh"))
             #expect(script.contains("--standalone --joining 2,3\n") == (index == 0))
             #expect(!script.contains("storage format") || index == 0, "one founds, the rest joins")
             #expect(
                 script.contains("\nReadWritePaths=\"/data\"\nEND\n"), "the unit must let it write")
             #expect(FileManager.default.fileExists(atPath: "\(path)/node.key"))
         }
-        let readme = try #require(LocalCluster.text(of: "\(made)/README.txt"))
+        let readme = try #require(SystemFiles.text(of: "\(made)/README.txt"))
         #expect(readme.contains("open to anyone who can reach it"))
         #expect(throws: CommandError.self) {
             try ClusterFolders(hosts: hosts + hosts, port: 9092, dataDirectory: "/data")
