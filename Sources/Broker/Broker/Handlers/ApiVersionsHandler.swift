@@ -37,7 +37,8 @@ extension ApiVersionsResponse {
             let versions = settings.offered(all, of: api)
             var key = ApiKey()
             key.apiKey = api.rawValue
-            (key.minVersion, key.maxVersion) = (versions.lowerBound, versions.upperBound)
+            key.minVersion = versions.lowerBound
+            key.maxVersion = versions.upperBound
             return key
         }.sorted { $0.apiKey < $1.apiKey }
     }

@@ -236,8 +236,10 @@ extension OffsetFetchResponse.Group.Topic {
         topicId = topic.topicId
         partitions = topic.partitionIndexes.map { index in
             .with {
-                ($0.partitionIndex, $0.committedOffset) = (index, -1)
-                ($0.metadata, $0.errorCode) = ("", code.rawValue)
+                $0.partitionIndex = index
+                $0.committedOffset = -1
+                $0.metadata = ""
+                $0.errorCode = code.rawValue
             }
         }
     }
@@ -250,8 +252,10 @@ extension OffsetFetchResponse.Topic {
         name = topic.name
         partitions = topic.partitionIndexes.map { index in
             .with {
-                ($0.partitionIndex, $0.committedOffset) = (index, -1)
-                ($0.metadata, $0.errorCode) = ("", code)
+                $0.partitionIndex = index
+                $0.committedOffset = -1
+                $0.metadata = ""
+                $0.errorCode = code
             }
         }
     }

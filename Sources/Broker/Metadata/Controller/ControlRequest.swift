@@ -63,7 +63,8 @@ extension ControlRequest {
             var response = CreateTopicsResponse()
             response.topics = request.topics.map { asked in
                 var topic = CreateTopicsResponse.Topic()
-                (topic.name, topic.errorCode) = (asked.name, code.rawValue)
+                topic.name = asked.name
+                topic.errorCode = code.rawValue
                 return topic
             }
             return .createTopics(response)
@@ -85,7 +86,8 @@ extension ControlRequest {
             var response = CreatePartitionsResponse()
             response.results = request.topics.map { asked in
                 var topic = CreatePartitionsResponse.Result()
-                (topic.name, topic.errorCode) = (asked.name, code.rawValue)
+                topic.name = asked.name
+                topic.errorCode = code.rawValue
                 return topic
             }
             return .createPartitions(response)
