@@ -2,7 +2,7 @@ internal import MillraceBase
 package import MillraceClientCore
 package import MillraceProtocol
 
-/// Finds topics and coordinators.
+/// Finds topics.
 extension Admin {
     /// All topics as Metadata tells them.
     package func listTopics() async throws(ClientError) -> [MetadataResponse.Topic] {
@@ -32,33 +32,5 @@ extension Admin {
             MetadataRequest.Topic.with { $0.name = name }
         }
         return request
-    }
-
-    /// Asks the coordinator of a group, or of a transactional id, which the first use makes: it is
-    /// waited for.
-    package func coordinated<Answer: Message>(
-        _ key: String, isTransaction: Bool = false, _ request: any Message, _ api: ApiKey
-    ) async throws(ClientError) -> Answer {
-        var find = FindCoordinatorRequest()
-        find.coordinatorKeys = [key]
-        find.keyType = isTransaction ? 1 : 0
-        let end = ContinuousClock.now + timeout
-        while true {
-            let found = try await ask(find, .findCoordinator, as: FindCoordinatorResponse.self)
-            guard let coordinator = found.coordinators.first else {
-                throw .malformed("no coordinator in the response")
-            }
-            let code = ErrorCode(rawValue: coordinator.errorCode)
-            if code == .none {
-                let node = NodeID(coordinator.nodeId)
-                return try await ask(request, api, as: Answer.self, of: .node(node))
-            }
-            let denied = ClientError.refused(code, key)
-            if denied.isAuthorizationFailure { throw denied }
-            // Cancelled: the caller sees the refusal.
-            guard code.isRetriable, ContinuousClock.now < end,
-                (try? await Task.sleep(for: .milliseconds(100))) != nil
-            else { throw .refused(code, coordinator.errorMessage ?? "") }
-        }
     }
 }

@@ -4,9 +4,9 @@ internal import MillraceNet
 package import MillraceProtocol
 
 /// A client that inspects and administers a cluster. It is safe to use from multiple tasks. Each
-/// change is sent once, to the responsible broker. Requests wait for a coordinator that is not yet
-/// available. A read that any broker can serve is also sent to another broker after 250 ms without
-/// a response.
+/// change is sent once, to the responsible broker. Requests follow a coordinator that moves or is
+/// not yet available. A read that any broker can serve is also sent to another broker after 250 ms
+/// without a response.
 ///
 /// A call for one resource throws the broker's error, including any error message. A call for
 /// several resources returns a result with an error code for each.
