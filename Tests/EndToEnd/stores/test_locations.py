@@ -50,6 +50,9 @@ class Gate:
             return 401, b"<Error><Code>AuthenticationRequired</Code></Error>"
         if environ["QUERY_STRING"].startswith("delete") or "HTTP_X_AMZ_COPY_SOURCE" in environ:
             return 400, b"<Error><Code>NotImplemented</Code></Error>"
+        # The manual's role, roles/storage.objectAdmin, lacks storage.buckets.get.
+        if environ["REQUEST_METHOD"] == "HEAD" and "/" not in environ["PATH_INFO"].strip("/"):
+            return 403, b""
 
         environ.pop("HTTP_IF_NONE_MATCH", None)
         if environ.get("HTTP_X_GOOG_IF_GENERATION_MATCH") == "0":
@@ -156,6 +159,18 @@ def test_a_large_file_is_uploaded_in_parts(spark, moto, kind):
         stored = spark.read.load(f"s3a://lake/large/{kind}", kind)
 
         assert stored.where("hash = unhex(sha2(string(id), 512))").count() == 200_000
+
+
+def test_a_namespace_needs_only_permissions_for_objects(spark, moto):
+    values = {"spark.sql.catalog.names.type": "hadoop", "spark.sql.catalog.names.warehouse": "gs://lake/names"}
+    with logged_in(spark, moto, "account"), settings(spark, values):
+        spark.sql("CREATE NAMESPACE names.db")
+        spark.sql("CREATE NAMESPACE IF NOT EXISTS names.db")
+        assert keys(moto, "names/") == ["names/db/"]
+        assert spark.sql("SHOW NAMESPACES IN names").collect() == [("db",)]
+
+        spark.sql("DROP NAMESPACE names.db")
+        assert spark.sql("SHOW NAMESPACES IN names").collect() == []
 
 
 @pytest.mark.slow

@@ -99,15 +99,18 @@ class Settings:
         """A spelling of a qualified location that `require_scheme` accepts."""
         return "file:" + location if self.has_default and location.startswith("/") else location
 
-    def create(self, url: str, content: bytes) -> bool:
-        """Create a file atomically, unless it exists. False can also answer a retry whose first attempt has succeeded."""
+    def create(self, url: str, content: bytes, suffix: str = "") -> bool:
+        """Create a file atomically, unless it exists. False can also answer a retry whose first attempt has succeeded.
+
+        `suffix` is appended to the key in a bucket. A slash makes the object the marker of a directory.
+        """
         root, path = split(url)
         if is_hdfs(url):
             from _millrace.stores.hdfs.client import connect
 
             return connect(self.access(url)).write(path, content, replaces=False)
 
-        return ask({**dict(self.entries), "url": root, "create": path[1:]}, content)["created"] == "true"
+        return ask({**dict(self.entries), "url": root, "create": path[1:] + suffix}, content)["created"] == "true"
 
 
 @functools.lru_cache(maxsize=64)

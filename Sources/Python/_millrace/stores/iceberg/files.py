@@ -108,8 +108,11 @@ class TableFiles(FileIO):  # type: ignore[misc]
             check_output(normalized(location))
 
         system, path = self.find(location)
-        if not is_local(location):
+        if locations.is_hdfs(location):
             system.create_dir(path)
+        elif not is_local(location):
+            # pyarrow would first read the bucket's metadata, which a role for objects does not permit.
+            self.settings.create(location, b"", suffix="/")
         elif not os.path.isdir(path):
             self.create_directory(os.path.dirname(path))
             os.makedirs(path, exist_ok=True)
