@@ -1,3 +1,5 @@
+internal import MillraceBase
+
 /// One authenticated call. It passes messages between its handler and the I/O thread.
 package final class GRPCCall: Sendable {
     /// What the I/O thread can do next for the call.
@@ -12,14 +14,13 @@ package final class GRPCCall: Sendable {
         var requests: [[UInt8]] = []
         var requestBytes = 0
         var hasAllRequests = false
-        /// The framed responses. The first `sentBytes` are already sent.
-        var output: [UInt8] = []
+        /// The prefixes and bodies of the responses. `sentBytes` of the first are already sent.
+        var output = Deque<[UInt8]>()
         var sentBytes = 0
+        var unsentBytes = 0
         var status: GRPCStatus?
         var isCancelled = false
         var cancelActions: [@Sendable () -> Void] = []
-
-        var unsentBytes: Int { output.count - sentBytes }
     }
 
     /// The queued bytes in each direction above which the sender waits.
@@ -70,13 +71,10 @@ package final class GRPCCall: Sendable {
         let isQueued = state.wait { state -> Bool? in
             guard state.status == nil else { return false }
             guard state.unsentBytes < Self.queuedBytesMax else { return nil }
-            if state.sentBytes >= state.unsentBytes {
-                state.output.removeFirst(state.sentBytes)
-                state.sentBytes = 0
-            }
-            state.output.append(0)
-            withUnsafeBytes(of: UInt32(message.count).bigEndian) { state.output += $0 }
-            state.output += message
+            let prefix = withUnsafeBytes(of: UInt32(message.count).bigEndian) { [UInt8(0)] + $0 }
+            state.output.append(prefix)
+            if !message.isEmpty { state.output.append(message) }
+            state.unsentBytes += prefix.count + message.count
             return true
         }
         if isQueued { wakeup.signal() }
@@ -137,12 +135,19 @@ package final class GRPCCall: Sendable {
     /// - Returns: their number, and the status if nothing follows them.
     func takeOutput(into buffer: UnsafeMutableRawBufferPointer) -> (count: Int, end: GRPCStatus?) {
         state.update { state in
-            let start = state.sentBytes
-            let count = min(buffer.count, state.unsentBytes)
-            state.output.withUnsafeBytes {
-                buffer.copyMemory(from: .init(rebasing: $0[start..<start + count]))
+            var count = 0
+            while count < buffer.count, let part = state.output.first {
+                let taken = part[state.sentBytes...].prefix(buffer.count - count)
+                let target = UnsafeMutableRawBufferPointer(rebasing: buffer[count...])
+                taken.withUnsafeBytes { target.copyMemory(from: $0) }
+                count += taken.count
+                state.sentBytes += taken.count
+                if state.sentBytes == part.count {
+                    _ = state.output.popFirst()
+                    state.sentBytes = 0
+                }
             }
-            state.sentBytes += count
+            state.unsentBytes -= count
             return (count, state.unsentBytes == 0 ? state.status : nil)
         }
     }
