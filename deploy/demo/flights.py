@@ -1,6 +1,7 @@
 """The flights of nycflights13, and the rows that the Routes dashboard must show for them."""
 import csv
 import datetime
+import functools
 import io
 import zipfile
 from collections import Counter
@@ -27,8 +28,12 @@ def load() -> list[Flight]:
 
 def scheduled(flight: Flight) -> int:
     """Return the scheduled hour in epoch milliseconds."""
-    year, month, day, hour = (int(flight[unit]) for unit in ("year", "month", "day", "hour"))
-    return int(datetime.datetime(year, month, day, hour, tzinfo=datetime.UTC).timestamp() * 1000)
+    return epoch_milliseconds(flight["year"], flight["month"], flight["day"], flight["hour"])
+
+
+@functools.cache
+def epoch_milliseconds(year: str, month: str, day: str, hour: str) -> int:
+    return int(datetime.datetime(int(year), int(month), int(day), int(hour), tzinfo=datetime.UTC).timestamp() * 1000)
 
 
 def route(flight: Flight) -> str:
