@@ -36,6 +36,7 @@ struct EncodedValues: Sequence, IteratorProtocol {
     /// Reads all values.
     var count: Int { reduce(0) { count, _ in count + 1 } }
 
+    @inline(__always)
     mutating func next() -> EncodedValue? {
         reader.isAtEnd ? nil : EncodedValue(bytes: reader.skip())
     }

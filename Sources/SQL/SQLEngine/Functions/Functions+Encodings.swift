@@ -52,8 +52,9 @@ extension TypingRule {
 }
 
 /// A character set of `ENCODE` and `DECODE`.
-private struct Charset {
+private final class Charset {
     private let encoding: TextEncoding
+    private let isUTF8: Bool
     private let encoder: TextConverter
     private let decoder: TextConverter
 
@@ -65,13 +66,14 @@ private struct Charset {
                 "unknown character set '\(name)'; use \(others[name] ?? TextEncoding.examples)")
         }
         self.encoding = encoding
+        isUTF8 = encoding.isUTF8
         encoder = TextConverter(to: encoding)
         decoder = TextConverter(from: encoding)
     }
 
     /// A character that the set lacks becomes a question mark.
     func encode(_ text: Bytes, to output: ValueWriter) {
-        guard !encoding.isUTF8, !text.isEmpty else { return output.append(raw: text) }
+        guard !isUTF8, !text.isEmpty else { return output.append(raw: text) }
         guard text.isValidText else {
             var repaired = text.decoded
             return repaired.withUTF8 { encode($0, to: output) }
@@ -84,7 +86,7 @@ private struct Charset {
 
     /// Invalid bytes become U+FFFD.
     func decode(_ bytes: Bytes, to output: ValueWriter) {
-        guard !encoding.isUTF8 else { return Self.append(repairing: bytes, to: output) }
+        guard !isUTF8 else { return Self.append(repairing: bytes, to: output) }
 
         decoder.converted(bytes).withUnsafeBufferPointer { text in
             let hasMark = encoding.takesMark && text.starts(with: "\u{FEFF}".utf8)
