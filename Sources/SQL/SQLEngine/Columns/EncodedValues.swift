@@ -33,6 +33,8 @@ struct EncodedValues: Sequence, IteratorProtocol {
 
     init(_ content: Bytes) { reader = ValueReader(content) }
 
+    var isEmpty: Bool { reader.isAtEnd }
+
     /// Reads all values.
     var count: Int { reduce(0) { count, _ in count + 1 } }
 

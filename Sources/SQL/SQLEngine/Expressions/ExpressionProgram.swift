@@ -152,11 +152,9 @@ final class EvaluationFrame {
     func fail(_ row: Int, _ error: any Error) { if errors[row] == nil { errors[row] = error } }
 
     /// Checks that a computed value may have this size.
+    @inline(__always)
     func checkSize(_ count: Int) throws {
-        guard count > Self.valueBytesMax else { return }
-        throw DataError(
-            "a computed value is larger than the limit of \(Self.valueBytesMax >> 20) MiB; divide "
-                + "the input into several rows")
+        if count > Self.valueBytesMax { throw Self.valueTooLarge() }
     }
 
     func allocate(_ count: Int) throws -> UnsafeMutablePointer<UInt8> {
@@ -164,11 +162,23 @@ final class EvaluationFrame {
         guard arena.byteCount + count <= (isDivisible ? Self.batchBytesMax : Self.rowBytesMax)
         else {
             isOutOfMemory = true
-            throw DataError(
-                "the computed values of a row need more than the limit of "
-                    + "\(Self.rowBytesMax >> 20) MiB; divide the input into several rows")
+            throw Self.rowTooLarge()
         }
         return arena.allocate(count)
+    }
+
+    @inline(never)
+    private static func valueTooLarge() -> any Error {
+        DataError(
+            "a computed value is larger than the limit of \(valueBytesMax >> 20) MiB; divide the "
+                + "input into several rows")
+    }
+
+    @inline(never)
+    private static func rowTooLarge() -> any Error {
+        DataError(
+            "the computed values of a row need more than the limit of \(rowBytesMax >> 20) MiB; "
+                + "divide the input into several rows")
     }
 
     /// An empty list, which lasts as long as the frame. `release` makes it reusable.

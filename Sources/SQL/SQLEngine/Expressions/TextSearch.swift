@@ -20,7 +20,11 @@ extension UnsafeBufferPointer<UInt8> {
     func find(_ part: Bytes, from start: Int = 0) -> Int? {
         guard !part.isEmpty else { return start }
         guard part.count <= count - start else { return nil }
-        return Bytes(rebasing: self[start...]).firstPosition(of: part).map { start &+ $0 }
+
+        let rest = Bytes(rebasing: self[start...])
+        guard part.count == 1 else { return rest.firstPosition(of: part).map { start &+ $0 } }
+        let offset = rest.firstPosition(of: part[0], or: part[0])
+        return offset < rest.count ? start &+ offset : nil
     }
 }
 

@@ -78,8 +78,6 @@ final class SparkCSVDecoder {
     /// Why the first malformed row is malformed.
     private(set) var firstMismatch: String?
     private let declared: [SQLField]
-    /// Reads the ordinary rows of `from_csv`.
-    private lazy var rowCodec = corruptRecord == nil ? makeCodec()?.encodingRows() : nil
 
     init(_ declared: [SQLField], options: SparkFormatOptions, zone: ZoneRules) {
         self.options = options
@@ -115,12 +113,11 @@ final class SparkCSVDecoder {
         return codec?.filling(stored)
     }
 
+    /// Creates a reader whose output is what `decode` appends for an ordinary row.
+    func makeRowCodec() -> TextCodec? { corruptRecord == nil ? makeCodec()?.encodingRows() : nil }
+
     /// Appends the struct's fields.
     func decode(_ line: Bytes, to out: ValueWriter) throws(DataError) {
-        if let rowCodec, rowCodec.read(line, into: 0) {
-            return out.append(raw: rowCodec.reader.output)
-        }
-
         if !read(line), failsFast {
             throw SparkFormatOptions.malformedRecord(
                 line, in: "from_csv", cause: firstMismatch.take())

@@ -13,6 +13,8 @@ final class SparkCSVEncoder {
     private let empty: Bytes
     private let quotesAll: Bool
     private let escapesQuotes: Bool
+    /// Whether no number can need quotes.
+    private let hasPlainNumbers: Bool
     private let text = ValueWriter()
 
     init(_ type: SQLType, options: SparkFormatOptions, zone: ZoneRules) {
@@ -25,6 +27,11 @@ final class SparkCSVEncoder {
         empty = syntax.empty.withUnsafeBufferPointer(constants.copy)
         quotesAll = options.flag("quoteAll")
         escapesQuotes = options.flag("escapeQuotes", default: true)
+        hasPlainNumbers =
+            !quotesAll
+            && ![separator.first, syntax.quote].contains { byte in
+                "0123456789+-.ENaInfity".utf8.contains { $0 == byte }
+            }
     }
 
     func encode(_ content: Bytes, to out: ValueWriter) throws {
@@ -35,8 +42,16 @@ final class SparkCSVEncoder {
             if index > 0 { out.append(raw: separator) }
 
             let field = root.pointee.parts + index
+            let kind = field.pointee.type.kind
+            if hasPlainNumbers, !value.isNull,
+                kind == .integer || kind == .float || kind == .double || kind == .decimal
+            {
+                try values.append(value, field, to: out)
+                continue
+            }
+
             var cell = value.content ?? null
-            if field.pointee.type.kind != .string {
+            if kind != .string {
                 text.reset()
                 try append(value, field)
                 cell = text.bytes

@@ -14,10 +14,10 @@ extension SparkFunctions {
         .function("TO_CSV", dialects: [.spark], .writing(.csv)) { site in
             let encoder = SparkCSVEncoder(
                 site.operands[0].type, options: site.options, zone: site.frame.zone)
-            return { call in
-                let out = site.frame.scratch.reset()
+            return { [frame = site.frame, out = site.frame.scratch] call in
+                out.reset()
                 try encoder.encode(call.text(0), to: out)
-                if out.count > 0 { try call.set(copying: out.bytes, site.frame) }
+                if out.count > 0 { try call.set(copying: out.bytes, frame) }
             }
         },
         .spark("GET_JSON_OBJECT") { call throws(ScriptError) in
@@ -82,9 +82,12 @@ extension FunctionFactory {
 
     fileprivate func fromCSV() -> RowFunction {
         let decoder = SparkCSVDecoder(type.rowFields, options: options, zone: frame.zone)
+        let general = building { call, output in try decoder.decode(call.text(0), to: output) }
+        guard let codec = decoder.makeRowCodec() else { return general }
+
         return { [frame] call in
-            try decoder.decode(call.text(0), to: frame.scratch.reset())
-            try call.set(copying: frame.scratch.bytes, frame)
+            guard codec.read(call.text(0), into: 0) else { return try general(call) }
+            try call.set(copying: codec.reader.output, frame)
         }
     }
 

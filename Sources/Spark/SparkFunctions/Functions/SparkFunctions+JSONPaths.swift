@@ -23,21 +23,21 @@ extension FunctionFactory {
         let index = shared.addReader(of: prefix)
         let skipsNull = if case .member = last { true } else { false }
         let hasWildcard = rest != nil
-        return { [frame] call in
+        let rewrite = { [frame] (call: RowCall, value: Bytes) throws in
+            if hasWildcard { return try select(call, rest, value) }
+            guard let json = scanner.scan(value), let text = scanner.queriedText(of: 0, in: json)
+            else { return }
+            try call.set(copying: text, frame)
+        }
+        return { call in
             guard let span = shared.spans(in: call)?[index] else { return try general(call) }
             guard let value = span.part(of: call.text(0)), !(skipsNull && value.isJSONNull) else {
                 return
             }
-
-            if hasWildcard {
-                try select(call, rest, value)
-            } else if let text = span.verbatimText(of: value) {
-                call.set(text: text)
-            } else if let json = scanner.scan(value),
-                let text = scanner.queriedText(of: 0, in: json)
-            {
-                try call.set(copying: text, frame)
+            guard !hasWildcard, let text = span.verbatimText(of: value) else {
+                return try rewrite(call, value)
             }
+            call.set(text: text)
         }
     }
 
@@ -104,6 +104,7 @@ extension FunctionFactory {
 
 extension TextSpan {
     /// Spark's text for the span's value, if that is a part of the JSON text.
+    @inline(__always)
     fileprivate func verbatimText(of value: Bytes) -> Bytes? {
         switch Unicode.Scalar(value[0]) {
         case "\"": hasEscapes || isWide && !value.isWellFormedUTF8 ? nil : value.betweenQuotes
@@ -114,19 +115,20 @@ extension TextSpan {
     }
 
     /// A double keeps 15 digits, and Java writes it without an exponent from 0.001 up to 10^7.
+    @inline(__always)
     private static func verbatimNumber(_ number: Bytes) -> Bytes? {
         let zero = UInt8(ascii: "0")
         let first = number[0] == UInt8(ascii: "-") ? 1 : 0
-        var point = 0
-        for index in first..<number.count where number[index] &- zero > 9 {
-            guard number[index] == UInt8(ascii: ".") else { return nil }
-            point = index
-        }
-        guard point > 0 else { return first == 1 && number[1] == zero ? nil : number }
+        var point = first &+ 1
+        while point < number.count, number[point] &- zero <= 9 { point &+= 1 }
+        guard point < number.count else { return first == 1 && number[1] == zero ? nil : number }
+        guard number[point] == UInt8(ascii: "."),
+            number[(point &+ 1)...].allSatisfy({ $0 &- zero <= 9 })
+        else { return nil }
 
         var end = number.count
-        while end > point + 2, number[end - 1] == zero { end -= 1 }
-        guard point - first <= 7, end - first <= 16,
+        while end > point &+ 2, number[end &- 1] == zero { end &-= 1 }
+        guard point &- first <= 7, end &- first <= 16,
             number[first] != zero
                 || (point + 1..<min(point + 4, end)).contains(where: { number[$0] != zero })
         else { return nil }

@@ -135,13 +135,15 @@ extension SparkFunctions {
 
     private static let interleaved = Kernel("MAP_FROM_ARRAYS") { site in
         site.building { call, output in
-            guard call.values(0).count == call.values(1).count else {
-                throw DataError(
-                    "the keys and the values of map_from_arrays must have the same length")
-            }
-            for (key, value) in zip(call.values(0), call.values(1)) {
+            var keys = call.values(0)
+            var values = call.values(1)
+            while !keys.isEmpty, let value = values.next(), let key = keys.next() {
                 output.append(raw: key.bytes)
                 output.append(raw: value.bytes)
+            }
+            guard keys.isEmpty, values.isEmpty else {
+                throw DataError(
+                    "the keys and the values of map_from_arrays must have the same length")
             }
         }
     }

@@ -20,8 +20,7 @@ extension SparkFunctions {
         },
         matching(["RLIKE", "REGEXP", "REGEXP_LIKE"], gives: .boolean) { _, compiled in
             { call in
-                let (text, expression) = try compiled(call)
-                call.set(boolean: try expression.matches(text))
+                call.set(boolean: try compiled(call) { try $1.matches($0) })
             }
         },
         matching(["REGEXP_EXTRACT"], then: [.int], defaults: [.int(1)], gives: .string) {
@@ -31,18 +30,20 @@ extension SparkFunctions {
         { $0.extractingAll(compiled: $1) },
         matching(["REGEXP_SUBSTR"], gives: .string) { _, compiled in
             { call in
-                let (text, expression) = try compiled(call)
-                guard try expression.find(in: text), !expression[0].isEmpty else { return }
-                call.set(text: text[expression[0]])
+                try compiled(call) { text, expression in
+                    guard try expression.find(in: text), !expression[0].isEmpty else { return }
+                    call.set(text: text[expression[0]])
+                }
             }
         },
         matching(["REGEXP_COUNT"], gives: .int) { _, compiled in
             { call in
-                let (text, expression) = try compiled(call)
                 var count: Int64 = 0
-                try expression.forEachMatch(in: text) { _ in
-                    count += 1
-                    return true
+                try compiled(call) { text, expression in
+                    try expression.forEachMatch(in: text) { _ in
+                        count += 1
+                        return true
+                    }
                 }
                 call.set(integer: count)
             }
@@ -50,10 +51,11 @@ extension SparkFunctions {
         // Spark does not use the third argument.
         matching(["REGEXP_INSTR"], then: [.int], defaults: [.int(0)], gives: .int) { _, compiled in
             { call in
-                let (text, expression) = try compiled(call)
-                guard try expression.find(in: text) else { return call.set(integer: 0) }
-                let before = Bytes(rebasing: text[..<expression[0].lowerBound])
-                call.set(integer: Int64(before.codePointCount + 1))
+                try compiled(call) { text, expression in
+                    guard try expression.find(in: text) else { return call.set(integer: 0) }
+                    let before = Bytes(rebasing: text[..<expression[0].lowerBound])
+                    call.set(integer: Int64(before.codePointCount + 1))
+                }
             }
         },
         matching(["REGEXP_REPLACE"], then: [.string, .int], defaults: [.int(1)], gives: .string) {
@@ -114,7 +116,9 @@ private final class CompiledPattern {
     private let frame: EvaluationFrame
     private let cache: PatternCache<JavaRegex>
     private let isConstant: Bool
-    private var constant: JavaRegex?
+    /// Owns `borrowed`, which saves a retain for each row.
+    private var latest: JavaRegex?
+    private var borrowed: Unmanaged<JavaRegex>?
 
     init(_ site: FunctionFactory) {
         frame = site.frame
@@ -122,13 +126,21 @@ private final class CompiledPattern {
         isConstant = site.operands[1].literalValue != nil
     }
 
-    func callAsFunction(_ call: RowCall) throws -> (text: Bytes, expression: JavaRegex) {
+    /// `body` must not call this object again.
+    @inline(__always)
+    func callAsFunction<Result>(
+        _ call: RowCall, _ body: (_ text: Bytes, JavaRegex) throws -> Result
+    ) throws -> Result {
         let text = try call.text(0).validUTF8(frame)
-        if let constant { return (text, constant) }
+        let expression = try (isConstant ? borrowed : nil) ?? compile(call.text(1))
+        return try expression._withUnsafeGuaranteedRef { try body(text, $0) }
+    }
 
-        let expression = try cache.compiled(call.text(1))
-        if isConstant { constant = expression }
-        return (text, expression)
+    private func compile(_ pattern: Bytes) throws -> Unmanaged<JavaRegex> {
+        let expression = try cache.compiled(pattern)
+        latest = expression
+        borrowed = .passUnretained(expression)
+        return .passUnretained(expression)
     }
 }
 
@@ -188,8 +200,9 @@ extension FunctionFactory {
             let text = call.text(0)
             let limit = call.integer(2) > 0 ? call.count(2) : .max
             guard let separator = literal?.bytes ?? (call.text(1).isEmpty ? .empty : nil) else {
-                let (valid, expression) = try compiled(call)
-                return try expression.split(valid, limit: limit) { output.append(bytes: $0) }
+                return try compiled(call) { valid, expression in
+                    try expression.split(valid, limit: limit) { output.append(bytes: $0) }
+                }
             }
             guard limit < .max else { return output.append(partsOf: text, at: separator) }
             var parts = TextParts(text, separator: separator)
@@ -208,37 +221,47 @@ extension FunctionFactory {
 
     fileprivate func extracting(compiled: CompiledPattern) -> RowFunction {
         let general: RowFunction = { call in
-            let (text, expression) = try compiled(call)
-            let group = call.integer(2)
-            guard try expression.find(in: text, lastGroup: group) else {
-                return call.set(text: Bytes.empty)
+            try compiled(call) { text, expression in
+                let group = call.integer(2)
+                guard try expression.find(in: text, lastGroup: group) else {
+                    return call.set(text: Bytes.empty)
+                }
+                guard expression.hasGroup(group) else { throw SparkFunctions.noGroup(group) }
+                call.set(text: text[expression[group]])
             }
-            guard expression.hasGroup(group) else { throw SparkFunctions.noGroup(group) }
-            call.set(text: text[expression[group]])
         }
         guard let (shared, group) = groupSpans(syntax: .spark) else { return general }
 
         return { call in
             let spans = try shared.spans(ofRow: call.row) { spans in
-                let (text, expression) = try compiled(call)
-                let lastGroup = Int64(shared.width - 1)
-                // The offsets in a repaired text do not apply to the argument.
-                guard text.baseAddress == call.text(0).baseAddress, text.count <= Int32.max,
-                    expression.hasGroup(lastGroup)
-                else { return false }
+                try compiled(call) { text, expression in
+                    let lastGroup = Int64(shared.width - 1)
+                    // The offsets in a repaired text do not apply to the argument.
+                    guard text.baseAddress == call.text(0).baseAddress, text.count <= Int32.max,
+                        expression.hasGroup(lastGroup)
+                    else { return false }
 
-                let isFound = try expression.find(in: text, lastGroup: lastGroup)
-                shared.set(spans, to: isFound ? expression.bounds : nil)
-                return true
+                    let isFound = try expression.find(in: text, lastGroup: lastGroup)
+                    shared.set(spans, to: isFound ? expression.bounds : nil)
+                    return true
+                }
             }
             guard let spans else { return try general(call) }
             call.set(text: spans[group].part(of: call.text(0)) ?? .empty)
         }
     }
 
+    @inline(__always)
+    private func building(
+        _ compiled: CompiledPattern,
+        _ write: @escaping (RowCall, _ text: Bytes, JavaRegex, ValueWriter) throws -> Void
+    ) -> RowFunction {
+        building { call, output in try compiled(call) { try write(call, $0, $1, output) } }
+    }
+
     fileprivate func extractingAll(compiled: CompiledPattern) -> RowFunction {
-        building { [frame] call, output in
-            let ((text, expression), group) = (try compiled(call), call.integer(2))
+        building(compiled) { [frame] call, text, expression, output in
+            let group = call.integer(2)
             try expression.forEachMatch(in: text, lastGroup: group) { _ in
                 guard expression.hasGroup(group) else { throw SparkFunctions.noGroup(group) }
                 let part = Bytes(rebasing: text[expression[group]])
@@ -254,11 +277,10 @@ extension FunctionFactory {
     }
 
     fileprivate func replacing(compiled: CompiledPattern) -> RowFunction {
-        building { [frame] call, output in
+        building(compiled) { [frame] call, whole, expression, output in
             guard call.integer(3) > 0 else {
                 throw DataError("the position of regexp_replace must be at least 1")
             }
-            let (whole, expression) = try compiled(call)
             let skipped = whole.skipping(call.count(3) - 1)
             output.append(raw: whole.extracting(0..<skipped))
             guard skipped == 0 || skipped < whole.count else { return }

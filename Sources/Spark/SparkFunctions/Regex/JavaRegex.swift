@@ -17,6 +17,8 @@ final class JavaRegex {
     private var backtracker: OpaquePointer?
     private let spans: UnsafeMutablePointer<Int>
     private let verdicts: ByteVerdicts?
+    /// Holds the result of `dividingPairs`.
+    private let halves = ValueWriter()
     /// Whether the latest `forEachMatch` can have a match in the middle of a character.
     private(set) var hasDividedPair = false
     /// Whether a search can stop there by itself, which takes a negated assertion. Java skips those
@@ -69,6 +71,7 @@ final class JavaRegex {
     }
 
     /// Finds the first match and its groups up to `lastGroup`.
+    @inline(__always)
     func find(in text: Bytes, lastGroup: Int64 = 0) throws -> Bool {
         let isLinear = !limits.contains(.bounds) && isLinear(for: text)
         return try search(text, from: 0, count: spanCount(lastGroup), isLinear: isLinear)
@@ -77,25 +80,14 @@ final class JavaRegex {
     /// Calls `body` with each match, until it returns false.
     /// - Parameter dividesPairs: After an empty match, Java also tries the middle of a surrogate
     ///   pair. Such a match is after two of the character's four bytes.
+    @inline(__always)
     func forEachMatch(
-        in text: Bytes, lastGroup: Int64 = 0, dividesPairs: Bool = true,
+        in whole: Bytes, lastGroup: Int64 = 0, dividesPairs: Bool = true,
         _ body: (Range<Int>) throws -> Bool
     ) throws {
-        hasDividedPair = false
-        guard searchesInsidePairs, text.hasOnlySymbolPairs else {
-            return try scan(text, lastGroup: lastGroup, dividesPairs: dividesPairs, body)
-        }
-
-        hasDividedPair = true
-        try text.withPairsAsHalves.withUnsafeBufferPointer {
-            try scan($0, lastGroup: lastGroup, dividesPairs: false, body)
-        }
-    }
-
-    private func scan(
-        _ text: Bytes, lastGroup: Int64, dividesPairs: Bool, _ body: (Range<Int>) throws -> Bool
-    ) throws {
-        var halves: [UInt8] = []
+        hasDividedPair = searchesInsidePairs && whole.hasOnlySymbolPairs
+        var divided = hasDividedPair ? dividingPairs(whole) : nil
+        let text = divided ?? whole
         let isLinear = !limits.contains(.bounds) && isLinear(for: text)
         var start = 0
         var skipsEmpty = false
@@ -111,7 +103,8 @@ final class JavaRegex {
             guard match.isEmpty, !skipsEmpty else { continue }
 
             if dividesPairs, text[start] >= 0xF0 {
-                if halves.isEmpty { halves = text.withPairsAsHalves }
+                let halves = divided ?? dividingPairs(text)
+                divided = halves
                 if try matchesEmpty(at: start + 2, in: halves, lastGroup, isLinear: isLinear) {
                     hasDividedPair = true
                     guard try body(self[0]) else { return }
@@ -121,15 +114,32 @@ final class JavaRegex {
         }
     }
 
+    /// The text with two control characters of two bytes in place of each character of four. It is
+    /// valid until the next call.
+    @inline(never)
+    private func dividingPairs(_ text: Bytes) -> Bytes {
+        halves.reset()
+        var index = 0
+        while index < text.count {
+            let isPair = text[index] >= 0xF0
+            if isPair {
+                halves.append(text: "\u{80}\u{80}")
+            } else {
+                halves.append(byte: text[index])
+            }
+            index += isPair ? 4 : 1
+        }
+        return halves.bytes
+    }
+
     private func matchesEmpty(
-        at offset: Int, in halves: [UInt8], _ lastGroup: Int64, isLinear: Bool
+        at offset: Int, in halves: Bytes, _ lastGroup: Int64, isLinear: Bool
     ) throws -> Bool {
         // A lookbehind reads the whole pair, so it cannot end in its middle.
         guard !source.contains("(?<=") else { return false }
 
-        let isFound = try halves.withUnsafeBufferPointer {
-            try search($0, from: offset, count: spanCount(lastGroup), isLinear: isLinear)
-        }
+        let count = spanCount(lastGroup)
+        let isFound = try search(halves, from: offset, count: count, isLinear: isLinear)
         return isFound && self[0] == offset..<offset
     }
 
@@ -137,8 +147,12 @@ final class JavaRegex {
         Int32(min(max(lastGroup, 0), Int64(groupCount))) + 1
     }
 
+    @inline(__always)
     private func isLinear(for text: Bytes) -> Bool {
-        guard linear != nil else { return false }
+        linear != nil && (limits.isEmpty || isWithinLimits(text))
+    }
+
+    private func isWithinLimits(_ text: Bytes) -> Bool {
         // The last bytes of U+0085, U+2028 and U+2029 also end other characters.
         func mayEndBreak(_ byte: UInt8) -> Bool {
             byte == 13 || byte == 0x85 || byte == 0xA8 || byte == 0xA9
@@ -211,15 +225,6 @@ extension UnsafeBufferPointer<UInt8> {
             && decoded.unicodeScalars.allSatisfy {
                 $0.value < 0x10000 || !$0.properties.isIDContinue
             }
-    }
-
-    /// The text with two control characters of two bytes in place of each character of four.
-    fileprivate var withPairsAsHalves: [UInt8] {
-        var result = Array(self)
-        for index in indices where self[index] >= 0xF0 {
-            result.replaceSubrange(index..<index + 4, with: [0xC2, 0x80, 0xC2, 0x80])
-        }
-        return result
     }
 
     /// The text as Java encodes it, with a question mark for each half of a divided character.
