@@ -40,7 +40,8 @@ extension GoogleCloud {
 
             """
         try LocalFiles.write(
-            header + Self.helpers + Self.checks + Self.resources + Self.storage + Self.installation,
+            header + Self.helpers + Self.checks + Self.quotas + Self.resources + Self.storage
+                + Self.installation,
             to: "\(directory)/\(Self.scriptFile)")
         try LocalFiles.write(
             Self.hostScript(dataDirectory: dataDirectory), to: "\(directory)/gcp-host.sh")
@@ -49,7 +50,7 @@ extension GoogleCloud {
     private static let helpers = #"""
         machine_type=${MACHINE_TYPE:-n2-standard-4}
         disk_type=${DISK_TYPE:-pd-balanced}
-        disk_size=${DISK_SIZE:-200GB}
+        disk_size=${DISK_SIZE:-150GB}
         image_family=${IMAGE_FAMILY:-}
         image_project=${IMAGE_PROJECT:-debian-cloud}
         service_accounts=${SERVICE_ACCOUNTS:-true}
@@ -136,6 +137,75 @@ extension GoogleCloud {
             else
                 image_family=debian-12
             fi
+        }
+
+
+        """#
+
+    /// Google checks a quota only for each new resource, when the earlier ones are already billed.
+    private static let quotas = #"""
+        count_missing() {
+            if ! exists instances describe "$prefix-$name" --zone="$zone"; then
+                new_vms=$((new_vms + 1))
+                new_zone=$zone
+            fi
+            [ "$role" != node ] || exists disks describe "$prefix-$name-data" --zone="$zone" ||
+                new_disks=$((new_disks + 1))
+        }
+
+        # An account that may not read the quotas is not stopped.
+        list_quotas() {
+            compute "$@" --flatten=quotas \
+                --format='value(quotas.metric,quotas.limit,quotas.usage)' 2>/dev/null || true
+        }
+
+        # The arguments are the quota, the amount, and how to need less.
+        need() {
+            awk -v quota="$1" -v amount="$2" -v fix="$3" '
+                $1 == quota && amount > 0 && $2 >= 0 && amount > $2 - $3 {
+                    printf "  %s: %d needed, %d free; %s\n", quota, amount, $2 - $3, fix
+                }' "$staging/quotas" >>"$staging/shortages"
+        }
+
+        need_cpus() {
+            cpus=$(compute machine-types describe "$machine_type" --zone="$new_zone" \
+                --format='value(guestCpus)' 2>/dev/null) || return 0
+            case $machine_type in
+            e2-* | n1-* | f1-* | g1-* | custom-*) quota=CPUS ;;
+            *) quota=$(echo "${machine_type%%-*}_CPUS" | tr '[:lower:]' '[:upper:]') ;;
+            esac
+            for quota in "$quota" CPUS_ALL_REGIONS; do
+                need "$quota" $((new_vms * cpus)) 'set a smaller MACHINE_TYPE, as e2-standard-2'
+            done
+        }
+
+        need_disks() {
+            gigabytes=$(echo "$disk_size" | awk '{ printf "%d", $0 * (/[Tt]/ ? 1024 : 1) }')
+            case $disk_type in
+            pd-balanced | pd-ssd) quota=SSD_TOTAL_GB ;;
+            pd-standard) quota=DISKS_TOTAL_GB ;;
+            *) return 0 ;;
+            esac
+            need "$quota" $((new_disks * gigabytes)) 'set a smaller DISK_SIZE, as 80GB'
+        }
+
+        check_quotas() {
+            new_vms=0
+            new_disks=0
+            each count_missing
+            [ $((new_vms + new_disks)) -gt 0 ] || return 0
+
+            list_quotas regions describe "$region" >"$staging/quotas"
+            list_quotas project-info describe | grep ALL_REGIONS >>"$staging/quotas" || true
+            need_disks
+            [ "$new_vms" = 0 ] || need_cpus
+            [ "$no_address" = true ] || exists routers describe "$prefix" --region="$region" ||
+                need IN_USE_ADDRESSES "$new_vms" 'pass --no-address'
+            [ -s "$staging/shortages" ] || return 0
+
+            echo "gcp.sh: the project's quotas in $region are too low:" >&2
+            cat "$staging/shortages" >&2
+            fail 'nothing was created: make those changes, or request higher quotas'
         }
 
 
@@ -291,6 +361,7 @@ extension GoogleCloud {
 
         read_hosts
         choose_image
+        check_quotas
         each create_account
         create_bucket
         create_network

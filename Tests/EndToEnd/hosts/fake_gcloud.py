@@ -30,6 +30,9 @@ COMMANDS = {
     "addresses describe": ("region=", ""),
     "disks describe": ("zone=", ""),
     "instances describe": ("zone=", ""),
+    "regions describe": ("flatten= format=", ""),
+    "project-info describe": ("flatten= format=", ""),
+    "machine-types describe": ("zone= format=", ""),
     "storage buckets describe": ("", ""),
     "storage buckets create": ("location= uniform-bucket-level-access public-access-prevention", ""),
     "storage buckets add-iam-policy-binding": ("member= role=", ""),
@@ -124,6 +127,33 @@ def create(kind, name, flags):
     if kind == "instances" and "LAB" in os.environ:
         boot(flags["private-network-ip"], disk)
     resource(kind, name).write_text(json.dumps(flags))
+    require(all(usage <= limit for limit, usage in quotas().values()), "a quota is exceeded")
+
+
+def cpus_of(machine_type):
+    return int(machine_type.rpartition("-")[2])
+
+
+def quotas():
+    """Returns the limit and the usage of each quota that the file `quotas` names."""
+    state = pathlib.Path(os.environ["FAKE_GCLOUD"])
+    machines, disks = ([json.loads(path.read_text()) for path in state.glob(f"{kind} *")] for kind in ("instances", "disks"))
+    cpus = {family: sum(cpus_of(vm["machine-type"]) for vm in machines if vm["machine-type"].startswith(family))
+            for family in ("e2", "n2", "")}
+    usage = {"CPUS": cpus["e2"], "N2_CPUS": cpus["n2"], "CPUS_ALL_REGIONS": cpus[""],
+             "SSD_TOTAL_GB": sum(int(disk["size"].removesuffix("GB")) for disk in disks),
+             "IN_USE_ADDRESSES": sum("no-address" not in vm for vm in machines)}
+    limits = json.loads((state / "quotas").read_text()) if (state / "quotas").exists() else {}
+    return {name: (limit, usage[name]) for name, limit in limits.items()}
+
+
+def describe_quotas(is_global, flags):
+    """Without the file `quotas`, the account may not read them."""
+    require((flags["flatten"], flags["format"]) == ("quotas", "value(quotas.metric,quotas.limit,quotas.usage)"), "wrong format")
+    for name, (limit, usage) in quotas().items():
+        if name.endswith("ALL_REGIONS") == is_global:
+            print(f"{name}\t{limit:.1f}\t{usage:.1f}")
+    return 0 if quotas() else 1
 
 
 def boot(address, disk):
@@ -150,8 +180,13 @@ def main():
     command, words, flags = parse(sys.argv[1:])
     with open(f"{os.environ['FAKE_GCLOUD']}/calls", "a", encoding="utf-8") as file:
         file.write(json.dumps({"call": command, "words": words, **flags}) + "\n")
-    require(len(words) == 1, "wrong number of arguments")
     kind, _, verb = command.rpartition(" ")
+    require(len(words) == (kind != "project-info"), "wrong number of arguments")
+    if kind in ("regions", "project-info"):
+        return describe_quotas(kind == "project-info", flags)
+    if kind == "machine-types":
+        print(cpus_of(words[0]))
+        return 0
     if kind.startswith(("storage", "iam")):
         words = [words[0].removeprefix("gs://").partition("@")[0]]
     if verb == "add-iam-policy-binding":

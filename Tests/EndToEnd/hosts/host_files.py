@@ -161,7 +161,43 @@ def check_google_cloud():
     assert created == [("addresses create", "-w"), ("instances create", "-w")], created
 
 
+def check_quotas():
+    """The limits are those of a new project and of a free trial."""
+    files = root / "limited"
+    cluster("init", "--gcp", "--out", files, "--host=a=10.0.0.2", "--host=b=10.0.0.3", "--host=c=10.0.0.4",
+            "--worker=w=10.0.0.5")
+    script = ["sh", files / "gcp.sh", "project", build_package(root / "limited.deb")]
+
+    def start_project(**limits):
+        for path in cloud.glob("* *"):
+            path.unlink()
+        (cloud / "quotas").write_text(json.dumps(limits))
+
+    def created():
+        return [call["call"] for call in fake_gcloud.calls(cloud) if call["call"].endswith("create")]
+
+    start_project(CPUS=8, N2_CPUS=8, CPUS_ALL_REGIONS=12, SSD_TOTAL_GB=250, IN_USE_ADDRESSES=4)
+    errors = run(*script, status=1)
+    for line in ("N2_CPUS: 16 needed, 8 free", "CPUS_ALL_REGIONS: 16 needed, 12 free", "SSD_TOTAL_GB: 450 needed, 250 free"):
+        assert line in errors, errors
+    assert "ADDRESSES" not in errors and not created(), errors
+
+    trial = ["env", "MACHINE_TYPE=e2-standard-2", "DISK_SIZE=80GB", *script]
+    run(*trial)
+    assert created().count("instances create") == 4
+    run(*trial)
+    assert not created()
+    cluster("add", "--dir", files, "--worker=x=10.0.0.6")
+    errors = run(*trial, status=1)
+    assert " CPUS: 2 needed, 0 free" in errors and "IN_USE_ADDRESSES: 1 needed, 0 free" in errors and not created(), errors
+
+    start_project(CPUS=24, N2_CPUS=24, CPUS_ALL_REGIONS=32, SSD_TOTAL_GB=500, IN_USE_ADDRESSES=8)
+    run(*script)
+    assert created().count("instances create") == 5
+
+
 check_open_cluster()
 check_google_cloud()
 check_edited_hosts_and_images()
+check_quotas()
 print("cluster add and gcp.sh: ok")
