@@ -214,6 +214,14 @@ def test_written_csv_matches_the_general_encoder(spark, tmp_path, options):
     assert_same(frame, written(";"), written("§"))
 
 
+@pytest.mark.parametrize("separator", ",.-1E")
+def test_written_csv_quotes_the_numbers_that_contain_the_separator(spark, separator):
+    numbers = F.expr("struct(id - 12, id + 2.5, id + 3e20D, float(id) / 4)")
+    expected = io.StringIO()
+    csv.writer(expected, delimiter=separator, lineterminator="").writerow(["-12", "2.5", "3.0E20", "0.0"])
+    assert spark.range(1).select(F.to_csv(numbers, {"sep": separator})).first()[0] == expected.getvalue()
+
+
 def test_a_late_record_widens_an_inferred_schema(spark, tmp_path):
     usual = {"a": 1, "b": None, "c": 10**20, "d": [{"x": True}], "e": 1, "f": "2024-01-01", "g": True}
     changes = {"a": 1.5, "b": 1, "c": 0.5, "d": [{"y": 1}], "e": 2**63, "f": "2024-01-01 10:00:00", "g": 1, "h": 1}
