@@ -11,8 +11,10 @@ def test_examples_are_exact_through_kills_rescale_and_upgrade(script, examples):
 
 
 @pytest.mark.soak
+@pytest.mark.alone
 @pytest.mark.parametrize("state", ["memory", "rocksdb"])
 def test_examples_through_shuffled_steps(script, state):
+    """Its input and its jobs never pause, so two such tests starve each other on two cores."""
     for seed in soak.seeds(2):
         script("example_jobs.py", "--states", state, "--steps",
                ",".join(soak.shuffled(["worker", "broker", "rescale", "upgrade"] * 3, seed)), "--lanes", [1, 2, 5][seed % 3],
