@@ -8,11 +8,15 @@ import Testing
     private final class Script: AWSTransport {
         var responses: [AWSResponse] = []
         var requests: [AWSRequest] = []
+        /// Is thrown for the status 0.
+        var failure = ConnectorError("the transfer was cut off")
 
         func send(_ request: AWSRequest) throws -> AWSResponse {
             requests.append(request)
             try #require(!responses.isEmpty, "unexpected request \(request)")
-            return responses.removeFirst()
+            let response = responses.removeFirst()
+            if response.status == 0 { throw failure }
+            return response
         }
 
         func add(_ status: Int, _ body: String = "", _ headers: [String: String] = [:]) {
@@ -41,11 +45,12 @@ import Testing
     private let file = FileEntry(path: "a", size: 10, version: "\"e\"")
 
     private func store(
-        _ url: String = "s3://logs/in", endpoint: String? = "http://127.0.0.1:1"
+        _ url: String = "s3://logs/in", endpoint: String? = "http://127.0.0.1:1",
+        retries: BucketRetries = BucketRetries(patience: .zero, firstPause: .zero)
     ) throws -> S3Store {
         S3Store(
             try S3Address(url), AWSSettings(endpoint: endpoint), transport: script,
-            context: ConnectorContext(job: "j", name: "c"), partBytes: 4, retryDelay: .zero)
+            context: ConnectorContext(job: "j", name: "c"), retries: retries, partBytes: 4)
     }
 
     private func expectError(_ text: String, _ body: () throws -> Void) {
@@ -153,6 +158,25 @@ import Testing
         for _ in 0..<4 { script.addError(503, "SlowDown") }
         let error = #expect(throws: ConnectorError.self) { try store().write("a", contents: []) }
         #expect(error == ConnectorError("s3:PutObject on s3://logs/in/a failed: SlowDown"))
+    }
+
+    @Test func aProgramOutlastsErrorsAndBrokenTransfers() throws {
+        for status in [503, 0, 429, 408, 0, 500, 502, 0, 200] { script.add(status) }
+        let store = try store(retries: BucketRetries(firstPause: .zero))
+        try store.write("a", contents: [1])
+        #expect(script.requests.count == 9)
+
+        script.failure = ConnectorError("the certificate is not trusted", needsAction: true)
+        script.add(0)
+        expectError("not trusted") { try store.write("a", contents: [1]) }
+        #expect(script.requests.count == 10)
+    }
+
+    @Test func aProgramThatIsStoppingGivesUp() throws {
+        for _ in 0..<4 { script.addError(503, "SlowDown") }
+        let store = try store(retries: BucketRetries(firstPause: .zero) { true })
+        expectError("SlowDown") { try store.write("a", contents: []) }
+        #expect(script.requests.count == 4)
     }
 
     @Test func aRefusedHeadRequestIsNotAMissingFile() throws {

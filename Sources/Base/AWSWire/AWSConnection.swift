@@ -102,7 +102,8 @@ package final class AWSConnection {
         case .unusable: AWSError("\(error)")
         case .aborted(let cause): cause ?? CancellationError()
         case .tooLarge(let limit):
-            AWSError("the response from \(endpoint) exceeds the limit of \(limit)")
+            AWSError(
+                "the response from \(endpoint) exceeds the limit of \(limit)", needsAction: true)
         case .failed(let code, let detail):
             described(code, cause: AWSText.firstLine(signer.redacted(detail)))
         }

@@ -1,3 +1,4 @@
+internal import MillraceAWS
 package import SQLValues
 internal import SparkPlans
 package import SparkRuntime
@@ -6,6 +7,9 @@ package import SparkWire
 /// The source of each format that `spark.read` and `spark.readStream` accept.
 package struct FormatSources: TableSources {
     package init() {}
+
+    /// An executor uses only the buckets that its driver has reached.
+    package static func prepareExecutor() { BucketRetries.trustAllEndpoints() }
 
     package func batch(
         _ table: TableDefinition, _ context: ScanContext

@@ -98,8 +98,10 @@ package struct IcebergFormat: SinkFormat {
         func open(_ context: ConnectorContext) throws -> some SinkWriter {
             var table = format.table
             table.queryID = run.checkpointID
-            let writer = try IcebergWriter(table, context: context) { [access = format.access] in
-                try access.store(at: FileAddress($0), warn: context.warn)
+            let access = format.access
+            let writer = try IcebergWriter(table, context: context) { [run] in
+                try access.store(
+                    at: FileAddress($0), warn: context.warn, isStopping: run.isCancelled)
             }
             return QueryWriter(writer, of: format, nextBatchID: run.numbering.next)
         }

@@ -3,6 +3,7 @@ internal import MillraceBase
 internal import MillraceStreamCore
 internal import QueryHost
 internal import SQLPython
+internal import SparkConnectors
 internal import SparkPlans
 internal import SparkRuntime
 
@@ -46,6 +47,7 @@ extension SparkMode {
             throw HostError("an executor requires the pool key")
         }
         Interrupt.watch()
+        FormatSources.prepareExecutor()
         let config = try options.sessionConfig()
         let server = prepareProcess(options, config)
         let session = SessionData(id: "", server: server, config: config)

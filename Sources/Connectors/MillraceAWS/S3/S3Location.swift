@@ -14,7 +14,9 @@ extension FileLocation {
             let aws = address.settings(from: aws)
             return FileLocation(address.description, problem: aws.problem) { context in
                 let client = try AWSClient(aws, service: "s3", address: address, context: context)
-                return S3Store(address, aws, transport: client, context: context)
+                let retries =
+                    context.runner.isContinuous ? BucketRetries(patience: .zero) : BucketRetries()
+                return S3Store(address, aws, transport: client, context: context, retries: retries)
             }
         } catch {
             return FileLocation("s3://", problem: error.description) { _ in

@@ -12,7 +12,6 @@ package final class S3Store: ManagedFileStore {
     }
 
     private static let keyBytesMax = 1024
-    private static let attemptsMax = 4
 
     /// The directory that paths are relative to.
     private var address: S3Address
@@ -21,15 +20,14 @@ package final class S3Store: ManagedFileStore {
     private let transport: any AWSTransport
     private let context: ConnectorContext
     private let partBytes: Int
-    private let retryDelay: Duration
+    private let retries: BucketRetries
     private var part: Part?
 
     private var isGoogle: Bool { settings.endpoint?.contains(".googleapis.com") == true }
 
     package init(
         _ address: S3Address, _ settings: AWSSettings, transport: any AWSTransport,
-        context: ConnectorContext, partBytes: Int = 8 << 20,
-        retryDelay: Duration = .milliseconds(100)
+        context: ConnectorContext, retries: BucketRetries, partBytes: Int = 8 << 20
     ) {
         self.address = address
         self.settings = settings
@@ -37,7 +35,7 @@ package final class S3Store: ManagedFileStore {
         location = address
         self.context = context
         self.partBytes = partBytes
-        self.retryDelay = retryDelay
+        self.retries = retries
     }
 
     package func list(_ visit: (FileEntry) throws -> Void) throws {
@@ -260,24 +258,8 @@ package final class S3Store: ManagedFileStore {
         return AWSRequest(method: method, path: root + key, responseBytesMax: 1 << 20)
     }
 
-    /// Repeats a request a few times after a server error. The job retries longer outages.
     private func send(_ request: AWSRequest) throws -> AWSResponse {
-        var attempt = 1
-        while true {
-            var response = try transport.send(request)
-            // S3 can fail after it has sent the status.
-            if request.method == "PUT", (200..<300).contains(response.status),
-                !AWSFailure(response).code.isEmpty
-            {
-                response.status = 500
-            }
-            guard response.status >= 400, attempt < Self.attemptsMax,
-                AWSFailure(response).isTransient
-            else { return response }
-            context.count("s3_retries")
-            try context.pause(for: retryDelay * (1 << attempt) * Double.random(in: 0.5...1))
-            attempt += 1
-        }
+        try retries.send(request, to: settings, through: transport, context: context)
     }
 }
 

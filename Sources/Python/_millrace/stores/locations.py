@@ -6,7 +6,7 @@ In the middle of a request, the process sends `L`, some content, and keys and va
               GROUP key                 a setting of the group session, catalog, options or offered
               create                    the key of an object that gets the content unless it exists
     Reply     root                      the URL's usual spelling
-              region endpoint key secret token     for a bucket; they are valid as long as the process runs
+              region endpoint key secret    for a bucket; they lead to the server's relay as long as the process runs
               dfs.* hadoop.*            for HDFS
               warning                   for a local path
               created                   true or false
@@ -26,6 +26,8 @@ from _millrace.functions.values import STRING, array_type
 from _millrace.stores.errors import StoreError
 
 S3_PREFIX = "fs.s3a."
+# The relay holds a request while it waits for a bucket that is in trouble.
+RELAY_SECONDS = 300
 # These settings keep their references to secrets, so that the server can read a secret again when it changes.
 LOGIN = re.compile(r"(fs\.s3a\.(.*\.)?(access\.key|secret\.key|session\.token)"
                    r"|\.s3\.(access-key-id|secret-access-key|session-token))$")
@@ -119,6 +121,6 @@ def resolve(settings: Settings, root: str) -> Mapping[str, str]:
 
     # A proxy cannot reach the server's relay.
     exempt = os.environ.get("NO_PROXY") or os.environ.get("no_proxy", "")
-    if reply.get("endpoint", "").startswith("http://127.0.0.1:") and not {"127.0.0.1", "*"} & set(exempt.split(",")):
+    if "endpoint" in reply and not {"127.0.0.1", "*"} & set(exempt.split(",")):
         os.environ["NO_PROXY"] = os.environ["no_proxy"] = f"{exempt},127.0.0.1".lstrip(",")
     return reply

@@ -19,7 +19,7 @@ package struct BucketAccess: Hashable, Sendable {
     let root: String
     private(set) var aws: AWSSettings
     /// What follows the host in the endpoint of a gateway, such as `/storage/v1/s3`.
-    private(set) var endpointPath = ""
+    private var endpointPath = ""
     /// The text that stands for each secret of `aws`; nil if those are the job's own secrets.
     private var keys: [Secret: String]?
 
@@ -78,12 +78,6 @@ package struct BucketAccess: Hashable, Sendable {
     /// Whether the server has Google's headers for conditions and copies.
     var isCloudStorage: Bool { aws.endpoint?.contains(".googleapis.com") ?? root.hasPrefix("gs:") }
 
-    /// The keys, if they cannot change and any S3 client can use them.
-    var constantKeys: [Secret: String]? {
-        guard let keys, !keys.isEmpty, !isCloudStorage, aws.caFile == nil else { return nil }
-        return keys.values.contains { $0.contains("${secret:") } ? nil : keys
-    }
-
     /// A context that reads the current keys each time.
     func context(secrets: @escaping SecretReader) -> ConnectorContext {
         ConnectorContext(
@@ -97,13 +91,16 @@ package struct BucketAccess: Hashable, Sendable {
     }
 
     /// Opens the objects under a path that starts with a slash.
+    /// - Parameter isStopping: Ends the wait for a bucket that is in trouble.
     package func store(
-        at path: String, secrets: @escaping SecretReader
+        at path: String, secrets: @escaping SecretReader,
+        isStopping: @escaping @Sendable () -> Bool = { false }
     ) throws -> any ManagedFileStore {
         let context = context(secrets: secrets)
         let address = try S3Address(root + path)
         return S3Store(
-            address, address.settings(from: aws), transport: try client(context), context: context)
+            address, address.settings(from: aws), transport: try client(context), context: context,
+            retries: BucketRetries(isStopping: isStopping))
     }
 
     func client(_ context: ConnectorContext) throws -> BucketClient {

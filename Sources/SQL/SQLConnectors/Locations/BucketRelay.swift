@@ -8,12 +8,18 @@ internal import Synchronization
 
 /// Sends the S3 requests of the Python libraries on to one bucket, with its current login.
 ///
-/// The libraries keep their first keys, and cannot use all logins and conditions of Cloud Storage.
-/// They get a loopback endpoint instead, and a random access key that selects the relay.
+/// The libraries keep their first keys, give up after seconds of trouble, and cannot use all logins
+/// and conditions of Cloud Storage. They get a loopback endpoint instead, and a random access key
+/// that selects the relay.
 final class BucketRelay: Sendable {
     /// A connection to the bucket, which serves one request at a time.
     private final class Link: Sendable {
         let client = Mutex<BucketClient?>(nil)
+    }
+
+    /// Whether the library still waits for a response.
+    private final class Caller: Sendable {
+        let hasLeft = Atomic(false)
     }
 
     /// The process's server, which starts with its first relay.
@@ -80,21 +86,26 @@ final class BucketRelay: Sendable {
     }
 
     private func serve(_ request: HTTPRequest, _ exchange: HTTPExchange) {
+        let caller = Caller()
+        exchange.onDisconnect { caller.hasLeft.store(true, ordering: .relaxed) }
+        let retries = BucketRetries { caller.hasLeft.load(ordering: .relaxed) }
+
+        // A library would repeat a status that promises recovery, and so multiply the wait.
         let received: AWSResponse
         do {
             let deletesEach = access.isCloudStorage && request.queryValue("delete") != nil
-            received = try deletesEach ? deleteEach(of: request) : send(translated(request))
-        } catch {
-            let isLasting = (error as? ConnectorError)?.needsAction == true
-            return exchange.respond(Self.failure(isLasting ? 400 : 503, "RelayError", "\(error)"))
-        }
+            received =
+                try deletesEach
+                ? deleteEach(of: request, retries) : send(translated(request), retries)
+        } catch { return exchange.respond(Self.failure(400, "RelayError", "\(error)")) }
 
         guard received.status < 300 else {
             // The body of an error can repeat the credentials.
             let cause = AWSFailure(received)
             let error = cause.error("a request to \(address)", access.aws)
-            let status = received.status < 400 ? 400 : received.status
-            return exchange.respond(Self.failure(status, cause.code, error.description))
+            let status = received.status < 400 || cause.isTransient ? 400 : received.status
+            let code = cause.isTransient ? "RelayError" : cause.code
+            return exchange.respond(Self.failure(status, code, error.description))
         }
 
         var response = HTTPResponse(
@@ -111,19 +122,20 @@ final class BucketRelay: Sendable {
         exchange.endStream()
     }
 
-    private func send(_ request: AWSRequest) throws -> AWSResponse {
+    private func send(_ request: AWSRequest, _ retries: BucketRetries) throws -> AWSResponse {
         let link = idle.withLock { $0.popLast() } ?? Link()
         defer { idle.withLock { if $0.count < Self.idleLinksMax { $0.append(link) } } }
 
         return try link.client.withLock { stored in
             let client = try stored ?? access.client(context)
             stored = client
-            return try client.send(request)
+            return try retries.send(
+                request, to: address.settings(from: access.aws), through: client, context: context)
         }
     }
 
     /// Replaces S3's DeleteObjects by the requests that Cloud Storage is known to have.
-    private func deleteEach(of bulk: HTTPRequest) throws -> AWSResponse {
+    private func deleteEach(of bulk: HTTPRequest, _ retries: BucketRetries) throws -> AWSResponse {
         let entities: [Substring: String] = [
             "amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'",
         ]
@@ -132,7 +144,7 @@ final class BucketRelay: Sendable {
         for element in String(decoding: bulk.body, as: UTF8.self).matches(of: /<Key>([^<]+)/) {
             let key = String(element.1).replacing(/&([a-z]+);/) { entities[$0.1] ?? String($0.0) }
             let path = "/\(address.bucket)/\(key)"
-            let response = try send(AWSRequest(method: "DELETE", path: path))
+            let response = try send(AWSRequest(method: "DELETE", path: path), retries)
             guard response.status < 300 || response.status == 404 else { return response }
             result += "<Deleted><Key>\(element.1)</Key></Deleted>"
         }

@@ -39,20 +39,10 @@ package struct LocationResolver: LocationService {
     }
 
     private func describe(_ bucket: BucketAccess) throws -> [String: String] {
-        let aws = bucket.aws
-        var result = ["root": bucket.root, "region": aws.region]
-
-        if let keys = bucket.constantKeys {
-            result["endpoint"] = aws.endpoint.map { $0 + bucket.endpointPath }
-            result["key"] = keys[aws.accessKeyID]
-            result["secret"] = keys[aws.secretAccessKey]
-            result["token"] = keys[aws.sessionToken]
-        } else {
-            let relay = try BucketRelay.open(bucket, secrets: secrets)
-            result["endpoint"] = relay.endpoint
-            result["key"] = relay.key
-            result["secret"] = relay.key
-        }
-        return result
+        let (endpoint, key) = try BucketRelay.open(bucket, secrets: secrets)
+        return [
+            "root": bucket.root, "region": bucket.aws.region, "endpoint": endpoint, "key": key,
+            "secret": key,
+        ]
     }
 }

@@ -39,12 +39,18 @@ package final class FileStreamSink: BatchSink {
 
     private static let sweepInterval = Duration.seconds(60)
 
-    private let target: FileWrite
+    private let configured: FileWrite
     private let run = Mutex<Run?>(nil)
 
     package init(_ target: FileWrite) throws(SparkError) {
-        self.target = target
+        configured = target
         try target.address.checkOutput(isStream: true)
+    }
+
+    private var target: FileWrite {
+        var target = configured
+        if let isStopping = run.withLock({ $0?.isStopping }) { target.isStopping = isStopping }
+        return target
     }
 
     package var requiresCheckpoint: Bool { true }

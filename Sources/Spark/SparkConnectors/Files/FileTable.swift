@@ -23,13 +23,15 @@ package final class FileTable {
 
     private init(
         _ addresses: [FileAddress], fields: [SQLField], options: FileOptions, access: StoreAccess,
-        warn: @escaping @Sendable (String) -> Void
+        warn: @escaping @Sendable (String) -> Void, isCancelled: @escaping @Sendable () -> Bool
     ) throws(SparkError) {
         self.fields = fields
         self.options = options
         self.warn = warn
         listings = try addresses.map { address throws(SparkError) in
-            try FileListing(address, options: options) { try access.store(at: $0, warn: warn) }
+            try FileListing(address, options: options) {
+                try access.store(at: $0, warn: warn, isStopping: isCancelled)
+            }
         }
     }
 
@@ -47,7 +49,8 @@ package final class FileTable {
                 format, checked: Dictionary(values.map { ($0.key, $0.value) }) { $1 },
                 timeZone: context.settings.timeZone,
                 usesLegacyTimeParser: context.settings.usesLegacyTimeParser),
-            access: access, warn: { [cluster = context.environment.cluster] in cluster.warn($0) })
+            access: access, warn: { [cluster = context.environment.cluster] in cluster.warn($0) },
+            isCancelled: context.isCancelled)
         snapshot = table.files
         settings = context.settings
     }
@@ -55,7 +58,8 @@ package final class FileTable {
     /// Checks a read, and finds its columns: those in the files, then those of the directories.
     /// - Returns: also the table's options. The program's own start with a lower-case letter.
     package static func resolve(
-        _ request: FileRequest, in session: FileSession, isCancelled: @escaping () -> Bool
+        _ request: FileRequest, in session: FileSession,
+        isCancelled: @escaping @Sendable () -> Bool
     ) throws(SparkError) -> (fields: [SparkField], options: [SQLOption]) {
         let format = FileFormat(rawValue: request.format) ?? .parquet
         let options = try FileOptions(format, request.options, isRead: true, in: session)
@@ -78,7 +82,8 @@ package final class FileTable {
             try access.address(of: path)
         }
         let table = try FileTable(
-            addresses, fields: [], options: options, access: access, warn: session.warn)
+            addresses, fields: [], options: options, access: access, warn: session.warn,
+            isCancelled: isCancelled)
         var resolved = [SQLOption("Format", format.rawValue), SQLOption("Access", access.id)]
         resolved += addresses.enumerated().map { SQLOption("Path\($0)", $1.description) }
         resolved += options.values.sorted(by: <).map { SQLOption($0.key, $0.value) }

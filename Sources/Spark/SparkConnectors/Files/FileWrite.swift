@@ -22,6 +22,8 @@ package struct FileWrite: Sendable {
     let threads: Int
     private let access: StoreAccess
     let session: FileSession
+    /// Ends the wait for a bucket that is in trouble.
+    package var isStopping: @Sendable () -> Bool = { false }
 
     /// - Parameters:
     ///   - options: With keys in lower case.
@@ -90,7 +92,7 @@ package struct FileWrite: Sendable {
     }
 
     func store(at other: FileAddress? = nil) throws -> any ManagedFileStore {
-        try access.store(at: other ?? address, warn: session.warn)
+        try access.store(at: other ?? address, warn: session.warn, isStopping: isStopping)
     }
 
     /// Refuses to add files that Spark would not read.

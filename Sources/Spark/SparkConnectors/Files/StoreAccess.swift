@@ -55,15 +55,18 @@ struct StoreAccess: Hashable, Sendable {
     }
 
     /// Opens the files under a directory.
+    /// - Parameter isStopping: Ends the wait for a bucket that is in trouble.
     func store(
-        at address: FileAddress, warn: @escaping @Sendable (String) -> Void
+        at address: FileAddress, warn: @escaping @Sendable (String) -> Void,
+        isStopping: @escaping @Sendable () -> Bool
     ) throws -> any ManagedFileStore {
         if let root = address.bucket {
             do {
                 return root.hasPrefix("hdfs:")
                     ? HDFSStore(address.path, in: try HDFSAccess(root, settings), python: python)
                     : try BucketAccess(root, settings)
-                        .store(at: address.path, secrets: SparkSecrets.reader)
+                        .store(
+                            at: address.path, secrets: SparkSecrets.reader, isStopping: isStopping)
             } catch let error as DataSourceError { throw SparkError(error) }
         }
 
@@ -83,6 +86,6 @@ extension FileSession {
         let access = StoreAccess(options: [:], in: self)
         let address = try access.uncheckedAddress(of: text)
         guard address.bucket != nil || address.localType == S_IFDIR else { return nil }
-        return try access.store(at: address, warn: warn)
+        return try access.store(at: address, warn: warn) { false }
     }
 }

@@ -12,12 +12,13 @@ extension PlanExecution {
         options: [String: String]
     ) throws(SparkError) {
         let parts = try session.planner.partitioned(frame)
-        let write = try FileWrite(
+        var write = try FileWrite(
             format, path: request.string(.path), options: options, fields: frame.fields,
             flags: frame.schema.map(\.nullability),
             partitionBy: request.strings(.partitioningColumns),
             division: (parts.count, parts.key == .number),
             threads: session.querySettings.resources.threadCount, in: session.data.fileSession)
+        write.isStopping = { [operation] in operation.isCancelled }
 
         let path = request.string(.path) ?? options["path"] ?? ""
         let own = frame.relation.scannedTables.filter { FileTable.isRead(by: $0, below: path) }

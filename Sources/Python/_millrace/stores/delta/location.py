@@ -23,8 +23,8 @@ from _millrace.stores.errors import StoreError
 OLDEST_PYTHON = (3, 11)
 S3_PREFIX = locations.S3_PREFIX
 # The library's option for each part of a resolved bucket. With keys and a region, it does not search for any.
-BUCKET_OPTIONS = {"key": "AWS_ACCESS_KEY_ID", "secret": "AWS_SECRET_ACCESS_KEY", "token": "AWS_SESSION_TOKEN",
-                  "region": "AWS_REGION", "endpoint": "AWS_ENDPOINT_URL"}
+BUCKET_OPTIONS = {"key": "AWS_ACCESS_KEY_ID", "secret": "AWS_SECRET_ACCESS_KEY", "region": "AWS_REGION",
+                  "endpoint": "AWS_ENDPOINT_URL"}
 
 
 def library(module: str = "") -> Any:
@@ -99,7 +99,7 @@ class Location:
             return {key: value for key, value in access.items() if key != "root"}
 
         return {"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONDITIONAL_PUT": "etag", "AWS_ALLOW_HTTP": "true",
-                **{option: access[part] for part, option in BUCKET_OPTIONS.items() if part in access}}
+                "timeout": f"{locations.RELAY_SECONDS}s", **{option: access[part] for part, option in BUCKET_OPTIONS.items()}}
 
     @staticmethod
     def contains(path: str) -> bool:

@@ -43,9 +43,8 @@ def remote_system(settings: locations.Settings, root: str) -> fs.FileSystem:
     previous = os.environ.get(variable)
     os.environ[variable] = "true"
     try:
-        return fs.S3FileSystem(access_key=access["key"], secret_key=access["secret"], session_token=access.get("token"),
-                               region=access["region"], endpoint_override=access.get("endpoint", "").rstrip("/") or None,
-                               request_timeout=60)
+        return fs.S3FileSystem(access_key=access["key"], secret_key=access["secret"], region=access["region"],
+                               endpoint_override=access["endpoint"], request_timeout=locations.RELAY_SECONDS)
     finally:
         if previous is None:
             os.environ.pop(variable, None)
